@@ -5,8 +5,8 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encode } from '../protocol/core/codec.ts';
-import { scaleRuns } from '../tests/long-form.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { EndToEndCluster } from './testing/end-to-end-cluster.ts';
 
 type Step = readonly [api: string, request: unknown];

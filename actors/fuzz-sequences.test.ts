@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { limits } from '../protocol/core/limits.ts';
-import { scaleRuns } from '../tests/long-form.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { EndToEndCluster } from './testing/end-to-end-cluster.ts';
 
 const caller = { framework_id: { value: 'fw' }, executor_id: { value: 'e' } };

@@ -5,24 +5,24 @@
 
 import { EventEmitter, on } from 'node:events';
 import type { z } from 'zod';
-import { MesozooError } from '../protocol/core/errors.ts';
-import type { TaskReplies, TaskRequestName, taskRequests } from '../protocol/tasks/task-api.ts';
-import type { TaskSummary } from '../protocol/tasks/task-completion.ts';
-import type { SubmitInput } from '../protocol/tasks/task-request.ts';
-import { isFinal } from '../protocol/tasks/task-states.ts';
-import type { TaskEvent, TaskView } from '../protocol/tasks/task-views.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskReplies, TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
+import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import {
   type Connection,
   connectCluster,
   NoConnectionError,
-} from '../runtime/nats/client-connection.ts';
+} from '#runtime/nats/client-connection.ts';
 import { resolveAddress } from './core/config/address.ts';
 import { listTaskPages } from './tasks/lookup.ts';
 import { killUnlessEnded, submitTask, waitForTasks } from './tasks/requests.ts';
 import { followTask, type TaskStreamOptions, watchTaskEvents } from './tasks/stream.ts';
 
-export type { ErrorCode } from '../protocol/core/errors.ts';
-export type { TaskState } from '../protocol/tasks/task-states.ts';
+export type { ErrorCode } from '#protocol/core/errors.ts';
+export type { TaskState } from '#protocol/tasks/task-states.ts';
 export type { SubmitInput, TaskEvent, TaskSummary, TaskView };
 export { isFinal, MesozooError };
 

@@ -1,7 +1,7 @@
 /** Entry point of `mesozoo COMMAND`, loaded by the launcher. */
 
-import { isHostStopping } from '../runtime/basics/host-state.ts';
-import { connectCluster } from '../runtime/nats/client-connection.ts';
+import { isHostStopping } from '#runtime/basics/host-state.ts';
+import { connectCluster } from '#runtime/nats/client-connection.ts';
 import type { Interrupt, Platform } from './core/context.ts';
 import { openPipedInput } from './core/input-source.ts';
 import { exitOnOutputError } from './core/output-errors.ts';

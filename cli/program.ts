@@ -3,7 +3,7 @@
  * modules and their schemas takes longer than most requests.
  */
 import { Command } from 'commander';
-import { version } from '../runtime/process/version.ts';
+import { version } from '#runtime/process/version.ts';
 import type { Platform } from './core/context.ts';
 import { errorToExitCode, exitCodes, exitCodesHelp, formatError } from './core/exit-codes.ts';
 import { addClusterOptions } from './core/options.ts';
@@ -122,8 +122,8 @@ export async function runCommandLine(
 async function selectRelease(command: Command, args: readonly string[]): Promise<void> {
   // `join` must run in the release of the cluster that it joins.
   if (command.name() === 'join' || !command.options.some(({ long }) => long === '--data')) return;
-  const { resolveDataDirectory } = await import('../supervisor/config/options.ts');
-  const { switchToCurrentRelease } = await import('../supervisor/upgrade/handover.ts');
+  const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
+  const { switchToCurrentRelease } = await import('#supervisor/upgrade/handover.ts');
   switchToCurrentRelease(resolveDataDirectory(command.opts()), args);
 }
 

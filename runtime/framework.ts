@@ -3,8 +3,8 @@
  * the user's login, and the framework SDK.
  */
 
-import { Framework, type SubscribeOptions } from '../actors/framework/sdk/async.ts';
-import type { Logger, Ports } from '../actors/ports/actor.ts';
+import { Framework, type SubscribeOptions } from '#actors/framework/sdk/async.ts';
+import type { Logger, Ports } from '#actors/ports/actor.ts';
 import { systemClock } from './basics/clock.ts';
 import { createLogger } from './basics/log.ts';
 import { systemRandom } from './basics/random.ts';
@@ -13,29 +13,29 @@ import { connectUser, readRequestedOwner } from './nats/user-connection.ts';
 import { readCaFromEnv } from './net/tls/ca-data.ts';
 import { version } from './process/version.ts';
 
-export { createRecipes } from '../actors/client/recipes/async.ts';
-export { type CoordSession, connect as openSession } from '../actors/client/session/async.ts';
-export { AgentOffers, byAgent } from '../actors/framework/sdk/agent-offers.ts';
+export { createRecipes } from '#actors/client/recipes/async.ts';
+export { type CoordSession, connect as openSession } from '#actors/client/session/async.ts';
+export { AgentOffers, byAgent } from '#actors/framework/sdk/agent-offers.ts';
 export {
   Framework,
   type Handlers,
   type SubscribeOptions,
-} from '../actors/framework/sdk/async.ts';
-export { NatsLink } from '../actors/framework/sdk/nats-link.ts';
-export { Scheduler } from '../actors/framework/sdk/scheduler.ts';
-export type { SchedulerHandlers } from '../actors/framework/sdk/scheduler-handlers.ts';
-export { type TaskDescription, taskInfo } from '../actors/framework/sdk/task-info.ts';
-export { MesozooError } from '../protocol/core/errors.ts';
-export type { FrameworkInfo } from '../protocol/frameworks/framework-api.ts';
-export type { Offer, TaskStatus } from '../protocol/frameworks/framework-events.ts';
-export { fromMesos, toMesos } from '../protocol/resources/mesos-resources.ts';
+} from '#actors/framework/sdk/async.ts';
+export { NatsLink } from '#actors/framework/sdk/nats-link.ts';
+export { Scheduler } from '#actors/framework/sdk/scheduler.ts';
+export type { SchedulerHandlers } from '#actors/framework/sdk/scheduler-handlers.ts';
+export { type TaskDescription, taskInfo } from '#actors/framework/sdk/task-info.ts';
+export { MesozooError } from '#protocol/core/errors.ts';
+export type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
+export type { Offer, TaskStatus } from '#protocol/frameworks/framework-events.ts';
+export { fromMesos, toMesos } from '#protocol/resources/mesos-resources.ts';
 export {
   addResources,
   contains,
   type Resources,
   subtractResources,
-} from '../protocol/resources/resources.ts';
-export { isFinal, type TaskState } from '../protocol/tasks/task-states.ts';
+} from '#protocol/resources/resources.ts';
+export { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 
 export interface NatsOptions {
   /**

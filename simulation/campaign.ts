@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import type { InjectedBug } from '../actors/core/injected-bugs.ts';
+import type { InjectedBug } from '#actors/core/injected-bugs.ts';
 import type { ProfileName } from './faults/profile.ts';
 import { getDefaultProfile } from './faults/profiles.ts';
 import type { RunOptions, RunResult } from './run.ts';

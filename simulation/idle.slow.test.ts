@@ -3,13 +3,13 @@
  * down failover.
  */
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { leaseRemainingMs } from '../actors/client/session/lease.ts';
-import { SessionClient } from '../actors/client/session/session-client.ts';
-import { CoordLog } from '../actors/coord/log/log.ts';
-import { CLUSTER, Cluster, type Member, subjects } from '../actors/coord/testing/cluster.ts';
-import type { HostedPorts } from '../actors/core/host.ts';
-import type { Actor } from '../actors/ports/actor.ts';
-import { taskBuckets } from '../protocol/znodes/paths.ts';
+import { leaseRemainingMs } from '#actors/client/session/lease.ts';
+import { SessionClient } from '#actors/client/session/session-client.ts';
+import { CoordLog } from '#actors/coord/log/log.ts';
+import { CLUSTER, Cluster, type Member, subjects } from '#actors/coord/testing/cluster.ts';
+import type { HostedPorts } from '#actors/core/host.ts';
+import type { Actor } from '#actors/ports/actor.ts';
+import { taskBuckets } from '#protocol/znodes/paths.ts';
 import { SimulatedClock } from './core/clock.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';

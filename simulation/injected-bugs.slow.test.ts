@@ -4,7 +4,7 @@
  * hand-made histories (checkers.test.ts).
  */
 import { describe, expect, test } from 'vitest';
-import type { InjectedBug } from '../actors/core/injected-bugs.ts';
+import type { InjectedBug } from '#actors/core/injected-bugs.ts';
 import { campaign } from './campaign.ts';
 import type { CheckerName } from './core/violations.ts';
 import type { ProfileName } from './faults/profile.ts';

@@ -4,7 +4,7 @@
  * was violated.
  */
 import { parseArgs } from 'node:util';
-import type { InjectedBug } from '../actors/core/injected-bugs.ts';
+import type { InjectedBug } from '#actors/core/injected-bugs.ts';
 import { campaign } from './campaign.ts';
 import type { ProfileName } from './faults/profile.ts';
 import { getDefaultProfile, profiles } from './faults/profiles.ts';

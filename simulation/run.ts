@@ -4,9 +4,9 @@
  * final checks.
  */
 
-import type { CoordLimits } from '../actors/coord/config/limits.ts';
-import { type InjectedBug, NO_INJECTED_BUGS } from '../actors/core/injected-bugs.ts';
-import { decode } from '../protocol/core/codec.ts';
+import type { CoordLimits } from '#actors/coord/config/limits.ts';
+import { type InjectedBug, NO_INJECTED_BUGS } from '#actors/core/injected-bugs.ts';
+import { decode } from '#protocol/core/codec.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
 import type { Violation } from './core/violations.ts';
 import { FaultInjector } from './faults/injector.ts';

@@ -3,7 +3,7 @@
  * the command that reproduces it. `npm run simulate -- --seeds 1000` runs more.
  */
 import { expect, test } from 'vitest';
-import { isLong } from '../tests/long-form.ts';
+import { isLong } from '#tests/long-form.ts';
 import { campaign } from './campaign.ts';
 import { run } from './run.ts';
 

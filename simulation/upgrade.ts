@@ -1,6 +1,6 @@
 /** Starts the cluster at the first cluster version, and finalizes the upgrade amid the faults. */
-import { FIRST_CLUSTER_VERSION, LATEST_CLUSTER_VERSION } from '../protocol/core/cluster-version.ts';
-import { treePaths } from '../protocol/znodes/paths.ts';
+import { FIRST_CLUSTER_VERSION, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { type ClusterNode, makeClientNode, SYSTEM_DIGEST } from './nodes/node.ts';
 import { appliedOperations } from './oracles/applied-operations.ts';
 import type { LogOracle } from './oracles/log-oracle.ts';

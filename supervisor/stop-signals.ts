@@ -1,6 +1,6 @@
 /** Handles the events that stop a supervisor: signals and uncaught exceptions. */
 
-import { isHostStopping } from '../runtime/basics/host-state.ts';
+import { isHostStopping } from '#runtime/basics/host-state.ts';
 import type { ShutdownFollower } from './children/instance-shutdown.ts';
 import type { Reporter } from './core/reporter.ts';
 import { KEEP_TASKS_SIGNAL, type TaskStopPolicy } from './core/stop-policy.ts';

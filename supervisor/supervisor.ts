@@ -4,13 +4,13 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { MesozooError } from '../protocol/core/errors.ts';
-import { readCredentials, resolveCredentialsPath } from '../runtime/auth/credentials.ts';
-import { raisePriority } from '../runtime/basics/cpu-priority.ts';
-import type { ConnectedTransport } from '../runtime/nats/nats.ts';
-import { EXIT_INTERNAL, EXIT_UNSUPPORTED_FORMAT } from '../runtime/process/exit-codes.ts';
-import { startIdleGc } from '../runtime/process/idle-gc.ts';
-import { lockDirectory } from '../runtime/storage/directory-lock.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { readCredentials, resolveCredentialsPath } from '#runtime/auth/credentials.ts';
+import { raisePriority } from '#runtime/basics/cpu-priority.ts';
+import type { ConnectedTransport } from '#runtime/nats/nats.ts';
+import { EXIT_INTERNAL, EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
+import { startIdleGc } from '#runtime/process/idle-gc.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { runScheduledBackups } from './backup/schedule.ts';
 import type { ChildExit } from './children/child.ts';
 import { ShutdownFollower } from './children/instance-shutdown.ts';

@@ -10,10 +10,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nkeys } from 'nats';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { createLogger } from '../runtime/basics/log.ts';
-import { type ClusterAddress, connectCluster } from '../runtime/nats/client-connection.ts';
-import { connectTransport } from '../runtime/nats/nats.ts';
-import { ensureNatsServer } from '../supervisor/nats/nats-server.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { type ClusterAddress, connectCluster } from '#runtime/nats/client-connection.ts';
+import { connectTransport } from '#runtime/nats/nats.ts';
+import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
 import { createAuthority } from './support/certificates.ts';
 import { isListening, reservePort } from './support/nats-server.ts';
 

@@ -1,8 +1,8 @@
 /** Checks the framework guide against the API schemas and the example. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { readEvent } from '../actors/framework/sdk/event-stream.ts';
-import { frameworkCall } from '../protocol/frameworks/framework-api.ts';
+import { readEvent } from '#actors/framework/sdk/event-stream.ts';
+import { frameworkCall } from '#protocol/frameworks/framework-api.ts';
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 const guide = read('docs/guides/frameworks.md');

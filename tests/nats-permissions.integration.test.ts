@@ -4,8 +4,8 @@
  */
 import { connect, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { subjectTable } from '../protocol/nats/subject-table.ts';
-import { inboxPrefixes, type Role } from '../protocol/nats/subjects.ts';
+import { subjectTable } from '#protocol/nats/subject-table.ts';
+import { inboxPrefixes, type Role } from '#protocol/nats/subjects.ts';
 import { startNatsServer, type TestNatsServer, testSecrets } from './support/nats-server.ts';
 
 const roles: readonly Role[] = ['coord', 'master', 'agent', 'client'];

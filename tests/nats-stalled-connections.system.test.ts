@@ -5,11 +5,11 @@
 import { once } from 'node:events';
 import { createConnection, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { PeerTransport } from '../actors/coord/peers/peer-transport.ts';
-import { silentLog } from '../actors/testing/silent-log.ts';
-import type { MemberId } from '../protocol/core/ids.ts';
-import { createSubjects } from '../protocol/nats/subjects.ts';
-import { type ConnectedTransport, connectTransport } from '../runtime/nats/nats.ts';
+import { PeerTransport } from '#actors/coord/peers/peer-transport.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { type ConnectedTransport, connectTransport } from '#runtime/nats/nats.ts';
 import { startNatsServer, type TestNatsServer, testSecrets } from './support/nats-server.ts';
 
 const subjects = createSubjects('mz');

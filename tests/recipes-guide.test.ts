@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { createRecipes, type Recipes } from '../actors/client/recipes/async.ts';
-import { recipeWorld } from '../actors/client/recipes/testing/recipe-world.ts';
-import * as sdk from '../runtime/framework.ts';
+import { createRecipes, type Recipes } from '#actors/client/recipes/async.ts';
+import { recipeWorld } from '#actors/client/recipes/testing/recipe-world.ts';
+import * as sdk from '#runtime/framework.ts';
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 const guide = read('docs/guides/recipes.md');

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import type { Browser, Page } from 'puppeteer-core';
-import type { SubmitInput } from '../protocol/tasks/task-request.ts';
-import { openClusterPage } from '../web/testing/cluster-page.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { openClusterPage } from '#web/testing/cluster-page.ts';
 import { longMasterSessionEnv, requestJson, startCluster } from './cluster/harness.ts';
 import { launchBrowser } from './support/browser.ts';
 

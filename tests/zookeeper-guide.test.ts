@@ -1,10 +1,10 @@
 /** Checks the ZooKeeper security and monitoring guide against what a coord parses and serves. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { adminCommandNames } from '../actors/coord/api/zookeeper/admin/commands.ts';
-import { parseZooCfg, zooCfgKeys } from '../actors/coord/api/zookeeper/config/zoo-cfg.ts';
-import { explainUnsupported } from '../actors/coord/api/zookeeper/config/zoo-cfg-keys.ts';
-import { parseJaas } from '../actors/coord/api/zookeeper/sasl/jaas.ts';
+import { adminCommandNames } from '#actors/coord/api/zookeeper/admin/commands.ts';
+import { parseZooCfg, zooCfgKeys } from '#actors/coord/api/zookeeper/config/zoo-cfg.ts';
+import { explainUnsupported } from '#actors/coord/api/zookeeper/config/zoo-cfg-keys.ts';
+import { parseJaas } from '#actors/coord/api/zookeeper/sasl/jaas.ts';
 
 const guide = readFileSync(
   new URL('../docs/guides/zookeeper-security-and-monitoring.md', import.meta.url),

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { pack } from '../../protocol/core/codec.ts';
-import { limits } from '../../protocol/core/limits.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { AgentWorld, launchMessage, master } from './testing/world.ts';
 
 const exited = (exitCode: number) => ({ kind: 'exited', exitCode }) as const;

@@ -9,10 +9,10 @@
  * rebuilds the attempts from the checkpoint.
  */
 
-import type { AgentMessageBody } from '../../protocol/agents/messages.ts';
-import { pack } from '../../protocol/core/codec.ts';
-import type { AttemptId, MasterId } from '../../protocol/core/ids.ts';
-import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
+import type { AgentMessageBody } from '#protocol/agents/messages.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { AttemptId, MasterId } from '#protocol/core/ids.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { type InjectedBugs, NO_INJECTED_BUGS } from '../core/injected-bugs.ts';
 import type { Actor, Logger } from '../ports/actor.ts';
 import { Seal } from '../shared/auth/seal.ts';

@@ -1,8 +1,8 @@
 /** How an agent receives, checkpoints and answers the launches of one turn. */
 import { expect, test } from 'vitest';
-import type { BatchItem } from '../../protocol/agents/batches.ts';
-import { toBatch } from '../../protocol/agents/batches.ts';
-import type { AttemptId } from '../../protocol/core/ids.ts';
+import type { BatchItem } from '#protocol/agents/batches.ts';
+import { toBatch } from '#protocol/agents/batches.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { AgentWorld, launchMessage } from './testing/world.ts';
 
 const resources = { cpus: 0.01, mem: 1, disk: 0, gpus: 0, ports: [] };

@@ -4,49 +4,46 @@
  */
 
 import { join, resolve } from 'node:path';
-import { toSystemDigest } from '../../protocol/auth/keyring.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import { PROXY_ATTRIBUTE } from '../../protocol/services/catalog.ts';
-import { DAY_MS } from '../../protocol/tasks/history-api.ts';
-import { CgroupManager } from '../../runtime/agent/cgroups/cgroup-manager.ts';
-import { writeMissingLimits } from '../../runtime/agent/cgroups/missing-limits.ts';
-import { placeTasks } from '../../runtime/agent/cgroups/task-scope.ts';
-import { ContainerProcesses } from '../../runtime/agent/containers/container-processes.ts';
-import { detectHostResources } from '../../runtime/agent/host/host-resources.ts';
-import { LocalHostShutdown } from '../../runtime/agent/host/host-shutdown.ts';
-import { createHostUsage } from '../../runtime/agent/host/host-usage.ts';
-import { chooseNodeName } from '../../runtime/agent/host/node-name.ts';
-import { Nvidia } from '../../runtime/agent/host/nvidia.ts';
-import {
-  removeShutdownReport,
-  writeShutdownReport,
-} from '../../runtime/agent/host/shutdown-report.ts';
-import { ShutdownTrigger } from '../../runtime/agent/host/shutdown-trigger.ts';
-import { openUptimeRecord, readUptime } from '../../runtime/agent/host/uptime.ts';
-import { openVolumeDirectories } from '../../runtime/agent/host/volume-directories.ts';
-import { freeDiskForStartup } from '../../runtime/agent/sandbox/disk-reserve.ts';
-import { buildAgentUrl, LocalTaskFiles } from '../../runtime/agent/task-files/task-files.ts';
-import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
-import { followKeyring, loadLocalSecret } from '../../runtime/auth/secrets-file.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { AnonymousProbe } from '../../runtime/nats/anonymous-probe.ts';
-import { openHttp } from '../../runtime/net/http/http.ts';
+import { toSystemDigest } from '#protocol/auth/keyring.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { PROXY_ATTRIBUTE } from '#protocol/services/catalog.ts';
+import { DAY_MS } from '#protocol/tasks/history-api.ts';
+import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
+import { writeMissingLimits } from '#runtime/agent/cgroups/missing-limits.ts';
+import { placeTasks } from '#runtime/agent/cgroups/task-scope.ts';
+import { ContainerProcesses } from '#runtime/agent/containers/container-processes.ts';
+import { detectHostResources } from '#runtime/agent/host/host-resources.ts';
+import { LocalHostShutdown } from '#runtime/agent/host/host-shutdown.ts';
+import { createHostUsage } from '#runtime/agent/host/host-usage.ts';
+import { chooseNodeName } from '#runtime/agent/host/node-name.ts';
+import { Nvidia } from '#runtime/agent/host/nvidia.ts';
+import { removeShutdownReport, writeShutdownReport } from '#runtime/agent/host/shutdown-report.ts';
+import { ShutdownTrigger } from '#runtime/agent/host/shutdown-trigger.ts';
+import { openUptimeRecord, readUptime } from '#runtime/agent/host/uptime.ts';
+import { openVolumeDirectories } from '#runtime/agent/host/volume-directories.ts';
+import { freeDiskForStartup } from '#runtime/agent/sandbox/disk-reserve.ts';
+import { buildAgentUrl, LocalTaskFiles } from '#runtime/agent/task-files/task-files.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
+import { followKeyring, loadLocalSecret } from '#runtime/auth/secrets-file.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
+import { openHttp } from '#runtime/net/http/http.ts';
 import {
   followNatsAnonymousAccess,
   getTlsOptions,
   readHttpSettings,
-} from '../../runtime/net/http/settings.ts';
-import { openHttpTls, readOwnExpiries } from '../../runtime/net/http/tls-identity.ts';
-import { findLocalIp } from '../../runtime/net/local-address.ts';
-import { collectProcessMetrics } from '../../runtime/process/process-info.ts';
-import { runProcess } from '../../runtime/process/run.ts';
-import { version } from '../../runtime/process/version.ts';
-import { stopProxy } from '../../runtime/proxy/control.ts';
-import { ProxyClient } from '../../runtime/proxy/proxy-client.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
-import { openFileStorage } from '../../runtime/storage/files.ts';
-import { makeTraversable } from '../../runtime/storage/traversable.ts';
+} from '#runtime/net/http/settings.ts';
+import { openHttpTls, readOwnExpiries } from '#runtime/net/http/tls-identity.ts';
+import { findLocalIp } from '#runtime/net/local-address.ts';
+import { collectProcessMetrics } from '#runtime/process/process-info.ts';
+import { runProcess } from '#runtime/process/run.ts';
+import { version } from '#runtime/process/version.ts';
+import { stopProxy } from '#runtime/proxy/control.ts';
+import { ProxyClient } from '#runtime/proxy/proxy-client.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { openFileStorage } from '#runtime/storage/files.ts';
+import { makeTraversable } from '#runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import { isLoopback } from '../shared/http/server.ts';
 import { AgentActor } from './agent.ts';

@@ -3,16 +3,16 @@
  * handler.
  */
 
-import { type SingleMasterMessage, splitMasterMessage } from '../../protocol/agents/batches.ts';
+import { type SingleMasterMessage, splitMasterMessage } from '#protocol/agents/batches.ts';
 import {
   type AgentMessageBody,
   type MasterMessage,
   type MasterMessages,
   readMasterMessage,
-} from '../../protocol/agents/messages.ts';
-import type { Handlers } from '../../protocol/core/checks.ts';
-import type { MesozooError } from '../../protocol/core/errors.ts';
-import type { MasterId } from '../../protocol/core/ids.ts';
+} from '#protocol/agents/messages.ts';
+import type { Handlers } from '#protocol/core/checks.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
 import type { InjectedBugs } from '../core/injected-bugs.ts';
 import type { Delivery, Logger } from '../ports/actor.ts';
 import type { Processes } from '../ports/processes.ts';

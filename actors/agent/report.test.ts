@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { limits } from '../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { AgentWorld } from './testing/world.ts';
 
 it.each([

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { AttemptId } from '../../protocol/core/ids.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { AgentWorld } from './testing/world.ts';
 
 it('sends a signal once, even if the message is repeated, and only to a running attempt', () => {

@@ -8,17 +8,17 @@
  * znode has changed.
  */
 
-import type { SessionState } from '../../machines/quorum/session.ts';
-import type { SecretSource } from '../../protocol/auth/keyring.ts';
-import type { MesozooError } from '../../protocol/core/errors.ts';
-import type { SessionId, Zxid } from '../../protocol/core/ids.ts';
-import type { AclEntry, TreeEvent } from '../../protocol/znodes/operations.ts';
+import type { SessionState } from '#machines/quorum/session.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
+import type { AclEntry, TreeEvent } from '#protocol/znodes/operations.ts';
 import type {
   StatBody,
   ZnodeReplies,
   ZnodeRequest,
   ZnodeRequestName,
-} from '../../protocol/znodes/znode-api.ts';
+} from '#protocol/znodes/znode-api.ts';
 
 export type Result<Reply> =
   | { readonly ok: true; readonly value: Reply }

@@ -1,6 +1,6 @@
 /** Malformed messages from the network are dropped and never crash the host. */
 import { describe, expect, test } from 'vitest';
-import { pack } from '../../protocol/core/codec.ts';
+import { pack } from '#protocol/core/codec.ts';
 import type { Logger } from '../ports/actor.ts';
 import { VirtualWorld } from '../testing/virtual-world.ts';
 import { SessionClient } from './session/session-client.ts';

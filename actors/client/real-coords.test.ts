@@ -1,8 +1,8 @@
 /** The client against three real coords, in virtual time. */
 import { describe, expect, test } from 'vitest';
-import type { SessionState } from '../../machines/quorum/session.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { SimulatedProcess } from '../../simulation/world/process.ts';
+import type { SessionState } from '#machines/quorum/session.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { SimulatedProcess } from '#simulation/world/process.ts';
 import { CLUSTER, Cluster } from '../coord/testing/cluster.ts';
 import type { HostedPorts } from '../core/host.ts';
 import type { Actor } from '../ports/actor.ts';

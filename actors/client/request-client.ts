@@ -2,9 +2,9 @@
  * Promise-based request client for any endpoint, a wrapper around RequestMultiplexer. It imports no
  * session code, because every imported module adds to the start-up time of the command line.
  */
-import { decode, encode, type PayloadFormat } from '../../protocol/core/codec.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
+import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Ports } from '../ports/actor.ts';
 import { type Outcome, RequestMultiplexer } from './request-multiplexer.ts';
 

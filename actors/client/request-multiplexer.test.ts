@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { encode, pack } from '../../protocol/core/codec.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { encode, pack } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Delivery } from '../ports/actor.ts';
 import { VirtualWorld } from '../testing/virtual-world.ts';
 import { createRequestClient } from './request-client.ts';

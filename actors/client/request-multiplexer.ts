@@ -6,9 +6,9 @@
  * reply subject, and a reply to any of its sends is accepted.
  */
 
-import { decode } from '../../protocol/core/codec.ts';
-import { type ErrorBody, MesozooError } from '../../protocol/core/errors.ts';
-import { hostWritableInbox, parseSubjectHost } from '../../protocol/nats/subjects.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import { hostWritableInbox, parseSubjectHost } from '#protocol/nats/subjects.ts';
 import type { Delivery, Ports, Subscription, Timer } from '../ports/actor.ts';
 
 export type Outcome =

@@ -1,8 +1,8 @@
 /** Digest credentials, and the ACL of the system's own znodes. */
 import { createHash } from 'node:crypto';
-import { readKeyring, type SecretSource } from '../../protocol/auth/keyring.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { type AclEntry, permissions } from '../../protocol/znodes/operations.ts';
+import { readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { type AclEntry, permissions } from '#protocol/znodes/operations.ts';
 
 /**
  * Everyone may read; only the system may write. `digest` is `user:password`; throws AUTH_FAILED

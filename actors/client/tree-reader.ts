@@ -7,11 +7,7 @@
  * owner. Results of `records` are stored in `cache`, and a later reader re-reads only the records
  * that have changed.
  */
-import type {
-  ZnodeReplies,
-  ZnodeRequest,
-  ZnodeRequestName,
-} from '../../protocol/znodes/znode-api.ts';
+import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Clock, Logger } from '../ports/actor.ts';
 import { internString } from '../shared/interning.ts';
 import type { CoordClient } from './contract.ts';

@@ -5,26 +5,23 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { toSystemDigest } from '../../protocol/auth/keyring.ts';
-import { openSasl } from '../../runtime/auth/sasl.ts';
-import { followKeyring } from '../../runtime/auth/secrets-file.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { AnonymousProbe } from '../../runtime/nats/anonymous-probe.ts';
-import { connectRole } from '../../runtime/nats/role-connection.ts';
-import { openHttp } from '../../runtime/net/http/http.ts';
-import { openHttpTls, readOwnExpiries } from '../../runtime/net/http/tls-identity.ts';
-import { openTcp } from '../../runtime/net/tcp.ts';
-import { openClientTls } from '../../runtime/net/tls/client-tls.ts';
-import { collectProcessMetrics, readProcessInfo } from '../../runtime/process/process-info.ts';
-import { runProcess } from '../../runtime/process/run.ts';
-import {
-  reduceMajorGcFrequency,
-  tuneForShortLivedObjects,
-} from '../../runtime/process/v8-flags.ts';
-import { version } from '../../runtime/process/version.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
-import { openFileStorage } from '../../runtime/storage/files.ts';
+import { toSystemDigest } from '#protocol/auth/keyring.ts';
+import { openSasl } from '#runtime/auth/sasl.ts';
+import { followKeyring } from '#runtime/auth/secrets-file.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
+import { connectRole } from '#runtime/nats/role-connection.ts';
+import { openHttp } from '#runtime/net/http/http.ts';
+import { openHttpTls, readOwnExpiries } from '#runtime/net/http/tls-identity.ts';
+import { openTcp } from '#runtime/net/tcp.ts';
+import { openClientTls } from '#runtime/net/tls/client-tls.ts';
+import { collectProcessMetrics, readProcessInfo } from '#runtime/process/process-info.ts';
+import { runProcess } from '#runtime/process/run.ts';
+import { reduceMajorGcFrequency, tuneForShortLivedObjects } from '#runtime/process/v8-flags.ts';
+import { version } from '#runtime/process/version.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { openFileStorage } from '#runtime/storage/files.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../ports/actor.ts';
 import { redactSecrets } from './api/zookeeper/config/properties.ts';
 import { developmentDefaults, withPorts } from './api/zookeeper/config/settings.ts';

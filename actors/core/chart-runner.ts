@@ -7,7 +7,7 @@
  * access, so it is cheap enough to do for every request.
  */
 import type { AnyMachineSnapshot, AnyStateMachine, EventObject } from 'xstate';
-import { assert } from '../../protocol/core/errors.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { Clock } from '../ports/actor.ts';
 import type { Inspection, InspectionRegistration } from '../ports/inspection.ts';
 import type { ChartSnapshot, PersistedChart, SharedChart } from './shared-chart.ts';

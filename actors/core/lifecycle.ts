@@ -15,8 +15,8 @@ import {
   type InputFrom,
   type Snapshot,
 } from 'xstate';
-import { statePath } from '../../protocol/cluster/state-path.ts';
-import { InvariantError } from '../../protocol/core/errors.ts';
+import { statePath } from '#protocol/cluster/state-path.ts';
+import { InvariantError } from '#protocol/core/errors.ts';
 import type { Clock, Timer } from '../ports/actor.ts';
 import {
   type Inspection,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { limits } from '../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { computeTiming } from '../client/session/timing.ts';
 import { defaultTiming } from '../coord/config/timing.ts';
 import { expiryGraceMs, localReplyWindowMs, zookeeperReadTimeoutMs } from './session-margins.ts';

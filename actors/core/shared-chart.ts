@@ -12,7 +12,7 @@
  * - `state` is the state that the API reports, which several phases may share: `TASK_STAGING`.
  */
 import { type AnyMachineSnapshot, type AnyStateMachine, transition } from 'xstate';
-import { assert, InvariantError } from '../../protocol/core/errors.ts';
+import { assert, InvariantError } from '#protocol/core/errors.ts';
 
 /** The innermost state and the context, as stored in a znode. */
 export interface PersistedChart<Phase extends string, Context> {

@@ -4,8 +4,8 @@
  * waits for the next job, because the running one may miss a change that the caller has just made.
  */
 
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Steps } from '../../protocol/mesos/codec/incremental-writer.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Clock, Timer } from '../ports/actor.ts';
 
 /**

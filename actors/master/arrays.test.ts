@@ -1,9 +1,9 @@
 /** Array tasks, on one master with fake agents. */
 import { describe, expect, test } from 'vitest';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started({ cpus = 4, ends = true } = {}) {

@@ -1,6 +1,6 @@
 /** What the master has stored stays right when the wall clock is set. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { ScheduleView } from '../../protocol/tasks/cron-api.ts';
+import type { ScheduleView } from '#protocol/tasks/cron-api.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';

@@ -1,9 +1,9 @@
 /** Completion of tasks: `wait` and `notify`. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { encode } from '../../protocol/core/codec.ts';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import { encode } from '#protocol/core/codec.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 

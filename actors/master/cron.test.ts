@@ -1,9 +1,9 @@
 /** Cron schedules, across master failovers. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import type { ScheduleView } from '../../protocol/tasks/cron-api.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { ScheduleView } from '#protocol/tasks/cron-api.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 

@@ -1,6 +1,6 @@
 /** Task dependencies and singleton tasks, on one master. */
 import { describe, expect, test } from 'vitest';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {

@@ -3,9 +3,9 @@
  * directory.
  */
 import { beforeEach, expect, test } from 'vitest';
-import { unpack } from '../../protocol/core/codec.ts';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import { unpack } from '#protocol/core/codec.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';

@@ -1,7 +1,7 @@
 /** The master's part in health checks, `exec` and `stats`. */
 import { expect, test } from 'vitest';
-import type { AttemptId } from '../../protocol/core/ids.ts';
-import { HEALTH_REASON } from '../../protocol/tasks/check-results.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { HEALTH_REASON } from '#protocol/tasks/check-results.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started(request: object = {}) {

@@ -3,7 +3,7 @@
  * longer do.
  */
 import { describe, expect, test } from 'vitest';
-import { encode } from '../../protocol/core/codec.ts';
+import { encode } from '#protocol/core/codec.ts';
 import type { MasterTiming } from './config/options.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 

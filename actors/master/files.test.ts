@@ -1,6 +1,6 @@
 /** Which input files a task gets, and from which agents, on one master with fake agents. */
 import { expect, test } from 'vitest';
-import type { InputSource } from '../../protocol/tasks/spec/task-files.ts';
+import type { InputSource } from '#protocol/tasks/spec/task-files.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 

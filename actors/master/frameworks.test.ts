@@ -2,10 +2,10 @@
  * Frameworks that connect over NATS with the SDK, on one master with a fake quorum and fake agents.
  */
 import { describe, expect, test } from 'vitest';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import type { AttemptId } from '../../protocol/core/ids.ts';
-import type { CallType } from '../../protocol/frameworks/framework-api.ts';
-import { fromMesos } from '../../protocol/resources/mesos-resources.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { CallType } from '#protocol/frameworks/framework-api.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
 import { deriveContainerId } from '../shared/scheduler/container-status.ts';
 import { SmallCluster } from './testing/small-cluster.ts';

@@ -1,8 +1,8 @@
 /** Gang tasks, on one master with fake agents. */
 import { describe, expect, test } from 'vitest';
-import type { AttemptId } from '../../protocol/core/ids.ts';
-import { MPI_GUARD_VARIABLES } from '../../protocol/tasks/spec/mpi.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { MPI_GUARD_VARIABLES } from '#protocol/tasks/spec/mpi.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 const threeRanks: Partial<SubmitInput> & { name: string } = {

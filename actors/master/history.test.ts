@@ -1,10 +1,10 @@
 /** The history of archived tasks, across failures of masters and their disks. */
 
 import { afterEach, expect, test } from 'vitest';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { AUTOMATIC_KEY_PREFIX, type HistoryView } from '../../protocol/tasks/history-api.ts';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { AUTOMATIC_KEY_PREFIX, type HistoryView } from '#protocol/tasks/history-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
 import type { SaveCallback } from '../ports/actor.ts';
 import type { HistoryChange } from '../ports/history-store.ts';

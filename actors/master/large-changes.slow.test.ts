@@ -1,6 +1,6 @@
 /** A change of thousands of tasks is spread over several commits, and survives a failover. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { SLICE_WORK_MAX } from '../core/commit-slicer.ts';
 import { deriveTaskId } from '../framework/tasks/model/identity.ts';
 import { CYCLE_SEARCH_STEPS_MAX } from '../framework/tasks/store/dependencies.ts';

@@ -1,9 +1,9 @@
 /** Requests that fit in a message but expand in the master must not crash or depose it. */
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {

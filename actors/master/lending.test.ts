@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import type { AttemptId } from '../../protocol/core/ids.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import type { ExplainReply } from '../../protocol/tasks/task-views.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 

@@ -5,33 +5,33 @@
 
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { isRoot } from '../../protocol/auth/accounts.ts';
-import { toSystemDigest } from '../../protocol/auth/keyring.ts';
-import { DAY_MS } from '../../protocol/tasks/history-api.ts';
-import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
-import { followKeyring } from '../../runtime/auth/secrets-file.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { AnonymousProbe } from '../../runtime/nats/anonymous-probe.ts';
-import { connectRole } from '../../runtime/nats/role-connection.ts';
-import { openHttp } from '../../runtime/net/http/http.ts';
+import { isRoot } from '#protocol/auth/accounts.ts';
+import { toSystemDigest } from '#protocol/auth/keyring.ts';
+import { DAY_MS } from '#protocol/tasks/history-api.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
+import { followKeyring } from '#runtime/auth/secrets-file.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
+import { connectRole } from '#runtime/nats/role-connection.ts';
+import { openHttp } from '#runtime/net/http/http.ts';
 import {
   followNatsAnonymousAccess,
   getTlsOptions,
   isOnlyAtLocalhost,
   readHttpSettings,
-} from '../../runtime/net/http/settings.ts';
-import { openHttpTls, readOwnExpiries } from '../../runtime/net/http/tls-identity.ts';
-import { findLocalIp } from '../../runtime/net/local-address.ts';
-import { collectProcessMetrics } from '../../runtime/process/process-info.ts';
-import { runProcess } from '../../runtime/process/run.ts';
-import { writeSessionFile } from '../../runtime/process/session-file.ts';
-import { countBuffersWithHeap, reduceMajorGcFrequency } from '../../runtime/process/v8-flags.ts';
-import { version } from '../../runtime/process/version.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
-import { openFileStorage } from '../../runtime/storage/files.ts';
-import { SqliteHistory } from '../../runtime/storage/history/store.ts';
-import { withWebUi } from '../../web/server/middleware.ts';
+} from '#runtime/net/http/settings.ts';
+import { openHttpTls, readOwnExpiries } from '#runtime/net/http/tls-identity.ts';
+import { findLocalIp } from '#runtime/net/local-address.ts';
+import { collectProcessMetrics } from '#runtime/process/process-info.ts';
+import { runProcess } from '#runtime/process/run.ts';
+import { writeSessionFile } from '#runtime/process/session-file.ts';
+import { countBuffersWithHeap, reduceMajorGcFrequency } from '#runtime/process/v8-flags.ts';
+import { version } from '#runtime/process/version.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { openFileStorage } from '#runtime/storage/files.ts';
+import { SqliteHistory } from '#runtime/storage/history/store.ts';
+import { withWebUi } from '#web/server/middleware.ts';
 import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
 import { MasterActor } from './master.ts';
 

@@ -4,11 +4,11 @@
  */
 
 import { describe, expect, test } from 'vitest';
-import { pack } from '../../protocol/core/codec.ts';
-import { formatVersions } from '../../protocol/core/formats.ts';
-import { fromMesos } from '../../protocol/resources/mesos-resources.ts';
-import type { ExplainReply } from '../../protocol/tasks/task-views.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import type { ExplainReply } from '#protocol/tasks/task-views.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started(options = {}) {

@@ -4,10 +4,10 @@
  * state. Everything that exists only while the master leads is in leadership/leadership.ts.
  */
 
-import { masterMachine } from '../../machines/scheduling/master.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Epoch } from '../../protocol/core/ids.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import { masterMachine } from '#machines/scheduling/master.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Epoch } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { AcquiredLock, ContenderHandle } from '../client/recipes/contender.ts';
 import { createElection } from '../client/recipes/election.ts';
 import { leaseRemainingMs } from '../client/session/lease.ts';

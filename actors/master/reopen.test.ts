@@ -1,7 +1,7 @@
 /** Running an ended task again under its id, on one master with a fake agent. */
 import { afterEach, expect, test } from 'vitest';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 let cluster: SmallCluster;

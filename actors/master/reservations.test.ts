@@ -1,12 +1,8 @@
 /** RESERVE and UNRESERVE by frameworks, on one master with fake agents. */
 import { describe, expect, test } from 'vitest';
-import type { AttemptId } from '../../protocol/core/ids.ts';
-import {
-  fromMesos,
-  type MesosResource,
-  toMesos,
-} from '../../protocol/resources/mesos-resources.ts';
-import { NOTHING } from '../../protocol/resources/resources.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { fromMesos, type MesosResource, toMesos } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import type { Operation } from '../framework/sdk/scheduler.ts';
 import { TestFramework } from '../framework/testing/test-framework.ts';
 import { SmallCluster } from './testing/small-cluster.ts';

@@ -1,10 +1,10 @@
 /** Task search on a real master: counts, listed rows and bulk actions agree. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { newAgentId } from '../../protocol/agents/agent-ids.ts';
-import { encode } from '../../protocol/core/codec.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import type { SearchReply, TaskRow } from '../../protocol/tasks/task-search.ts';
+import { newAgentId } from '#protocol/agents/agent-ids.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { SearchReply, TaskRow } from '#protocol/tasks/task-search.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 

@@ -5,10 +5,10 @@
 
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
-import { scaleRuns } from '../../tests/long-form.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
 function started() {

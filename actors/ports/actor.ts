@@ -9,8 +9,8 @@
  */
 
 import type { z } from 'zod';
-import type { ErrorBody } from '../../protocol/core/errors.ts';
-import type { ServiceName } from '../../protocol/nats/subjects.ts';
+import type { ErrorBody } from '#protocol/core/errors.ts';
+import type { ServiceName } from '#protocol/nats/subjects.ts';
 import type { Inspection } from './inspection.ts';
 
 export interface Actor {

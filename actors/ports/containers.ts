@@ -2,7 +2,7 @@
  * The part of a launch spec that describes its container. Implemented in
  * `runtime/agent/containers/`.
  */
-import type { DockerParameters } from '../../protocol/tasks/spec/docker-parameters.ts';
+import type { DockerParameters } from '#protocol/tasks/spec/docker-parameters.ts';
 
 /** Relative paths are inside the attempt's sandbox, where a missing source is created. */
 export interface Mount {

@@ -2,8 +2,8 @@
  * Exec: an additional command inside a running attempt, for a health check or `mesozoo exec`. It is
  * not checkpointed, and ends with the attempt or with the agent process.
  */
-import type { TerminalSize } from '../../protocol/agents/attachment.ts';
-import type { TaskSignal } from '../../protocol/tasks/spec/signals.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { LaunchFailure, LaunchSpec, Pipe, PipeHandlers } from './processes.ts';
 
 /** The command inherits the attempt's account, environment, directory, limits and mounts. */

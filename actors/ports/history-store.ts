@@ -2,7 +2,7 @@
  * The port to one master's replica of the task history: completed tasks that were removed from the
  * znode tree (decision 29).
  */
-import type { TaskState } from '../../protocol/tasks/task-states.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { SaveCallback } from './actor.ts';
 
 /** The part of a task that is retained for its idempotency key after the rest has expired. */

@@ -2,7 +2,7 @@
  * What an agent that shuts down shares with the other processes of its host. All methods return at
  * once, and the agent polls them.
  */
-import type { CatalogEntry } from '../../protocol/services/catalog.ts';
+import type { CatalogEntry } from '#protocol/services/catalog.ts';
 
 /** An instance whose end an agent awaits. */
 export interface StoppingInstance {

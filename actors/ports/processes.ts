@@ -3,11 +3,11 @@
  * and by `simulation/processes/`.
  */
 
-import type { TerminalSize } from '../../protocol/agents/attachment.ts';
-import type { OutputName, ProcessSettings } from '../../protocol/tasks/spec/process-settings.ts';
-import type { SignalTarget, TaskSignal } from '../../protocol/tasks/spec/signals.ts';
-import type { Rlimits } from '../../protocol/tasks/spec/task-limits.ts';
-import type { TaskReason } from '../../protocol/tasks/task-states.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { OutputName, ProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
+import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import type { Rlimits } from '#protocol/tasks/spec/task-limits.ts';
+import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { TcpEnds } from './actor.ts';
 import type { ContainerIdentity, ContainerSpec } from './containers.ts';
 import type { ExecHandlers, ExecProcess, ProbeResult, ProbeTarget } from './exec.ts';

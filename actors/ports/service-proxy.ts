@@ -1,5 +1,5 @@
 /** The port through which an agent configures its host's service proxy (runtime/proxy/). */
-import type { CatalogEntry, ProxyReport } from '../../protocol/services/catalog.ts';
+import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
 
 /** Ordered by epoch, and then by revision. */
 export interface CatalogVersion {

@@ -2,8 +2,8 @@
  * The port through which an agent stores, fetches and serves the files of tasks. Implemented in
  * runtime/agent/task-files/.
  */
-import type { AttemptLocation } from '../../protocol/tasks/spec/task-files.ts';
-import type { DeclaredArtifacts, TaskInfo } from '../../protocol/tasks/spec/task-info.ts';
+import type { AttemptLocation } from '#protocol/tasks/spec/task-files.ts';
+import type { DeclaredArtifacts, TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { HttpResponse } from './actor.ts';
 import type { LaunchFailure } from './processes.ts';
 import { type SandboxFiles, wrapSandboxFiles } from './sandbox-files.ts';

@@ -2,7 +2,7 @@
  * A send buffer addressed by stream offset. Bytes are stored in fixed-size blocks, however small
  * the writes are.
  */
-import { limits } from '../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 
 const BLOCK_BYTES = limits.outputChunkBytes;
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CHANNEL_WINDOW_BYTES, type ChannelMessage } from '../../protocol/agents/attachment.ts';
+import { CHANNEL_WINDOW_BYTES, type ChannelMessage } from '#protocol/agents/attachment.ts';
 import type { Pipe } from '../ports/processes.ts';
 import { ByteChannel, type ByteChannelOptions } from './byte-channel.ts';
 

@@ -8,7 +8,7 @@ import {
   CHANNEL_WINDOW_BYTES,
   type ChannelMessage,
   type ChannelMessages,
-} from '../../protocol/agents/attachment.ts';
+} from '#protocol/agents/attachment.ts';
 import type { Pipe, PipeHandlers } from '../ports/processes.ts';
 import { ByteBlocks } from './byte-blocks.ts';
 

@@ -3,10 +3,10 @@
  * replies for `gatherMs`.
  */
 
-import { type CoordReport, listSilentCoords } from '../../protocol/cluster/health.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Subjects } from '../../protocol/nats/subjects.ts';
+import { type CoordReport, listSilentCoords } from '#protocol/cluster/health.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Clock, Delivery, Logger, Subscription, Timer, Transport } from '../ports/actor.ts';
 
 export interface CoordStatusDeps {

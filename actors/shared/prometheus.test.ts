@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parsePrometheus } from '../../tests/support/prometheus.ts';
+import { parsePrometheus } from '#tests/support/prometheus.ts';
 import { formatPrometheus, toMetricFamily } from './prometheus.ts';
 
 test('numbers, labels and summaries are in Prometheus’ text format', () => {

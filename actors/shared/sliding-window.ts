@@ -2,12 +2,7 @@
  * Sliding-window sums over the last minute and the last hour, kept in rings of time buckets. Each
  * key has a set of named amounts. Times are wall times in milliseconds, as in the znodes.
  */
-import {
-  add,
-  isNothing,
-  type Quantities,
-  type Tally,
-} from '../../protocol/resources/quantities.ts';
+import { add, isNothing, type Quantities, type Tally } from '#protocol/resources/quantities.ts';
 
 export type TimeWindow = 'lastMinute' | 'lastHour';
 /** By key. */

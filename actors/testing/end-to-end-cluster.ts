@@ -3,11 +3,11 @@
  * custom executors.
  */
 
-import { readAgentMessage, readMasterMessage } from '../../protocol/agents/messages.ts';
-import { encode } from '../../protocol/core/codec.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { EXECUTOR_PATH } from '../../protocol/frameworks/executor-api.ts';
-import { hostInboxPrefix, inboxPrefixes } from '../../protocol/nats/subjects.ts';
+import { readAgentMessage, readMasterMessage } from '#protocol/agents/messages.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { EXECUTOR_PATH } from '#protocol/frameworks/executor-api.ts';
+import { hostInboxPrefix, inboxPrefixes } from '#protocol/nats/subjects.ts';
 import { AgentActor } from '../agent/agent.ts';
 import { relayThroughLeader } from '../agent/master/presence.ts';
 import type { AgentOptions } from '../agent/model/options.ts';

@@ -1,7 +1,7 @@
 /** The simulator's clock for unit tests: time passes only when the test says so. */
-import { SimulatedClock, WALL_START_MS } from '../../simulation/core/clock.ts';
-import { Lifetime } from '../../simulation/core/lifetime.ts';
-import { Scheduler } from '../../simulation/core/scheduler.ts';
+import { SimulatedClock, WALL_START_MS } from '#simulation/core/clock.ts';
+import { Lifetime } from '#simulation/core/lifetime.ts';
+import { Scheduler } from '#simulation/core/scheduler.ts';
 
 export class FakeClock extends SimulatedClock {
   /** Change it to set the wall clock, which starts at 2023-11-14T22:13:20Z. */

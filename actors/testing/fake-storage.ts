@@ -2,10 +2,10 @@
  * The simulator's disk for unit tests: the test decides when each operation completes, and how much
  * of the pending ones a crash keeps.
  */
-import { Lifetime } from '../../simulation/core/lifetime.ts';
-import { SeededRandom } from '../../simulation/core/random.ts';
-import { Scheduler } from '../../simulation/core/scheduler.ts';
-import { type Operation, SimulatedDisk } from '../../simulation/world/disk.ts';
+import { Lifetime } from '#simulation/core/lifetime.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
+import { Scheduler } from '#simulation/core/scheduler.ts';
+import { type Operation, SimulatedDisk } from '#simulation/world/disk.ts';
 import { createInMemoryAtomicFile } from '../core/in-memory-atomic-file.ts';
 import type { AtomicFileWriter, Clock, Storage } from '../ports/actor.ts';
 

@@ -2,16 +2,16 @@
  * The simulator's NATS server for unit tests, with a fixed latency and no random faults. Tests
  * inject faults through `intercept` and `setConnected`.
  */
-import { Lifetime } from '../../simulation/core/lifetime.ts';
-import { SeededRandom } from '../../simulation/core/random.ts';
+import { Lifetime } from '#simulation/core/lifetime.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import {
   type Order,
   type Sent,
   SimulatedConnection,
   type SimulatedPublishOptions,
-} from '../../simulation/network/connection.ts';
-import { type Interceptor, SimulatedServer } from '../../simulation/network/server.ts';
-import { PLAIN_NETWORK } from '../../simulation/network/settings.ts';
+} from '#simulation/network/connection.ts';
+import { type Interceptor, SimulatedServer } from '#simulation/network/server.ts';
+import { PLAIN_NETWORK } from '#simulation/network/settings.ts';
 import type { Ports } from '../ports/actor.ts';
 import { FakeClock } from './fake-clock.ts';
 import { silentLog } from './silent-log.ts';

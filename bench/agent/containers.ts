@@ -4,9 +4,9 @@
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { createTask, RESOURCES, TestAgent } from '../../tests/executors/agent.ts';
-import { IMAGE, TestEngine } from '../../tests/executors/engine.ts';
-import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
+import { createTask, RESOURCES, TestAgent } from '#tests/executors/agent.ts';
+import { IMAGE, TestEngine } from '#tests/executors/engine.ts';
+import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import type { Figure } from '../report.ts';
 
 const STARTS_MAX = 20;

@@ -2,8 +2,8 @@
  * `npm run bench -- agent`: measures an agent's cost of starting, monitoring and recovering tasks.
  */
 
-import { formatCapabilities } from '../../actors/agent/model/capabilities.ts';
-import { ProcessFixture } from '../../tests/limits/process-fixture.ts';
+import { formatCapabilities } from '#actors/agent/model/capabilities.ts';
+import { ProcessFixture } from '#tests/limits/process-fixture.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { measureContainers } from './containers.ts';

@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ProcessTable } from '../../runtime/agent/linux/process-table.ts';
-import { pause, requestJson, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
+import { ProcessTable } from '#runtime/agent/linux/process-table.ts';
+import { pause, requestJson, startCluster, type TestCluster } from '#tests/cluster/harness.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import type { Figure } from '../report.ts';
 

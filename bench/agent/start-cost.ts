@@ -5,7 +5,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { ProcessTable } from '../../runtime/agent/linux/process-table.ts';
+import { ProcessTable } from '#runtime/agent/linux/process-table.ts';
 import { collectGarbage, cpuTimeWithChildrenMs } from '../load/cpu-time.ts';
 
 /**
@@ -25,7 +25,7 @@ const keepAlive = setInterval(() => undefined, 60_000);
 const fixture =
   mode === 'plain'
     ? undefined
-    : new (await import('../../tests/limits/process-fixture.ts')).ProcessFixture();
+    : new (await import('#tests/limits/process-fixture.ts')).ProcessFixture();
 const ballast = Array.from({ length: heapMiB }, () => new Array(128 * 1024).fill(0.5));
 
 await startMany(starts);

@@ -9,8 +9,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { NatsConnection } from 'nats';
-import { treePaths } from '../../protocol/znodes/paths.ts';
-import { pause, requestJson, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { pause, requestJson, startCluster, type TestCluster } from '#tests/cluster/harness.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, measureRounds, printFigures } from '../report.ts';
 

@@ -1,5 +1,5 @@
 /** Measures the longest write outage after the leader is killed with SIGKILL. */
-import { pause } from '../../tests/cluster/harness.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import type { Contender } from './contenders/contender.ts';
 import { type LoadConnection, openConnection, type Server } from './load/connection.ts';
 import { createTemplate, setTemplate } from './load/frames.ts';

@@ -16,7 +16,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
+import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 /** Entries of node_modules that are not symlinked: Node, and those that `npm start` writes. */

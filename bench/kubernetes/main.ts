@@ -4,14 +4,10 @@
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { startCluster } from '../../tests/cluster/harness.ts';
-import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
-import { connectEtcd, type EtcdClient } from '../../tests/workloads/kubernetes/etcd-client.ts';
-import {
-  killPrograms,
-  startAdapter,
-  startEtcd,
-} from '../../tests/workloads/kubernetes/programs.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
+import { requirePrerequisites } from '#tests/prerequisites/install.ts';
+import { connectEtcd, type EtcdClient } from '#tests/workloads/kubernetes/etcd-client.ts';
+import { killPrograms, startAdapter, startEtcd } from '#tests/workloads/kubernetes/programs.ts';
 import { Histogram } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';

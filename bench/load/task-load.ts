@@ -3,13 +3,13 @@
  * event.
  */
 import { connect } from 'nats';
-import type { Login } from '../../protocol/auth/logins.ts';
-import { getLoginOwner } from '../../protocol/auth/logins.ts';
-import { getInboxPrefix } from '../../protocol/auth/owners.ts';
-import { decode } from '../../protocol/core/codec.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import type { TaskEvent } from '../../protocol/tasks/task-views.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { getLoginOwner } from '#protocol/auth/logins.ts';
+import { getInboxPrefix } from '#protocol/auth/owners.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskEvent } from '#protocol/tasks/task-views.ts';
 import { Histogram } from './histogram.ts';
 import { sendRequest } from './znode-load.ts';
 

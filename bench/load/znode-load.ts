@@ -4,9 +4,9 @@
  * clients in any language.
  */
 import { connect, type Msg, type NatsConnection } from 'nats';
-import { pack, unpack } from '../../protocol/core/codec.ts';
-import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
-import type { SessionReplies } from '../../protocol/znodes/znode-api.ts';
+import { pack, unpack } from '#protocol/core/codec.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import type { SessionReplies } from '#protocol/znodes/znode-api.ts';
 import { Histogram } from './histogram.ts';
 
 export interface ZnodeLoadOptions {

@@ -1,6 +1,6 @@
 /** Measures the time from kill -9 of a leader to the next successful write or completed task. */
 import type { NatsConnection } from 'nats';
-import { pause, requestJson, startCluster, type TestCluster } from '../../tests/cluster/harness.ts';
+import { pause, requestJson, startCluster, type TestCluster } from '#tests/cluster/harness.ts';
 import type { Figure } from '../report.ts';
 
 export async function measureFailover(options: { rounds: number }): Promise<Figure[]> {

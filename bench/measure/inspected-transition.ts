@@ -3,15 +3,15 @@
  * without the inspection port, with the port but no subscriber, and with a subscriber.
  */
 
-import { Lifecycle } from '../../actors/core/lifecycle.ts';
-import type { Clock, Transport } from '../../actors/ports/actor.ts';
-import type { Inspection } from '../../actors/ports/inspection.ts';
-import { createSubscription } from '../../actors/testing/subscription.ts';
-import { frameworkMachine } from '../../machines/scheduling/framework.ts';
-import { encode } from '../../protocol/core/codec.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { ProcessInspection } from '../../runtime/inspection/process-inspection.ts';
+import { Lifecycle } from '#actors/core/lifecycle.ts';
+import type { Clock, Transport } from '#actors/ports/actor.ts';
+import type { Inspection } from '#actors/ports/inspection.ts';
+import { createSubscription } from '#actors/testing/subscription.ts';
+import { frameworkMachine } from '#machines/scheduling/framework.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { ProcessInspection } from '#runtime/inspection/process-inspection.ts';
 import type { Figure } from '../report.ts';
 
 const TRANSITIONS = 40_000;

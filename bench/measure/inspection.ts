@@ -3,14 +3,14 @@
  * no inspection, one actor inspected in full, and a list of all actors, which receives events for
  * every task, launch and attempt.
  */
-import type { InspectStartInput } from '../../protocol/cluster/inspection-api.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { InspectionListener } from '../../runtime/inspection/listener.ts';
-import { connectTransport } from '../../runtime/nats/nats.ts';
-import { startCluster } from '../../tests/cluster/harness.ts';
+import type { InspectStartInput } from '#protocol/cluster/inspection-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { InspectionListener } from '#runtime/inspection/listener.ts';
+import { connectTransport } from '#runtime/nats/nats.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import { cpuTimeMs } from '../load/cpu-time.ts';
 import { runTaskLoad } from '../load/task-load.ts';
 import type { Figure } from '../report.ts';

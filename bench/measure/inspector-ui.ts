@@ -3,9 +3,9 @@
  * streaming events. Counts the main thread's cpu time between frames (scripts, styles, layout and
  * paint), which excludes other programs on the host.
  */
-import { launchBrowser } from '../../tests/support/browser.ts';
-import { openPage } from '../../web/testing/page.ts';
-import { manyAgents, smallCluster, traffic } from '../../web/testing/scenarios.ts';
+import { launchBrowser } from '#tests/support/browser.ts';
+import { openPage } from '#web/testing/page.ts';
+import { manyAgents, smallCluster, traffic } from '#web/testing/scenarios.ts';
 import type { Figure } from '../report.ts';
 
 const actors = 200;

@@ -3,8 +3,8 @@
  * and as `local`, which is not checked. The two alternate on one cluster, and swap order each
  * round.
  */
-import type { Login } from '../../protocol/auth/logins.ts';
-import { startCluster } from '../../tests/cluster/harness.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import { connectLoad, runTaskLoad } from '../load/task-load.ts';
 import { sendRequest } from '../load/znode-load.ts';
 import type { Figure } from '../report.ts';

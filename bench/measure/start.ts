@@ -2,7 +2,7 @@
  * Measures the time from process start until a coord and a master are elected and all agents have
  * registered.
  */
-import { startCluster } from '../../tests/cluster/harness.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import type { Figure } from '../report.ts';
 
 export async function measureStart(options: { rounds: number }): Promise<Figure[]> {

@@ -2,7 +2,7 @@
  * Measures tasks on the no-op executor, from submission until the final state is durable in the
  * tree.
  */
-import { startCluster } from '../../tests/cluster/harness.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import { runTaskLoad } from '../load/task-load.ts';
 import type { Figure } from '../report.ts';
 

@@ -1,5 +1,5 @@
 /** Rates and latencies of the znode API over NATS. */
-import { startCluster } from '../../tests/cluster/harness.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import { runZnodeLoad, type ZnodeLoadOptions } from '../load/znode-load.ts';
 import type { Figure } from '../report.ts';
 

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { RecordReader } from '../../protocol/mesos/codec/recordio.ts';
-import type { Mesos } from '../../protocol/mesos/messages.ts';
+import { RecordReader } from '#protocol/mesos/codec/recordio.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 
 const CONNECTIONS = 64;
 /** Amount of cpus and of memory per task. */

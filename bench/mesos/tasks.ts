@@ -2,7 +2,7 @@
  * Measures cpu time per task from launch to acknowledged completion, summed over the cluster's
  * processes and excluding the client.
  */
-import { startCluster } from '../../tests/cluster/harness.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import { withDescendants } from '../coord/process-tree.ts';
 import { cpuTimeWithChildrenMs } from '../load/cpu-time.ts';
 import { runTaskLoad } from '../load/task-load.ts';

@@ -6,7 +6,7 @@
  * The model has no users, so they are drawn independently of everything else, and a job's name is
  * its size. Real users repeat their jobs, so predictions are worse here than on a real trace.
  */
-import { SeededRandom } from '../../simulation/core/random.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import type { Job, Trace } from './trace.ts';
 
 const CPUS = 128;

@@ -8,7 +8,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { policyNames } from '../../actors/master/scheduling/policies/contract.ts';
+import { policyNames } from '#actors/master/scheduling/policies/contract.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { printTable } from '../report.ts';

@@ -2,12 +2,12 @@
  * The master's ledger and allocator as a scheduler for traces. A job is a gang on agents of eight
  * cpus, and each group of users has a role with default settings. Nothing is preempted.
  */
-import { Allocator } from '../../actors/master/scheduling/allocator/allocator.ts';
-import { type Allocation, Ledger } from '../../actors/master/scheduling/ledger/ledger.ts';
-import type { PolicyName } from '../../actors/master/scheduling/policies/contract.ts';
-import { policies } from '../../actors/master/scheduling/policies/policies.ts';
-import { Roles } from '../../actors/master/scheduling/roles/roles.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../protocol/core/ids.ts';
+import { Allocator } from '#actors/master/scheduling/allocator/allocator.ts';
+import { type Allocation, Ledger } from '#actors/master/scheduling/ledger/ledger.ts';
+import type { PolicyName } from '#actors/master/scheduling/policies/contract.ts';
+import { policies } from '#actors/master/scheduling/policies/policies.ts';
+import { Roles } from '#actors/master/scheduling/roles/roles.ts';
+import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import { hasSucceeded, type TraceScheduler } from './replay.ts';
 import { getDurationSeconds, type Job, type Trace } from './trace.ts';
 

@@ -1,6 +1,6 @@
 /** The short form of `npm run bench -- policies`. Time is virtual, so the results are exact. */
 import { expect, test } from 'vitest';
-import { policyNames } from '../../actors/master/scheduling/policies/contract.ts';
+import { policyNames } from '#actors/master/scheduling/policies/contract.ts';
 import { createEasy } from './easy.ts';
 import { generateTrace } from './lublin.ts';
 import { createOurs } from './ours.ts';

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { pause } from '../../tests/cluster/harness.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import { readUsage } from '../idle/process-usage.ts';
 import { readOptions } from '../options.ts';
 import type { Figure } from '../report.ts';

@@ -1,11 +1,11 @@
 /** `npm run bench -- failover --compose`: the failover in the containers of docker-compose.yml. */
 import type { NatsConnection } from 'nats';
-import { ContainerCluster } from '../../tests/chaos/compose/cluster.ts';
-import type { Service } from '../../tests/chaos/compose/service.ts';
-import { pause } from '../../tests/cluster/harness.ts';
-import { registerInterruptCleanup } from '../../tests/cluster/interrupt-cleanup.ts';
-import { openDocker } from '../../tests/prerequisites/docker.ts';
-import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
+import { ContainerCluster } from '#tests/chaos/compose/cluster.ts';
+import type { Service } from '#tests/chaos/compose/service.ts';
+import { pause } from '#tests/cluster/harness.ts';
+import { registerInterruptCleanup } from '#tests/cluster/interrupt-cleanup.ts';
+import { openDocker } from '#tests/prerequisites/docker.ts';
+import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { type Figure, measureRounds } from '../report.ts';
 import { submitProbe, waitFor } from './measured-cluster.ts';
 

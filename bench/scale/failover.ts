@@ -2,8 +2,8 @@
  * `npm run bench -- failover`: the time from a fault of the leading master to the start of the next
  * task's process, with default settings.
  */
-import { pause } from '../../tests/cluster/harness.ts';
-import { Relay } from '../../tests/support/relay.ts';
+import { pause } from '#tests/cluster/harness.ts';
+import { Relay } from '#tests/support/relay.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { type MeasuredCluster, waitFor } from './measured-cluster.ts';

@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { closeSync, existsSync, globSync, openSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { connect, type NatsConnection, NatsError } from 'nats';
-import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
-import { END_TASKS_SIGNAL } from '../../runtime/agent/host/shutdown-report.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { pause, requestJson } from '../../tests/cluster/harness.ts';
-import { registerInterruptCleanup } from '../../tests/cluster/interrupt-cleanup.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { END_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { pause, requestJson } from '#tests/cluster/harness.ts';
+import { registerInterruptCleanup } from '#tests/cluster/interrupt-cleanup.ts';
 import { type ReleaseCluster, startRelease } from '../services/release-cluster.ts';
 
 const RESEND_MS = 20;

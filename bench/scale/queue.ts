@@ -3,8 +3,8 @@
  * servers' memory, `mesozoo ps`, and a failover to a warm standby. Each measurement has a time
  * limit, so that the run ends even if a release cannot bear the load.
  */
-import { defaultTiming } from '../../actors/master/config/options.ts';
-import { pause } from '../../tests/cluster/harness.ts';
+import { defaultTiming } from '#actors/master/config/options.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import { readUsage } from '../idle/process-usage.ts';
 import { readOptions } from '../options.ts';
 import type { Figure } from '../report.ts';

@@ -1,7 +1,7 @@
 /** Runs a benchmark on this checkout and the previous release, and prints the figures side by side. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildEarlierRelease, PREVIOUS_RELEASE } from '../../tests/operations/releases/build.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { MeasuredCluster } from './measured-cluster.ts';
 

@@ -3,16 +3,16 @@
  * resource accounting.
  */
 
-import { Allocator } from '../../actors/master/scheduling/allocator/allocator.ts';
+import { Allocator } from '#actors/master/scheduling/allocator/allocator.ts';
 import {
   type AllocateOptions,
   PLACEMENTS_PER_TURN,
-} from '../../actors/master/scheduling/allocator/rounds.ts';
-import { type Allocation, Ledger } from '../../actors/master/scheduling/ledger/ledger.ts';
-import type { PolicyName } from '../../actors/master/scheduling/policies/contract.ts';
-import { policies } from '../../actors/master/scheduling/policies/policies.ts';
-import { Roles } from '../../actors/master/scheduling/roles/roles.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../protocol/core/ids.ts';
+} from '#actors/master/scheduling/allocator/rounds.ts';
+import { type Allocation, Ledger } from '#actors/master/scheduling/ledger/ledger.ts';
+import type { PolicyName } from '#actors/master/scheduling/policies/contract.ts';
+import { policies } from '#actors/master/scheduling/policies/policies.ts';
+import { Roles } from '#actors/master/scheduling/roles/roles.ts';
+import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import { threadCpuMs } from '../load/cpu-time.ts';
 
 export interface ClusterSize {

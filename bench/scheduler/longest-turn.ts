@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { HISTORY_FILE, HistoryDatabase } from '../../runtime/storage/history/database.ts';
-import { SqliteHistory } from '../../runtime/storage/history/store.ts';
+import { HISTORY_FILE, HistoryDatabase } from '#runtime/storage/history/database.ts';
+import { SqliteHistory } from '#runtime/storage/history/store.ts';
 import { MeasuredCluster } from './measured-cluster.ts';
 import { printLongestTurns } from './turn-recorder.ts';
 

@@ -5,8 +5,8 @@
  * inflates even cpu time, because caches are shared.
  */
 
-import { type PolicyName, policyNames } from '../../actors/master/scheduling/policies/contract.ts';
-import { reduceMajorGcFrequency } from '../../runtime/process/v8-flags.ts';
+import { type PolicyName, policyNames } from '#actors/master/scheduling/policies/contract.ts';
+import { reduceMajorGcFrequency } from '#runtime/process/v8-flags.ts';
 import { collectGarbage, measureCpuMs } from '../load/cpu-time.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';

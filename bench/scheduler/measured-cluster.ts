@@ -1,10 +1,10 @@
 /** The masters' test cluster, with a measurement of the leader's turns in cpu time. */
-import { deriveTaskId } from '../../actors/framework/tasks/model/identity.ts';
-import type { FakeAgent } from '../../actors/master/testing/fake-agent.ts';
-import { type RunningMaster, SmallCluster } from '../../actors/master/testing/small-cluster.ts';
-import type { HistoryStore } from '../../actors/ports/history-store.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { encode } from '../../protocol/core/codec.ts';
+import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
+import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
+import { type RunningMaster, SmallCluster } from '#actors/master/testing/small-cluster.ts';
+import type { HistoryStore } from '#actors/ports/history-store.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { encode } from '#protocol/core/codec.ts';
 import { getTurnMs, recordTurns } from './turn-recorder.ts';
 
 /** The master is quiet once it has written nothing for this long, in virtual time. */

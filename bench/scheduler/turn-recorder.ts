@@ -4,7 +4,7 @@
  */
 import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { setTimeout as pause } from 'node:timers/promises';
-import { Host } from '../../actors/core/host.ts';
+import { Host } from '#actors/core/host.ts';
 import { threadCpuMs } from '../load/cpu-time.ts';
 
 /** One read from a socket returns a limited number of messages, and a turn follows. */

@@ -1,5 +1,5 @@
 /** What the scenarios need from a cluster of three agents that runs one service behind a proxy. */
-import { pause } from '../../tests/cluster/harness.ts';
+import { pause } from '#tests/cluster/harness.ts';
 
 export interface Release {
   /** `bad` never passes its check. */

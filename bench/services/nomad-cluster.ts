@@ -1,7 +1,7 @@
 /** Configures and starts one Nomad server, three clients and Traefik, all on loopback. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { reservePort } from '../../tests/support/nats-server.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { TASK_PORTS, waitFor } from './contender.ts';
 import type { Processes } from './nomad-processes.ts';
 

@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { registerInterruptCleanup } from '../../tests/cluster/interrupt-cleanup.ts';
+import { registerInterruptCleanup } from '#tests/cluster/interrupt-cleanup.ts';
 import { waitFor } from './contender.ts';
 
 /** As root, the three clients would share one cgroup tree, and leave cgroups and mounts behind. */

@@ -1,6 +1,6 @@
 /** Nomad with its own service discovery and Traefik, driven through Nomad's HTTP API. */
 import { readFileSync } from 'node:fs';
-import { ensureCondaProgram } from '../../tests/support/conda.ts';
+import { ensureCondaProgram } from '#tests/support/conda.ts';
 import { type Contender, waitFor } from './contender.ts';
 import { CLIENTS, startNomadAgents, startTraefik } from './nomad-cluster.ts';
 import { Processes } from './nomad-processes.ts';

@@ -1,9 +1,9 @@
 /** mesozoo with default settings: three coords, two masters and three agents. */
-import type { ConfigChangeReply } from '../../protocol/services/config-api.ts';
-import type { ServiceInput } from '../../protocol/services/service-spec.ts';
-import type { ServiceChangeReply, ServiceStatus } from '../../protocol/services/service-views.ts';
-import { requestJson, startCluster } from '../../tests/cluster/harness.ts';
-import { reservePort } from '../../tests/support/nats-server.ts';
+import type { ConfigChangeReply } from '#protocol/services/config-api.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import type { ServiceChangeReply, ServiceStatus } from '#protocol/services/service-views.ts';
+import { requestJson, startCluster } from '#tests/cluster/harness.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { type Contender, TASK_PORTS, waitFor } from './contender.ts';
 
 const name = 'web';

@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ServiceInput } from '../../protocol/services/service-spec.ts';
-import { registerInterruptCleanup } from '../../tests/cluster/interrupt-cleanup.ts';
-import { reservePortOffset } from '../../tests/support/nats-server.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { registerInterruptCleanup } from '#tests/cluster/interrupt-cleanup.ts';
+import { reservePortOffset } from '#tests/support/nats-server.ts';
 import { type CommandCost, runProgram } from '../tasks/contenders/run-command.ts';
 
 export interface ReleaseCluster {

@@ -1,6 +1,6 @@
 /** The scenarios. They run in this order on one cluster, and each begins with three instances. */
 import assert from 'node:assert/strict';
-import { pause } from '../../tests/cluster/harness.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import { runProgram } from '../tasks/contenders/run-command.ts';
 import { type Contender, type Release, waitFor } from './contender.ts';
 import { SteadyClient } from './steady-client.ts';

@@ -11,11 +11,11 @@ import { execFile } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ensureJar } from '../../cli/spark/jar.ts';
-import { startCluster } from '../../tests/cluster/harness.ts';
-import { requirePrerequisites } from '../../tests/prerequisites/install.ts';
-import { startStandalone } from '../../tests/workloads/spark/differential/standalone.ts';
-import { ensureSpark, SPARK_4 } from '../../tests/workloads/spark/distribution.ts';
+import { ensureJar } from '#cli/spark/jar.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
+import { requirePrerequisites } from '#tests/prerequisites/install.ts';
+import { startStandalone } from '#tests/workloads/spark/differential/standalone.ts';
+import { ensureSpark, SPARK_4 } from '#tests/workloads/spark/distribution.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 

@@ -3,9 +3,9 @@
  * or resent after a timeout.
  */
 import { connect, type ServiceStats } from 'nats';
-import { listTasks } from '../../cli/tasks/lookup.ts';
-import { taskStates } from '../../protocol/tasks/task-states.ts';
-import { connectCluster } from '../../runtime/nats/client-connection.ts';
+import { listTasks } from '#cli/tasks/lookup.ts';
+import { taskStates } from '#protocol/tasks/task-states.ts';
+import { connectCluster } from '#runtime/nats/client-connection.ts';
 import type { Figure } from '../report.ts';
 import { runCommand, withJob } from './contenders/run-command.ts';
 

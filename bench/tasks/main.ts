@@ -7,7 +7,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startCluster } from '../../tests/cluster/harness.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, measureRounds, printFigures } from '../report.ts';
 import { measureBusySubmissions } from './busy-submissions.ts';

@@ -1,9 +1,9 @@
 /** Measures how long the CLI takes to submit a job file of 500 tasks, as in a parameter sweep. */
 
-import { listTasks } from '../../cli/tasks/lookup.ts';
-import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
-import { connectCluster } from '../../runtime/nats/client-connection.ts';
-import { pause } from '../../tests/cluster/harness.ts';
+import { listTasks } from '#cli/tasks/lookup.ts';
+import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
+import { connectCluster } from '#runtime/nats/client-connection.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import type { Figure } from '../report.ts';
 import { type CommandCost, runCommand, withJob } from './contenders/run-command.ts';
 

@@ -1,8 +1,8 @@
 /** Fills a cluster with tasks of many names and roles. The first `ended` finish and move to the history; the rest stay queued. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { sendRequest } from '../load/znode-load.ts';
 
 const OUTSTANDING = 500;

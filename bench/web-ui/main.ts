@@ -5,8 +5,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import type { Browser, Page } from 'puppeteer-core';
-import { longMasterSessionEnv, startCluster } from '../../tests/cluster/harness.ts';
-import { launchBrowser } from '../../tests/support/browser.ts';
+import { longMasterSessionEnv, startCluster } from '#tests/cluster/harness.ts';
+import { launchBrowser } from '#tests/support/browser.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { fill, requestTasks } from './fill.ts';

@@ -3,7 +3,7 @@
  * TAB.
  */
 import { Argument, type Command } from 'commander';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { completionScripts, type Shell, shells } from '../completion/scripts.ts';
 import { escapeForShell, splitShellWords } from '../completion/shell-words.ts';
 import { type SourceResult, sources } from '../completion/sources.ts';

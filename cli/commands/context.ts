@@ -4,8 +4,8 @@
  */
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { type Credentials, readServers } from '../../runtime/nats/servers.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { type Credentials, readServers } from '#runtime/nats/servers.ts';
 import { resolveAddress } from '../core/config/address.ts';
 import {
   readConfigFile,

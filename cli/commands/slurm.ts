@@ -1,8 +1,8 @@
 /** `mesozoo slurm COMMAND`, which the scripts in cli/slurm/bin/ call. See docs/guides/slurm.md. */
 import type { Command } from 'commander';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
-import { version } from '../../runtime/process/version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
+import { version } from '#runtime/process/version.ts';
 import { abbreviateTaskIds } from '../core/abbreviate.ts';
 import { exitCodes, formatError } from '../core/exit-codes.ts';
 import { addClusterOptions, getOption, resolveClusterOptions } from '../core/options.ts';

@@ -1,10 +1,10 @@
 /** `mesozoo spark jar` and `mesozoo spark submit`. See docs/guides/spark.md. */
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import type { Login } from '../../protocol/auth/logins.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { ClusterAddress } from '../../runtime/nats/client-connection.ts';
-import { encodeCaData } from '../../runtime/net/tls/ca-data.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { ClusterAddress } from '#runtime/nats/client-connection.ts';
+import { encodeCaData } from '#runtime/net/tls/ca-data.ts';
 import type { Context } from '../core/context.ts';
 import { addClusterOptions, resolveClusterOptions } from '../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../core/run-command.ts';

@@ -3,21 +3,21 @@
  * or the shell.
  */
 
-import type { UserReplies } from '../../protocol/auth/user-api.ts';
-import type { AgentReplies } from '../../protocol/cluster/agent-api.ts';
-import type { ClusterState, Metrics } from '../../protocol/cluster/cluster-api.ts';
-import { actorKinds } from '../../protocol/cluster/inspection-api.ts';
-import type { RoleReplies } from '../../protocol/cluster/role-api.ts';
-import type { VolumeReplies } from '../../protocol/cluster/volume-api.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import type { ConfigReplies } from '../../protocol/services/config-api.ts';
-import type { ServiceReplies } from '../../protocol/services/service-api.ts';
-import type { CronReplies } from '../../protocol/tasks/cron-api.ts';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
-import { formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
-import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { UserReplies } from '#protocol/auth/user-api.ts';
+import type { AgentReplies } from '#protocol/cluster/agent-api.ts';
+import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
+import { actorKinds } from '#protocol/cluster/inspection-api.ts';
+import type { RoleReplies } from '#protocol/cluster/role-api.ts';
+import type { VolumeReplies } from '#protocol/cluster/volume-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ConfigReplies } from '#protocol/services/config-api.ts';
+import type { ServiceReplies } from '#protocol/services/service-api.ts';
+import type { CronReplies } from '#protocol/tasks/cron-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { ZnodeReplies } from '#protocol/znodes/znode-api.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { readConfigFile, resolveConfigPath } from '../core/config/config-file.ts';
 import { formatState } from '../format/labels.ts';
 import type { Candidate, CompletionTarget } from './target.ts';

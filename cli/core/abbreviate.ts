@@ -1,13 +1,13 @@
 /** Rewrites the ids in a master's message as task numbers and agent names, which it looks up over NATS. */
 
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import {
   type KnownTasks,
   listTaskIds,
   replaceIds,
   replaceTaskIds,
-} from '../../protocol/tasks/text/abbreviate.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+} from '#protocol/tasks/text/abbreviate.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { orUndefined } from './cluster-status.ts';
 
 /** The lookup is cosmetic, so it must not delay the message for long. */

@@ -1,11 +1,11 @@
 /** Resolves a command-line argument to an agent: by id, hostname, name or id prefix. */
 
-import { getAgentName } from '../../protocol/agents/agent-ids.ts';
-import type { AgentEntry, AgentReplies } from '../../protocol/cluster/agent-api.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { didYouMean } from '../../runtime/basics/suggest.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { AgentEntry, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { didYouMean } from '#runtime/basics/suggest.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 const POLL_INTERVAL_MS = 250;
 

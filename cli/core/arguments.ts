@@ -1,14 +1,14 @@
 /** Parsers for option values. Each throws InvalidArgumentError with an example of a valid value. */
 
 import { InvalidArgumentError } from 'commander';
-import { type TaskState, taskStates } from '../../protocol/tasks/task-states.ts';
+import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import {
   parseMebibytes,
   parseSeconds,
   SIZE_EXPECTED,
   TIME_EXPECTED,
-} from '../../protocol/tasks/text/parse-values.ts';
-import { didYouMean } from '../../runtime/basics/suggest.ts';
+} from '#protocol/tasks/text/parse-values.ts';
+import { didYouMean } from '#runtime/basics/suggest.ts';
 import { formatState } from '../format/labels.ts';
 
 export function parseNumber(text: string): number {

@@ -3,15 +3,15 @@
  * from the znode tree.
  */
 
-import type { ClusterState, Metrics } from '../../protocol/cluster/cluster-api.ts';
-import { assessHealth, type CoordReport, type Health } from '../../protocol/cluster/health.ts';
-import { isOlderMinorRelease } from '../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
-import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
-import type { Connection, RequestOptions } from '../../runtime/nats/client-connection.ts';
-import { queryCoords } from '../../supervisor/coords/members.ts';
-import type { ProcessRelease } from '../../supervisor/upgrade/upgrade.ts';
+import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
+import { assessHealth, type CoordReport, type Health } from '#protocol/cluster/health.ts';
+import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import type { ZnodeReplies } from '#protocol/znodes/znode-api.ts';
+import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
+import { queryCoords } from '#supervisor/coords/members.ts';
+import type { ProcessRelease } from '#supervisor/upgrade/upgrade.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 
 /** A master, as described by the MasterInfo in its election znode. */

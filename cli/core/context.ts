@@ -3,7 +3,7 @@
  * handlers.
  */
 
-import type { ClusterAddress, Connection } from '../../runtime/nats/client-connection.ts';
+import type { ClusterAddress, Connection } from '#runtime/nats/client-connection.ts';
 
 export interface Output {
   write(text: string | Uint8Array, onFlushed?: () => void): unknown;

@@ -1,7 +1,7 @@
 /** Exit codes of the command line, and the error messages that go with them. */
 import { CommanderError, InvalidArgumentError } from 'commander';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { NoConnectionError } from '../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { NoConnectionError } from '#runtime/nats/client-connection.ts';
 
 export const exitCodes = { ok: 0, failed: 1, usage: 2, noConnection: 3, degraded: 4 } as const;
 

@@ -2,9 +2,9 @@
  * A permission check for commands that only subscribe. NATS would reject the subscription silently,
  * and the command would hang.
  */
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import type { UserReplies } from '../../protocol/auth/user-api.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { UserReplies } from '#protocol/auth/user-api.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 /** The user `local` is always an operator, so that case needs no leading master. */
 export async function isOperator({ owner, request, subjects }: Connection): Promise<boolean> {

@@ -1,6 +1,6 @@
-import type { RoleReplies, RoleView } from '../../protocol/cluster/role-api.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { RoleReplies, RoleView } from '#protocol/cluster/role-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 /** Lists all roles, following pagination. */
 export async function listRoles({ request, subjects }: Connection): Promise<readonly RoleView[]> {

@@ -1,7 +1,7 @@
 /** Runs a command with a cluster connection, which is always closed afterwards. */
 
 import type { Command } from 'commander';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { abbreviateTaskIds } from './abbreviate.ts';
 import { type Context, createContext, type Platform } from './context.ts';
 import { resolveClusterOptions } from './options.ts';

@@ -1,9 +1,9 @@
 /** How task states and agents appear in the commands' text output. */
 
 import { styleText } from 'node:util';
-import { getAgentName } from '../../protocol/agents/agent-ids.ts';
-import type { TaskState } from '../../protocol/tasks/task-states.ts';
-import { formatStateName } from '../../protocol/tasks/text/task-label.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import { formatStateName } from '#protocol/tasks/text/task-label.ts';
 
 const stateColours: Partial<Record<TaskState, Parameters<typeof styleText>[0]>> = {
   TASK_RUNNING: 'green',

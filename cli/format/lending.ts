@@ -1,5 +1,5 @@
 /** Shows what agents lend to revocable tasks. */
-import type { AgentView } from '../../protocol/cluster/cluster-api.ts';
+import type { AgentView } from '#protocol/cluster/cluster-api.ts';
 import { type Column, formatNumber } from './table.ts';
 
 type Row = Pick<AgentView, 'lending'>;

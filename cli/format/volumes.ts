@@ -1,8 +1,8 @@
 /** The table of `volume ls`, which `service status` shows too. */
-import { getAgentName } from '../../protocol/agents/agent-ids.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import type { VolumeView } from '../../protocol/cluster/volume-api.ts';
-import { formatMebibytes } from '../../protocol/core/format.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import { formatMebibytes } from '#protocol/core/format.ts';
 import { formatTable } from './table.ts';
 
 export function formatVolumesTable(volumes: readonly VolumeView[]): string {

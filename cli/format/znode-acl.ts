@@ -2,9 +2,9 @@
  * Parses and formats ACL entries in the syntax of ZooKeeper's command line:
  * `scheme:id:permissions`.
  */
-import { digestId } from '../../actors/client/system-acl.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { type AclEntry, permissions } from '../../protocol/znodes/operations.ts';
+import { digestId } from '#actors/client/system-acl.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { type AclEntry, permissions } from '#protocol/znodes/operations.ts';
 
 const letters = [
   ['c', permissions.create],

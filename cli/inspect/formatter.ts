@@ -4,10 +4,10 @@
  */
 
 import { styleText } from 'node:util';
-import type { InspectedEvent, InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
-import { statePath } from '../../protocol/cluster/state-path.ts';
-import { formatDuration } from '../../protocol/core/format.ts';
-import { PROCESS_SILENT } from '../../runtime/inspection/listener.ts';
+import type { InspectedEvent, InspectionEvent } from '#protocol/cluster/inspection-api.ts';
+import { statePath } from '#protocol/cluster/state-path.ts';
+import { formatDuration } from '#protocol/core/format.ts';
+import { PROCESS_SILENT } from '#runtime/inspection/listener.ts';
 import { sanitize } from '../format/sanitize.ts';
 import { formatLocalClock } from '../format/times.ts';
 

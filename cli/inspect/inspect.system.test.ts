@@ -3,8 +3,8 @@
 import { createInspectorServer } from '@statelyai/inspect/server';
 import { describe, expect, it, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
-import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
-import { reservePort } from '../../tests/support/nats-server.ts';
+import type { InspectionEvent } from '#protocol/cluster/inspection-api.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { FakeCluster, taskView } from '../testing/fake-cluster.ts';
 import { InspectionFormatter } from './formatter.ts';
 

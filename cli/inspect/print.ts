@@ -1,6 +1,6 @@
 /** `mesozoo inspect [ACTOR]`: prints one line per event until Ctrl-C. */
-import type { InspectionTarget } from '../../protocol/cluster/inspection-api.ts';
-import { InspectionListener } from '../../runtime/inspection/listener.ts';
+import type { InspectionTarget } from '#protocol/cluster/inspection-api.ts';
+import { InspectionListener } from '#runtime/inspection/listener.ts';
 import { type Context, waitForInterrupt } from '../core/context.ts';
 import { signalToExitCode } from '../core/exit-codes.ts';
 import { sanitize } from '../format/sanitize.ts';

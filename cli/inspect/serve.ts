@@ -2,9 +2,9 @@
 
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { openHttpTls } from '../../runtime/net/http/tls-identity.ts';
-import { version } from '../../runtime/process/version.ts';
-import { serveInspection } from '../../web/server/inspector-server.ts';
+import { openHttpTls } from '#runtime/net/http/tls-identity.ts';
+import { version } from '#runtime/process/version.ts';
+import { serveInspection } from '#web/server/inspector-server.ts';
 import { type Context, waitForInterrupt } from '../core/context.ts';
 import { signalToExitCode } from '../core/exit-codes.ts';
 

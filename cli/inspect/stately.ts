@@ -1,11 +1,11 @@
 /** `mesozoo inspect --stately URL`: sends the events to a receiver of Stately's inspector, until Ctrl-C. */
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
-import type { InspectionTarget } from '../../protocol/cluster/inspection-api.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { InspectionListener } from '../../runtime/inspection/listener.ts';
-import { Feed } from '../../web/server/inspector/feed.ts';
-import { StatelyFilter, toStatelyLeases } from '../../web/server/inspector/stately.ts';
+import type { InspectionTarget } from '#protocol/cluster/inspection-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { InspectionListener } from '#runtime/inspection/listener.ts';
+import { Feed } from '#web/server/inspector/feed.ts';
+import { StatelyFilter, toStatelyLeases } from '#web/server/inspector/stately.ts';
 import { type Context, waitForInterrupt } from '../core/context.ts';
 import { signalToExitCode } from '../core/exit-codes.ts';
 import { sanitize } from '../format/sanitize.ts';

@@ -1,7 +1,7 @@
 /** The commands that act on all services of a file. */
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { sortByDependencies } from '../../protocol/services/dependency-order.ts';
-import type { ServiceInput } from '../../protocol/services/service-spec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { sortByDependencies } from '#protocol/services/dependency-order.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { Context, Interrupt } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import type { ServiceFile } from './file/service-file.ts';

@@ -1,10 +1,10 @@
 /** Waits for the outcome of a change to a service. Progress goes to stderr, and the result to stdout. */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type {
   DeploymentView,
   ServiceChangeReply,
   ServiceStatus,
-} from '../../protocol/services/service-views.ts';
+} from '#protocol/services/service-views.ts';
 import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import type { Stream } from '../tasks/stream.ts';

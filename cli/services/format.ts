@@ -1,10 +1,10 @@
 /** How services, deployments and plans appear in text output. */
 
 import { styleText } from 'node:util';
-import { getAgentName } from '../../protocol/agents/agent-ids.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { formatDuration } from '../../protocol/core/format.ts';
-import { formatProxiedPorts, listProxiedPorts } from '../../protocol/services/ports.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { formatDuration } from '#protocol/core/format.ts';
+import { formatProxiedPorts, listProxiedPorts } from '#protocol/services/ports.ts';
 import type {
   DeploymentState,
   DeploymentView,
@@ -16,8 +16,8 @@ import type {
   ServiceState,
   ServiceStatus,
   ServiceSummary,
-} from '../../protocol/services/service-views.ts';
-import { replaceIds } from '../../protocol/tasks/text/abbreviate.ts';
+} from '#protocol/services/service-views.ts';
+import { replaceIds } from '#protocol/tasks/text/abbreviate.ts';
 import { sanitize } from '../format/sanitize.ts';
 import { type Column, formatPairs, formatPercent, formatTable } from '../format/table.ts';
 import { formatLocalTime } from '../format/times.ts';

@@ -1,18 +1,18 @@
 /** How the ends of instances, and the services that need attention, appear in text output. */
-import { getAgentName } from '../../protocol/agents/agent-ids.ts';
-import { formatDuration } from '../../protocol/core/format.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { formatDuration } from '#protocol/core/format.ts';
 import {
   formatCondition,
   formatEnd,
   groupByCondition,
   selectEnds,
-} from '../../protocol/services/service-alerts.ts';
+} from '#protocol/services/service-alerts.ts';
 import type {
   InstanceEnd,
   ServiceStatus,
   ServiceSummary,
-} from '../../protocol/services/service-views.ts';
-import { replaceIds } from '../../protocol/tasks/text/abbreviate.ts';
+} from '#protocol/services/service-views.ts';
+import { replaceIds } from '#protocol/tasks/text/abbreviate.ts';
 import { formatTable } from '../format/table.ts';
 
 const ALERTS_MAX = 10;

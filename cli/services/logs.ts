@@ -1,13 +1,9 @@
 /** Reads and follows the output of a service's instances, line by line. */
 import { setMaxListeners } from 'node:events';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { formatDuration } from '../../protocol/core/format.ts';
-import { formatEnd } from '../../protocol/services/service-alerts.ts';
-import type {
-  InstanceEnd,
-  InstanceView,
-  ServiceStatus,
-} from '../../protocol/services/service-views.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatDuration } from '#protocol/core/format.ts';
+import { formatEnd } from '#protocol/services/service-alerts.ts';
+import type { InstanceEnd, InstanceView, ServiceStatus } from '#protocol/services/service-views.ts';
 import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { followTask, type Stream } from '../tasks/stream.ts';

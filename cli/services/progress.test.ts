@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { ServiceCluster } from '../../actors/framework/services/testing/service-cluster.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { ServiceCluster } from '#actors/framework/services/testing/service-cluster.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Context } from '../core/context.ts';
 import { ProgressReporter } from './progress.ts';
 

@@ -1,12 +1,12 @@
 /** Reports the changes between successive statuses of a service, as lines on stderr. */
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { formatDuration } from '../../protocol/core/format.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatDuration } from '#protocol/core/format.ts';
 import type {
   DeploymentState,
   InstanceView,
   ServiceStatus,
-} from '../../protocol/services/service-views.ts';
-import { formatForcedKill } from '../../protocol/services/stop-policy.ts';
+} from '#protocol/services/service-views.ts';
+import { formatForcedKill } from '#protocol/services/stop-policy.ts';
 import type { Context } from '../core/context.ts';
 import {
   formatIndexes,

@@ -1,9 +1,9 @@
 /** The requests of `mesozoo service` and `mesozoo config`, which continue after a change of leader. */
 import type { z } from 'zod';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { EndpointName, MasterReply, masterEndpoints } from '../../protocol/nats/endpoints.ts';
-import type { ServiceStatus } from '../../protocol/services/service-views.ts';
-import type { RequestOptions } from '../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { EndpointName, MasterReply, masterEndpoints } from '#protocol/nats/endpoints.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import type { RequestOptions } from '#runtime/nats/client-connection.ts';
 import type { Context } from '../core/context.ts';
 import { signalToExitCode } from '../core/exit-codes.ts';
 

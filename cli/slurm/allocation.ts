@@ -2,9 +2,9 @@
  * Computes a Slurm job's allocation: the number of nodes, their constraints, and the resources per
  * node. A node is an agent.
  */
-import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import type { Constraint } from '../../protocol/resources/constraints.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
 import { failUsage } from './command.ts';
 import { featureExpression, hasFeature, toConstraint } from './features.ts';
 import { Options, type Reader } from './getopt.ts';

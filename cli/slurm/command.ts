@@ -1,8 +1,8 @@
 /** The interface of a Slurm command, and the context that it runs with. */
 import { join } from 'node:path';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { Platform } from '../core/context.ts';
 import type { Options, Syntax } from './getopt.ts';
 

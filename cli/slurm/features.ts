@@ -1,5 +1,5 @@
 /** Translates the feature expression of `--constraint` into placement constraints. */
-import type { Constraint } from '../../protocol/resources/constraints.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { Reader } from './getopt.ts';
 
 /** Conjunctive normal form: a node needs one feature of each clause. */

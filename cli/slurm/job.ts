@@ -1,12 +1,12 @@
 /** A task as a Slurm job, however it was submitted: one row of squeue or sacct. */
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { getArrayIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
-import { fillPattern } from '../../protocol/tasks/spec/file-patterns.ts';
-import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
-import type { AttemptView, ExplainReply, TaskView } from '../../protocol/tasks/task-views.ts';
-import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { getArrayIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { fillPattern } from '#protocol/tasks/spec/file-patterns.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
+import type { AttemptView, ExplainReply, TaskView } from '#protocol/tasks/task-views.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { getAllocation } from '../tasks/allocation.ts';
 import { matchesNodeName, toNodeNames } from './allocation.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';

@@ -4,15 +4,11 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { limits } from '../../protocol/core/limits.ts';
-import {
-  getArrayIndices,
-  IndexSet,
-  parseIndices,
-} from '../../protocol/tasks/arrays/index-ranges.ts';
-import { findServiceName, formatSparedServices } from '../../protocol/tasks/service-tasks.ts';
-import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { getArrayIndices, IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { findServiceName, formatSparedServices } from '#protocol/tasks/service-tasks.ts';
+import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { listTasks } from '../tasks/lookup.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import { Job, toJobState } from './job.ts';

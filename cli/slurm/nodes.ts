@@ -1,6 +1,6 @@
 /** Presents agents as Slurm nodes and queues as partitions. Every partition contains all nodes. */
 
-import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { listRoles } from '../core/role-lookup.ts';
 import { toNodeNames } from './allocation.ts';

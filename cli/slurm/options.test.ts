@@ -1,6 +1,6 @@
 /** The options and values of sbatch that are honoured, refused or accepted with a warning. */
 import { describe, expect, test } from 'vitest';
-import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { selectExported } from '../tasks/options/submit-environment.ts';
 import { computeAllocation } from './allocation.ts';
 import type { SlurmContext } from './command.ts';

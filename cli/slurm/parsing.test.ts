@@ -1,6 +1,6 @@
 /** Parsing and computations that need no cluster. The rest is tested in tests/cluster/slurm/. */
 import { describe, expect, test } from 'vitest';
-import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { computeAllocation } from './allocation.ts';
 import { sbatch } from './commands/sbatch.ts';
 import { createAccountingTable, type Field, formatRows, parseFormat } from './formats.ts';

@@ -5,10 +5,10 @@
  */
 
 import { getPriority, hostname } from 'node:os';
-import { quoteShellWord } from '../../protocol/core/shell-quote.ts';
-import { parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import { readRandomBytes } from '../../runtime/basics/entropy.ts';
+import { quoteShellWord } from '#protocol/core/shell-quote.ts';
+import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { readRandomBytes } from '#runtime/basics/entropy.ts';
 import { type Allocation, distributeTasks, getTasksPerNode } from './allocation.ts';
 import { commandsDirectory, DEFAULT_PARTITION } from './command.ts';
 import type { Options } from './getopt.ts';

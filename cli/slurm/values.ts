@@ -1,9 +1,9 @@
 /** Parses and formats sizes, times, signals and host lists in Slurm's syntax. */
 import { constants } from 'node:os';
 import { InvalidArgumentError } from 'commander';
-import { limits } from '../../protocol/core/limits.ts';
-import { IndexSet, parseIndices } from '../../protocol/tasks/arrays/index-ranges.ts';
-import { type TaskSignal, taskSignals } from '../../protocol/tasks/spec/signals.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { type TaskSignal, taskSignals } from '#protocol/tasks/spec/signals.ts';
 import { formatStrftime, getDayNumber } from '../format/strftime.ts';
 import { createTimeParser, formatLocalDate } from '../format/times.ts';
 import type { Reader } from './getopt.ts';

@@ -1,5 +1,5 @@
 /** Translates the options of spark-submit that Spark drops or refuses for a plug-in's master URL. */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 type Option = readonly [name: string] | readonly [name: string, value: string];
 

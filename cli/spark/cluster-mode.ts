@@ -1,7 +1,7 @@
 /** Describes the task of a driver in cluster mode, which runs spark-submit in client mode. */
 import { isAbsolute, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Platform } from '../core/context.ts';
 import { formatOptions, type SparkArguments } from './arguments.ts';
 

@@ -1,7 +1,7 @@
 /** Reads the settings that spark-submit takes from files. A driver's task depends on some of them. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Platform } from '../core/context.ts';
 import type { SparkArguments } from './arguments.ts';
 

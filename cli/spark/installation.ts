@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Platform } from '../core/context.ts';
 
 const PRINT_PYSPARK_PATH = 'import importlib.util as u; print(u.find_spec("pyspark").origin)';

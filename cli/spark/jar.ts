@@ -13,8 +13,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import type { Platform } from '../core/context.ts';
 import { findJdk, findSparkHome } from './installation.ts';
 import { fetchArtifact } from './maven.ts';

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import type { Platform } from '../core/context.ts';
 
 const MAVEN_CENTRAL = 'https://repo.maven.apache.org/maven2';

@@ -4,12 +4,12 @@
  */
 
 import type { Command } from 'commander';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { formatSparedServices } from '../../protocol/tasks/service-tasks.ts';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import type { TaskState } from '../../protocol/tasks/task-states.ts';
-import { formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
-import type { Connection, RequestOptions } from '../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatSparedServices } from '#protocol/tasks/service-tasks.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
 import { abbreviateTaskIds } from '../core/abbreviate.ts';
 import { findAgent } from '../core/agent-lookup.ts';
 import { collectStates } from '../core/arguments.ts';

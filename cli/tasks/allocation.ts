@@ -1,7 +1,7 @@
-import { formatMebibytes } from '../../protocol/core/format.ts';
-import { DEFAULT_CPUS } from '../../protocol/resources/defaults.ts';
-import { groupOfState } from '../../protocol/tasks/task-groups.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
+import { formatMebibytes } from '#protocol/core/format.ts';
+import { DEFAULT_CPUS } from '#protocol/resources/defaults.ts';
+import { groupOfState } from '#protocol/tasks/task-groups.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 
 /**
  * The resources of each rank: as requested, or else as allocated. Unspecified memory (MiB) is

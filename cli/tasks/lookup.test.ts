@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster, taskView } from '../testing/fake-cluster.ts';
 
 const OLD_REPORT = 'key-1100000000000000';

@@ -3,16 +3,16 @@
  * without `key-`), or as an instance of a service (`web[0]`).
  */
 
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import type { ServiceStatus } from '../../protocol/services/service-views.ts';
-import { getArrayIndices, type Indices } from '../../protocol/tasks/arrays/index-ranges.ts';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { formatTaskLabel, formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
-import { didYouMean } from '../../runtime/basics/suggest.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { getArrayIndices, type Indices } from '#protocol/tasks/arrays/index-ranges.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import { didYouMean } from '#runtime/basics/suggest.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 /**
  * A number is never treated as an id prefix: `kill 12` must not hit `key-12ab…` when task 12 no

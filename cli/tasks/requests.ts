@@ -1,13 +1,13 @@
 /** Submits tasks and waits for them, across the failover of a master. */
 
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { AUTOMATIC_KEY_PREFIX } from '../../protocol/tasks/history-api.ts';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import type { TaskSummary, WaitReply } from '../../protocol/tasks/task-completion.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import { readRandomBytes } from '../../runtime/basics/entropy.ts';
-import type { Connection, RequestOptions } from '../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { TaskSummary, WaitReply } from '#protocol/tasks/task-completion.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { readRandomBytes } from '#runtime/basics/entropy.ts';
+import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
 
 /**
  * Allows for a leader election. Resending after a lost reply is safe because of the idempotency

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { selectTasks } from './selector.ts';
 
 test('a timeout while looking up an element\'s array is not reported as "no such task"', async () => {

@@ -1,13 +1,13 @@
 /** Task selectors: an argument that selects one task, a whole array, or a range of its elements. */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   getArrayIndices,
   IndexSet,
   type Indices,
   parseIndices,
-} from '../../protocol/tasks/arrays/index-ranges.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+} from '#protocol/tasks/arrays/index-ranges.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findTask, listTaskPages, resolveElements } from './lookup.ts';
 
 export interface Selection {

@@ -6,15 +6,15 @@
  * be lost too, so the task is also polled.
  */
 
-import { decodeEvent } from '../../actors/client/request-client.ts';
-import type { Timer } from '../../actors/ports/actor.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
-import { createSubjects, outputTopic } from '../../protocol/nats/subjects.ts';
-import type { TaskReplies, TaskRequestName } from '../../protocol/tasks/task-api.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import type { OutputChunk, TaskEvent, TaskView } from '../../protocol/tasks/task-views.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { decodeEvent } from '#actors/client/request-client.ts';
+import type { Timer } from '#actors/ports/actor.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { createSubjects, outputTopic } from '#protocol/nats/subjects.ts';
+import type { TaskReplies, TaskRequestName } from '#protocol/tasks/task-api.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { OutputChunk, TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { LineSplitter } from '../format/line-splitter.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { buildSenderRequest } from '../../actors/framework/tasks/completion/sender.ts';
-import { formatFailure } from '../../protocol/tasks/text/format-result.ts';
+import { buildSenderRequest } from '#actors/framework/tasks/completion/sender.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { taskView } from '../testing/fake-cluster.ts';
 import { formatFailureCauses } from './arrays/run.ts';
 import { createJobPrinter } from './jobs/run.ts';

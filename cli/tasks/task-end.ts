@@ -1,8 +1,8 @@
 /** Reports how a task ended: as a message and as the command's exit code. */
 
-import type { TaskSummary } from '../../protocol/tasks/task-completion.ts';
-import { formatFailure } from '../../protocol/tasks/text/format-result.ts';
-import { formatTaskLabel } from '../../protocol/tasks/text/task-label.ts';
+import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
+import { formatTaskLabel } from '#protocol/tasks/text/task-label.ts';
 import type { Context } from '../core/context.ts';
 import { exitCodes, signalToExitCode } from '../core/exit-codes.ts';
 import { formatState } from '../format/labels.ts';

@@ -1,7 +1,7 @@
 /** A task's resource usage, compared with its request. */
-import { getAgentName } from '../../protocol/agents/agent-ids.ts';
-import { formatDuration, formatMebibytes } from '../../protocol/core/format.ts';
-import type { AttemptView, TaskView, Used } from '../../protocol/tasks/task-views.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import type { AttemptView, TaskView, Used } from '#protocol/tasks/task-views.ts';
 import { formatNumber, formatTable } from '../format/table.ts';
 import { formatLocalTime } from '../format/times.ts';
 import { getAllocation } from './allocation.ts';

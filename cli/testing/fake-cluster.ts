@@ -3,16 +3,16 @@
  * captured output.
  */
 
-import { createSubscription } from '../../actors/testing/subscription.ts';
-import type { CoordReport } from '../../protocol/cluster/health.ts';
-import { encode } from '../../protocol/core/codec.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import type { TaskState } from '../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { type Connection, NoConnectionError } from '../../runtime/nats/client-connection.ts';
+import { createSubscription } from '#actors/testing/subscription.ts';
+import type { CoordReport } from '#protocol/cluster/health.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { type Connection, NoConnectionError } from '#runtime/nats/client-connection.ts';
 import type { InputSource, Interrupt, Platform, Terminal } from '../core/context.ts';
 import { runCommandLine } from '../program.ts';
 

@@ -1,5 +1,5 @@
 /** Sample metrics of a leading master. */
-import type { Metrics, Ratios } from '../../protocol/cluster/cluster-api.ts';
+import type { Metrics, Ratios } from '#protocol/cluster/cluster-api.ts';
 
 export const sampleRatios: Ratios = {
   resourceAllocationRatio: { cpus: 0.125, mem: 0, disk: null },

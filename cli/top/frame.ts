@@ -1,8 +1,8 @@
 /** Renders one frame of `mesozoo top` from a model and a screen size. A pure function. */
 
-import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
-import { formatDuration } from '../../protocol/core/format.ts';
-import { isFinal, type TaskState, taskStates } from '../../protocol/tasks/task-states.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { formatDuration } from '#protocol/core/format.ts';
+import { isFinal, type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import { formatState } from '../format/labels.ts';
 import { sanitize } from '../format/sanitize.ts';
 import { formatNumber, formatPercent } from '../format/table.ts';

@@ -1,5 +1,5 @@
 /** Computes rates from counters that increase monotonically during one leadership. */
-import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import type { Sample } from './sample.ts';
 
 export interface Rates {

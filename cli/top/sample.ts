@@ -1,8 +1,8 @@
 /** Reads one sample of the cluster: all data that a frame of `mesozoo top` shows. */
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import type { TaskState } from '../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { orUndefined, readStatus, type Status } from '../core/cluster-status.ts';
 
 export const taskFilters = {

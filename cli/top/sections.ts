@@ -3,15 +3,15 @@
  * the screen's width.
  */
 
-import { getAgentName } from '../../protocol/agents/agent-ids.ts';
-import { deriveAgentState } from '../../protocol/cluster/agent-api.ts';
-import type { AgentView, FrameworkView, Metrics } from '../../protocol/cluster/cluster-api.ts';
-import { sumLending } from '../../protocol/cluster/lending.ts';
-import { formatDuration, formatMebibytes } from '../../protocol/core/format.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { formatFailure } from '../../protocol/tasks/text/format-result.ts';
-import { formatTaskNumber } from '../../protocol/tasks/text/task-label.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { deriveAgentState } from '#protocol/cluster/agent-api.ts';
+import type { AgentView, FrameworkView, Metrics } from '#protocol/cluster/cluster-api.ts';
+import { sumLending } from '#protocol/cluster/lending.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { createAgentFormatter, formatState, paintState } from '../format/labels.ts';
 import { sanitize } from '../format/sanitize.ts';
 import { formatNumber, formatPercent } from '../format/table.ts';

@@ -1,5 +1,5 @@
 /** The view settings of `top`, and the keys that change them. */
-import type { AgentView } from '../../protocol/cluster/cluster-api.ts';
+import type { AgentView } from '#protocol/cluster/cluster-api.ts';
 import { type TaskFilter, type TaskOrder, taskFilters } from './sample.ts';
 
 export type AgentOrder = 'id' | 'cpus' | 'mem' | 'tasks';

@@ -2,13 +2,13 @@
  * Maintains the command line's context on an agent-only host, which has no NATS server on loopback.
  */
 
-import type { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import {
   type ClientContexts,
   type Enrollment,
   getTlsPaths,
-} from '../../supervisor/hosts/model/enrollment.ts';
-import { formatNatsUrls, isLoopback } from '../../supervisor/hosts/model/ports.ts';
+} from '#supervisor/hosts/model/enrollment.ts';
+import { formatNatsUrls, isLoopback } from '#supervisor/hosts/model/ports.ts';
 import { readConfigFile, writeConfigFile } from '../core/config/config-file.ts';
 import type { Config } from '../core/config/config-schema.ts';
 

@@ -5,8 +5,8 @@
 
 import { lstatSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
-import { isPackage } from '../../runtime/process/version.ts';
-import { getCommandName } from '../../supervisor/core/paths.ts';
+import { isPackage } from '#runtime/process/version.ts';
+import { getCommandName } from '#supervisor/core/paths.ts';
 import { isStaleLink, makeLink, pathExists, resolveLink } from '../core/symlinks.ts';
 import { linkSlurmCommands } from '../slurm/links.ts';
 

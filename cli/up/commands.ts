@@ -2,17 +2,17 @@
 
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
-import { version } from '../../runtime/process/version.ts';
-import { startAtBoot, stopAtBoot, writeReadyFile } from '../../supervisor/boot/at-boot.ts';
-import { enterServerScope } from '../../supervisor/boot/server-scope.ts';
-import { removeShutdownUnit, startShutdownUnit } from '../../supervisor/boot/shutdown-unit.ts';
-import { stopCluster } from '../../supervisor/children/stop-cluster.ts';
-import { resolveDataDirectory, type UpOptions } from '../../supervisor/config/options.ts';
-import { resumeReplacement } from '../../supervisor/config/replacement.ts';
-import { isAlive } from '../../supervisor/core/process-identity.ts';
-import { resolveUpOptions } from '../../supervisor/hosts/up-options.ts';
-import { Supervisor } from '../../supervisor/supervisor.ts';
-import { handover } from '../../supervisor/upgrade/handover.ts';
+import { version } from '#runtime/process/version.ts';
+import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
+import { enterServerScope } from '#supervisor/boot/server-scope.ts';
+import { removeShutdownUnit, startShutdownUnit } from '#supervisor/boot/shutdown-unit.ts';
+import { stopCluster } from '#supervisor/children/stop-cluster.ts';
+import { resolveDataDirectory, type UpOptions } from '#supervisor/config/options.ts';
+import { resumeReplacement } from '#supervisor/config/replacement.ts';
+import { isAlive } from '#supervisor/core/process-identity.ts';
+import { resolveUpOptions } from '#supervisor/hosts/up-options.ts';
+import { Supervisor } from '#supervisor/supervisor.ts';
+import { handover } from '#supervisor/upgrade/handover.ts';
 import { clientContexts } from './client-contexts.ts';
 import { type CommandLocation, linkCommand } from './command-link.ts';
 import { isDetached, notifyParentReady, startDetached, writeDetached } from './detach.ts';

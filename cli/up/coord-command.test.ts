@@ -6,12 +6,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { withJoiningCoord, withoutCoord } from '../../supervisor/coords/local.ts';
-import { mergeCoordStatuses, parseConfiguration } from '../../supervisor/coords/members.ts';
-import { readStartTime } from '../../supervisor/core/process-identity.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { withJoiningCoord, withoutCoord } from '#supervisor/coords/local.ts';
+import { mergeCoordStatuses, parseConfiguration } from '#supervisor/coords/members.ts';
+import { readStartTime } from '#supervisor/core/process-identity.ts';
 import { FakeCluster } from '../testing/fake-cluster.ts';
 
 const line = (number: number, role = 'participant') =>

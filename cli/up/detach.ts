@@ -3,8 +3,8 @@
  * ready, and exits.
  */
 import { fork } from 'node:child_process';
-import { spawnWithLog } from '../../runtime/basics/log-file.ts';
-import type { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { spawnWithLog } from '#runtime/basics/log-file.ts';
+import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { writeStdout } from './terminal.ts';
 
 /** A message from the background supervisor to the waiting parent process. */

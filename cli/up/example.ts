@@ -6,10 +6,10 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { TaskReplies } from '../../protocol/tasks/task-api.ts';
-import { formatFailure } from '../../protocol/tasks/text/format-result.ts';
-import { type Connection, connectCluster } from '../../runtime/nats/client-connection.ts';
-import { formatPath } from '../../supervisor/core/paths.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
+import { type Connection, connectCluster } from '#runtime/nats/client-connection.ts';
+import { formatPath } from '#supervisor/core/paths.ts';
 import { formatState } from '../format/labels.ts';
 import { readJob } from '../tasks/jobs/job.ts';
 import { type SubmittedTask, submitJob } from '../tasks/jobs/submit.ts';

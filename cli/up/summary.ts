@@ -4,17 +4,17 @@
  */
 
 import { pathToFileURL } from 'node:url';
-import type { Login } from '../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { quoteShellWordIfNeeded } from '../../protocol/core/shell-quote.ts';
-import type { Cluster } from '../../supervisor/cluster/cluster.ts';
-import type { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { getHttpPort } from '../../supervisor/config/http-ports.ts';
-import { formatAddressLines, LOOPBACK } from '../../supervisor/config/member-ports.ts';
-import { resolveDataDirectory, type UpOptions } from '../../supervisor/config/options.ts';
-import { DEFAULT_DATA_DIRECTORY, formatPath, getCommandName } from '../../supervisor/core/paths.ts';
-import { formatWebUiUrl, loginFiles, readLocalLogin } from '../../supervisor/logins/login-files.ts';
-import type { ReadyCluster } from '../../supervisor/supervisor.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { quoteShellWordIfNeeded } from '#protocol/core/shell-quote.ts';
+import type { Cluster } from '#supervisor/cluster/cluster.ts';
+import type { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { getHttpPort } from '#supervisor/config/http-ports.ts';
+import { formatAddressLines, LOOPBACK } from '#supervisor/config/member-ports.ts';
+import { resolveDataDirectory, type UpOptions } from '#supervisor/config/options.ts';
+import { DEFAULT_DATA_DIRECTORY, formatPath, getCommandName } from '#supervisor/core/paths.ts';
+import { formatWebUiUrl, loginFiles, readLocalLogin } from '#supervisor/logins/login-files.ts';
+import type { ReadyCluster } from '#supervisor/supervisor.ts';
 import type { CommandLocation } from './command-link.ts';
 import type { Terminal } from './terminal.ts';
 

@@ -4,7 +4,7 @@
  */
 
 import { styleText } from 'node:util';
-import type { Reporter } from '../../supervisor/core/reporter.ts';
+import type { Reporter } from '#supervisor/core/reporter.ts';
 
 export interface Terminal extends Reporter {
   readonly coloured: boolean;

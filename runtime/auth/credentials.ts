@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { z } from 'zod';
-import type { Credential } from '../../actors/shared/http/passwords.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import type { Credential } from '#actors/shared/http/passwords.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const credentialsFile = z.object({
   credentials: z

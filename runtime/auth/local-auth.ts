@@ -10,9 +10,9 @@
 import { mkdirSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { getLoginOwner, type Login } from '../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { type ErrorBody, MesozooError } from '../../protocol/core/errors.ts';
+import { getLoginOwner, type Login } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from './current-account.ts';
 
 /**

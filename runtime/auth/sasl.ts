@@ -1,9 +1,9 @@
 /** Loads the SASL configuration for ZooKeeper clients from the JAAS file that zoo.cfg names. */
 import { readFileSync } from 'node:fs';
-import type { SaslSettings } from '../../actors/coord/api/zookeeper/config/settings.ts';
-import { type JaasLogin, parseJaas } from '../../actors/coord/api/zookeeper/sasl/jaas.ts';
-import type { Gss } from '../../actors/ports/actor.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import type { SaslSettings } from '#actors/coord/api/zookeeper/config/settings.ts';
+import { type JaasLogin, parseJaas } from '#actors/coord/api/zookeeper/sasl/jaas.ts';
+import type { Gss } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { openGss } from './gss/acceptor.ts';
 
 export interface Sasl {

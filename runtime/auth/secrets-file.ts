@@ -1,8 +1,8 @@
 /** Lets a process follow the secrets that its supervisor rotates, without a restart. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { type Keyring, readKeyring } from '../../protocol/auth/keyring.ts';
-import { anyText, list, parseChecked, record, refine } from '../../protocol/core/checks.ts';
+import { type Keyring, readKeyring } from '#protocol/auth/keyring.ts';
+import { anyText, list, parseChecked, record, refine } from '#protocol/core/checks.ts';
 
 /** No process uses an older reading, so the supervisor needs no acknowledgement of a change. */
 export const SECRETS_CACHE_MS = 100;

@@ -1,6 +1,6 @@
 /** Implements the Clock port with Node's timers. */
 import { performance } from 'node:perf_hooks';
-import type { Clock } from '../../actors/ports/actor.ts';
+import type { Clock } from '#actors/ports/actor.ts';
 
 /**
  * `setTimeout` fires immediately for larger delays. Longer waits, such as a framework's failover

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualWorld } from '../../actors/testing/virtual-world.ts';
-import { encode } from '../../protocol/core/codec.ts';
+import { VirtualWorld } from '#actors/testing/virtual-world.ts';
+import { encode } from '#protocol/core/codec.ts';
 import { createLogger } from './log.ts';
 import { serveLogLevel } from './log-level.ts';
 

@@ -1,11 +1,7 @@
 /** Serves `mz.log.level`, which temporarily changes the log level of a process. */
-import type { Clock, ProcessInfo, Timer, Transport } from '../../actors/ports/actor.ts';
-import {
-  type LogLevel,
-  type LogLevelReply,
-  logLevelRequest,
-} from '../../protocol/cluster/log-api.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
+import type { Clock, ProcessInfo, Timer, Transport } from '#actors/ports/actor.ts';
+import { type LogLevel, type LogLevelReply, logLevelRequest } from '#protocol/cluster/log-api.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import type { ProcessLogger } from './log.ts';
 import { handleProcessRequest } from './process-requests.ts';
 

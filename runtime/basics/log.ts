@@ -4,8 +4,8 @@
  * written is dropped and counted.
  */
 import pino from 'pino';
-import type { LogFields, Logger } from '../../actors/ports/actor.ts';
-import type { LogLevel, LogLosses } from '../../protocol/cluster/log-api.ts';
+import type { LogFields, Logger } from '#actors/ports/actor.ts';
+import type { LogLevel, LogLosses } from '#protocol/cluster/log-api.ts';
 import { createFileWriter, writeLine } from './log-file.ts';
 
 export interface LogOptions {

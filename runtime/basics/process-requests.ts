@@ -4,12 +4,12 @@
  */
 
 import type { z } from 'zod';
-import type { Delivery, Logger, Transport } from '../../actors/ports/actor.ts';
-import { decode, detectFormat, encode } from '../../protocol/core/codec.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { toValidationError } from '../../protocol/core/validation.ts';
-import { isInbox } from '../../protocol/nats/subjects.ts';
+import type { Delivery, Logger, Transport } from '#actors/ports/actor.ts';
+import { decode, detectFormat, encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
+import { isInbox } from '#protocol/nats/subjects.ts';
 
 /**
  * `handle` throws MesozooError to reject the request, and returns undefined if the request is for

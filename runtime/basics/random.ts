@@ -1,6 +1,6 @@
 /** Implements the Random port. `bytes` is cryptographically secure; `next` is not. */
 import { randomBytes } from 'node:crypto';
-import type { Random } from '../../actors/ports/actor.ts';
+import type { Random } from '#actors/ports/actor.ts';
 
 export const systemRandom: Random = {
   next: () => Math.random(),

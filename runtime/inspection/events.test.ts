@@ -15,14 +15,14 @@ import {
   getInitialSnapshot,
   setup,
 } from 'xstate';
-import { charts } from '../../machines/tools/catalogue.ts';
+import { charts } from '#machines/tools/catalogue.ts';
 import type {
   ActorEvent,
   EventEvent,
   InspectionEvent,
   SnapshotEvent,
-} from '../../protocol/cluster/inspection-api.ts';
-import { limits } from '../../protocol/core/limits.ts';
+} from '#protocol/cluster/inspection-api.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   type ActorCapture,
   EventBuilder,

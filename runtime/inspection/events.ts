@@ -3,7 +3,7 @@
  * them as JSON that fits into a NATS message.
  */
 import type { AnyMachineSnapshot, AnyStateMachine, EventObject } from 'xstate';
-import type { InspectedActor } from '../../actors/ports/inspection.ts';
+import type { InspectedActor } from '#actors/ports/inspection.ts';
 import type {
   ActorEvent,
   EventEvent,
@@ -12,8 +12,8 @@ import type {
   InspectionDetail,
   InspectionEvent,
   SnapshotEvent,
-} from '../../protocol/cluster/inspection-api.ts';
-import { limits } from '../../protocol/core/limits.ts';
+} from '#protocol/cluster/inspection-api.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { toReadableJson } from './readable.ts';
 
 /** The version of `@statelyai/inspect` whose event format this module produces. */

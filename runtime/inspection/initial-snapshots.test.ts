@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { FakeClock } from '../../actors/testing/fake-clock.ts';
+import { FakeClock } from '#actors/testing/fake-clock.ts';
 import { InitialSnapshotSender } from './initial-snapshots.ts';
 import { doorMachine } from './testing/world.ts';
 

@@ -3,9 +3,9 @@
  * covers. There can be very many tasks, so they are sent in pages with pauses in between. An actor
  * that changes before its page is sent immediately.
  */
-import type { Clock, Timer } from '../../actors/ports/actor.ts';
-import type { InspectedActor } from '../../actors/ports/inspection.ts';
-import type { InspectionDetail } from '../../protocol/cluster/inspection-api.ts';
+import type { Clock, Timer } from '#actors/ports/actor.ts';
+import type { InspectedActor } from '#actors/ports/inspection.ts';
+import type { InspectionDetail } from '#protocol/cluster/inspection-api.ts';
 import type { Target } from './leases.ts';
 
 /** Actors per page. Fewer in full detail, where each event includes the machine definition. */

@@ -2,10 +2,10 @@
  * Tracks which actors are being inspected, and in what detail. A lease expires unless it is
  * renewed.
  */
-import type { Clock, Timer } from '../../actors/ports/actor.ts';
-import type { InspectionDetail, InspectStart } from '../../protocol/cluster/inspection-api.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
+import type { Clock, Timer } from '#actors/ports/actor.ts';
+import type { InspectionDetail, InspectStart } from '#protocol/cluster/inspection-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 
 /** Selects all actors, all actors of one kind, or a single actor. */
 export interface Target {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { VirtualWorld } from '../../actors/testing/virtual-world.ts';
-import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
+import { VirtualWorld } from '#actors/testing/virtual-world.ts';
+import type { InspectionEvent } from '#protocol/cluster/inspection-api.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
 import { InspectionListener } from './listener.ts';
 import { doorMachine, World } from './testing/world.ts';
 

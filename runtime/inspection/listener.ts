@@ -10,23 +10,23 @@ import type {
   Subscription,
   Timer,
   Transport,
-} from '../../actors/ports/actor.ts';
+} from '#actors/ports/actor.ts';
 import {
   type InspectionEvent,
   type InspectStartInput,
   inspectionEventSchema,
   parseEventRun,
   type SnapshotEvent,
-} from '../../protocol/cluster/inspection-api.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { toValidationError } from '../../protocol/core/validation.ts';
+} from '#protocol/cluster/inspection-api.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
 import {
   ANY_HOST,
   createSubjects,
   hostWritableInbox,
   type Subjects,
-} from '../../protocol/nats/subjects.ts';
+} from '#protocol/nats/subjects.ts';
 import { STATELY_INSPECT_VERSION } from './events.ts';
 
 /** Shorter than the lease requires, because the replies double as heartbeats of the processes. */

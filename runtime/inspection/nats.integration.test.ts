@@ -3,15 +3,11 @@
  */
 import { connect } from 'nats';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { Lifecycle } from '../../actors/core/lifecycle.ts';
-import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
-import { decode, pack } from '../../protocol/core/codec.ts';
-import type { Role } from '../../protocol/nats/subjects.ts';
-import {
-  startNatsServer,
-  type TestNatsServer,
-  testSecrets,
-} from '../../tests/support/nats-server.ts';
+import { Lifecycle } from '#actors/core/lifecycle.ts';
+import type { InspectionEvent } from '#protocol/cluster/inspection-api.ts';
+import { decode, pack } from '#protocol/core/codec.ts';
+import type { Role } from '#protocol/nats/subjects.ts';
+import { startNatsServer, type TestNatsServer, testSecrets } from '#tests/support/nats-server.ts';
 import { systemClock } from '../basics/clock.ts';
 import { createLogger } from '../basics/log.ts';
 import { systemRandom } from '../basics/random.ts';

@@ -4,10 +4,10 @@
  * have priority.
  */
 import type { EventObject } from 'xstate';
-import type { Transport } from '../../actors/ports/actor.ts';
-import type { InspectionDetail, InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import type { Subjects } from '../../protocol/nats/subjects.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import type { InspectionDetail, InspectionEvent } from '#protocol/cluster/inspection-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
 import { type ActorCapture, type EventBuilder, encodeEvent } from './events.ts';
 
 export type OutboxEntry =

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { InspectedActor } from '../../actors/ports/inspection.ts';
-import { limits } from '../../protocol/core/limits.ts';
+import type { InspectedActor } from '#actors/ports/inspection.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { doorMachine, World } from './testing/world.ts';
 
 const START_MS = new World().clock.wallMs();

@@ -4,7 +4,7 @@
  * the actors' mailbox.
  */
 import type { EventObject } from 'xstate';
-import type { Clock, Delivery, Logger, Subscription, Transport } from '../../actors/ports/actor.ts';
+import type { Clock, Delivery, Logger, Subscription, Transport } from '#actors/ports/actor.ts';
 import type {
   GroupRegistration,
   InspectedActor,
@@ -12,10 +12,10 @@ import type {
   Inspection,
   InspectionRegistration,
   WatchableActor,
-} from '../../actors/ports/inspection.ts';
-import { inspectStart } from '../../protocol/cluster/inspection-api.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
+} from '#actors/ports/inspection.ts';
+import { inspectStart } from '#protocol/cluster/inspection-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { handleProcessRequest } from '../basics/process-requests.ts';
 import { captureActor, EventBuilder } from './events.ts';
 import { InitialSnapshotSender } from './initial-snapshots.ts';

@@ -3,8 +3,8 @@
  * same policy. The probe keeps an anonymous connection open, and the server drops it when
  * credentials become required. No polling or notification is needed.
  */
-import type { Logger } from '../../actors/ports/actor.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { version } from '../process/version.ts';
 import { connectTransport } from './nats.ts';
 

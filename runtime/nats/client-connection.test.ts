@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Ports } from '../../actors/ports/actor.ts';
-import { createSubscription } from '../../actors/testing/subscription.ts';
+import type { Ports } from '#actors/ports/actor.ts';
+import { createSubscription } from '#actors/testing/subscription.ts';
 import { systemRandom } from '../basics/random.ts';
 import { createConnection } from './client-connection.ts';
 

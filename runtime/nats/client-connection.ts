@@ -3,12 +3,12 @@
  * retries them while there is no leader.
  */
 
-import { createRequestClient, type RequestClient } from '../../actors/client/request-client.ts';
-import type { Logger, Ports, Timer } from '../../actors/ports/actor.ts';
-import type { Login } from '../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
+import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
+import type { Logger, Ports, Timer } from '#actors/ports/actor.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { version } from '../process/version.ts';

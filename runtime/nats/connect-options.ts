@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'nats';
 
-import type { Logger } from '../../actors/ports/actor.ts';
-import type { Login } from '../../protocol/auth/logins.ts';
-import { getInboxPrefix } from '../../protocol/auth/owners.ts';
-import type { MesozooError } from '../../protocol/core/errors.ts';
-import { inboxPrefixes, type Role } from '../../protocol/nats/subjects.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { getInboxPrefix } from '#protocol/auth/owners.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import { inboxPrefixes, type Role } from '#protocol/nats/subjects.ts';
 import { credsAuthenticator } from './internals.ts';
 import type { TlsFiles } from './servers.ts';
 

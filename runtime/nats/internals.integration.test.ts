@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { connect } from 'nats';
 import { expect, it, onTestFinished } from 'vitest';
-import { startNatsServer } from '../../tests/support/nats-server.ts';
+import { startNatsServer } from '#tests/support/nats-server.ts';
 import { connectWithSocketTransport, resolveWithTimeout } from './internals.ts';
 
 it('returns the host name unchanged, without a long wait, if DNS does not answer', async () => {

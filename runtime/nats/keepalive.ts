@@ -2,7 +2,7 @@
  * Keepalive: detects an unresponsive NATS server. Any received data counts as a sign of life, so
  * only an idle connection is pinged.
  */
-import { LocalHealth } from '../../actors/core/local-health.ts';
+import { LocalHealth } from '#actors/core/local-health.ts';
 
 /** Slightly longer than the interval at which the master pings its agents. */
 export const KEEPALIVE_IDLE_MS = 1100;

@@ -1,15 +1,11 @@
 import { connect, type NatsConnection, RequestStrategy } from 'nats';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { Delivery, Endpoint } from '../../actors/ports/actor.ts';
-import type { MesozooError } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import type { Role } from '../../protocol/nats/subjects.ts';
-import { taskRequests } from '../../protocol/tasks/task-api.ts';
-import {
-  startNatsServer,
-  type TestNatsServer,
-  testSecrets,
-} from '../../tests/support/nats-server.ts';
+import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Role } from '#protocol/nats/subjects.ts';
+import { taskRequests } from '#protocol/tasks/task-api.ts';
+import { startNatsServer, type TestNatsServer, testSecrets } from '#tests/support/nats-server.ts';
 import { createLogger } from '../basics/log.ts';
 import { type ConnectedTransport, connectTransport } from './nats.ts';
 

@@ -2,8 +2,8 @@
 import { performance } from 'node:perf_hooks';
 import type { NatsConnection } from 'nats';
 
-import type { Transport } from '../../actors/ports/actor.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { type ConnectOptions, chooseInboxPrefix, toAuthOptions } from './connect-options.ts';
 import { connectWithSocketTransport, NatsError, readCertificateExpiryMs } from './internals.ts';
 import { KEEPALIVE_IDLE_MS, Keepalive } from './keepalive.ts';

@@ -3,9 +3,9 @@
  * but not the request, so the caller would wait until its deadline. This module remembers recent
  * requests and answers the matching ones with NOT_ALLOWED.
  */
-import type { Delivery } from '../../actors/ports/actor.ts';
-import { encode } from '../../protocol/core/codec.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import type { Delivery } from '#actors/ports/actor.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 /** The server reports a violation immediately, so few requests are sent in between. */
 const RECENT_REQUESTS_MAX = 64;

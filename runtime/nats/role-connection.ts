@@ -3,8 +3,8 @@
  * has a user of its own.
  */
 
-import type { Logger } from '../../actors/ports/actor.ts';
-import { hostInboxPrefix, type Role } from '../../protocol/nats/subjects.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import { hostInboxPrefix, type Role } from '#protocol/nats/subjects.ts';
 import { version } from '../process/version.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
 

@@ -2,7 +2,7 @@
  * Parses comma-separated NATS server URLs such as `nats://user:password@host:4222`. Credentials are
  * split off, so that the URL is safe to display.
  */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 export type Credentials =
   | { readonly kind: 'user'; readonly user: string; readonly password: string }

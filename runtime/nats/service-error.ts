@@ -3,7 +3,7 @@
  * `Nats-Service-Error-Code` is an HTTP-like status, because NATS clients parse it as a number. The
  * exact error code is in the body.
  */
-import type { ErrorBody, ErrorCode } from '../../protocol/core/errors.ts';
+import type { ErrorBody, ErrorCode } from '#protocol/core/errors.ts';
 
 const statusCodes: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 401,

@@ -7,8 +7,8 @@
  * count as errors.
  */
 import type { z } from 'zod';
-import type { Delivery, Endpoint } from '../../actors/ports/actor.ts';
-import { isInbox, type ServiceName, services } from '../../protocol/nats/subjects.ts';
+import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
+import { isInbox, type ServiceName, services } from '#protocol/nats/subjects.ts';
 
 /**
  * Limit on requests that are timed concurrently. Beyond it, the oldest are counted but not timed.

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { silentLog } from '../../actors/testing/silent-log.ts';
-import { startNatsServer } from '../../tests/support/nats-server.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import { startNatsServer } from '#tests/support/nats-server.ts';
 import { connectTransport } from './nats.ts';
 
 it('a process that is paused while it connects does not count the pause against the timeout', async () => {

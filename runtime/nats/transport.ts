@@ -10,10 +10,10 @@ import type {
   PublishOptions,
   Subscription,
   Transport,
-} from '../../actors/ports/actor.ts';
-import { originToken } from '../../protocol/auth/owners.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
+} from '#actors/ports/actor.ts';
+import { originToken } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { type ConnectOptions, chooseInboxPrefix } from './connect-options.ts';
 import { createHeaders, ErrorCode, Events, NatsError } from './internals.ts';

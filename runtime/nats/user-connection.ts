@@ -3,9 +3,9 @@
  * authentication of the Unix account.
  */
 import { hostname } from 'node:os';
-import { getLoginOwner, type Login } from '../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { getLoginOwner, type Login } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { PROOF_TIMEOUT_MS, proveAccount } from '../auth/local-auth.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
 import { type Credentials, toLoginOptions } from './servers.ts';

@@ -3,7 +3,7 @@
  * reported as one `closed` call.
  */
 import type { Socket } from 'node:net';
-import type { Pipe, PipeHandlers } from '../../actors/ports/processes.ts';
+import type { Pipe, PipeHandlers } from '#actors/ports/processes.ts';
 
 /** `socket` must allow half-open connections and have no listeners yet. */
 export function wrapSocketAsPipe(socket: Socket, handlers: PipeHandlers): Pipe {

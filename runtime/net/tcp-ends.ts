@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { type Socket, SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
-import type { TcpEnds } from '../../actors/ports/actor.ts';
+import type { TcpEnds } from '#actors/ports/actor.ts';
 
 /** The kernel's table is read in chunks, and can skip a line while other sockets open and close. */
 const READS_MAX = 3;

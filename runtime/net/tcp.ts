@@ -4,14 +4,8 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
-import type {
-  Logger,
-  Tcp,
-  TcpAddress,
-  TcpConnection,
-  TcpHandlers,
-} from '../../actors/ports/actor.ts';
-import { assert } from '../../protocol/core/errors.ts';
+import type { Logger, Tcp, TcpAddress, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { ClientTls } from './tls/client-tls.ts';
 import { formatSubjectName } from './tls/subject-name.ts';
 

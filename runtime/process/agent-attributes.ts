@@ -3,7 +3,7 @@
  * `mesozoo up` validates them beforehand.
  */
 import { z } from 'zod';
-import { isCustomName } from '../../protocol/resources/names.ts';
+import { isCustomName } from '#protocol/resources/names.ts';
 
 /** Custom resources in Mesos syntax, such as `licence:3;token:0.5`. */
 export const customResources = z

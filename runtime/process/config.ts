@@ -6,15 +6,15 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { z } from 'zod';
-import { defaultTiming } from '../../actors/master/config/options.ts';
-import { defaultMinAllocatable } from '../../actors/master/scheduling/placement/min-allocatable.ts';
-import { policyNames } from '../../actors/master/scheduling/policies/contract.ts';
-import { logLevels } from '../../protocol/cluster/log-api.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { MasterId, MemberId } from '../../protocol/core/ids.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { isCustomName, type PortRange, scalarNames } from '../../protocol/resources/resources.ts';
-import { DEFAULT_DNS_PORT } from '../../protocol/services/catalog.ts';
+import { defaultTiming } from '#actors/master/config/options.ts';
+import { defaultMinAllocatable } from '#actors/master/scheduling/placement/min-allocatable.ts';
+import { policyNames } from '#actors/master/scheduling/policies/contract.ts';
+import { logLevels } from '#protocol/cluster/log-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MasterId, MemberId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { isCustomName, type PortRange, scalarNames } from '#protocol/resources/resources.ts';
+import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
 import { attributes, customResources } from './agent-attributes.ts';
 
 const token = z

@@ -2,7 +2,7 @@
  * Exit codes of the server processes, following sysexits.h. The supervisor uses them to decide
  * whether to restart a process.
  */
-import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 
 export const EXIT_INTERNAL = 70;
 /** Also the supervisor's exit code, after which systemd does not restart it. */

@@ -4,8 +4,8 @@
  */
 import { readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { arch, hostname, release, tmpdir, type } from 'node:os';
-import type { ProcessInfo } from '../../actors/coord/api/zookeeper/stats/server-info.ts';
-import { createGauge, type SingleMetric } from '../../actors/shared/prometheus.ts';
+import type { ProcessInfo } from '#actors/coord/api/zookeeper/stats/server-info.ts';
+import { createGauge, type SingleMetric } from '#actors/shared/prometheus.ts';
 import { getCurrentAccount, getHomeDirectory } from '../auth/current-account.ts';
 import { countDroppedLines } from '../basics/log.ts';
 import type { ProcessKind } from './config.ts';

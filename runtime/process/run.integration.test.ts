@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { startNatsServer, type TestNatsServer } from '../../tests/support/nats-server.ts';
+import { startNatsServer, type TestNatsServer } from '#tests/support/nats-server.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));

@@ -3,9 +3,9 @@
  * final line and exits with a code that identifies the cause.
  */
 
-import { Host, type HostedPorts } from '../../actors/core/host.ts';
-import type { Actor } from '../../actors/ports/actor.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { Host, type HostedPorts } from '#actors/core/host.ts';
+import type { Actor } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { systemClock } from '../basics/clock.ts';
 import { raisePriority } from '../basics/cpu-priority.ts';
 import { createLogger, type ProcessLogger } from '../basics/log.ts';

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { SessionCredentials } from '../../actors/client/contract.ts';
+import type { SessionCredentials } from '#actors/client/contract.ts';
 
 const FILE_NAME = 'session.json';
 

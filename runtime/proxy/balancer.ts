@@ -1,7 +1,7 @@
 /** Chooses among the instances behind one port, and knows their requests and connections. */
 import { Agent } from 'node:http';
 import type { Socket } from 'node:net';
-import type { CatalogEntry, Endpoint } from '../../protocol/services/catalog.ts';
+import type { CatalogEntry, Endpoint } from '#protocol/services/catalog.ts';
 import { Drain, type Flow } from './forwarding/drain.ts';
 import { HoldQueue } from './forwarding/hold-queue.ts';
 import { connectUpstream, SOCKET_OPTIONS } from './forwarding/sockets.ts';

@@ -9,7 +9,7 @@ import { closeSync, openSync, readFileSync, realpathSync, rmSync } from 'node:fs
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { type Catalog, EMPTY_CATALOG } from '../../actors/ports/service-proxy.ts';
+import { type Catalog, EMPTY_CATALOG } from '#actors/ports/service-proxy.ts';
 import {
   anyText,
   type Checked,
@@ -21,9 +21,9 @@ import {
   record,
   text,
   union,
-} from '../../protocol/core/checks.ts';
-import { formatVersions, previousFormatVersions } from '../../protocol/core/formats.ts';
-import { catalogEntry, proxyMetrics, proxyReport } from '../../protocol/services/catalog.ts';
+} from '#protocol/core/checks.ts';
+import { formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import { catalogEntry, proxyMetrics, proxyReport } from '#protocol/services/catalog.ts';
 
 export const proxyFiles = {
   socket: 'control.sock',

@@ -14,7 +14,7 @@ import {
   type Endpoint,
   getNamedPort,
   SERVICE_DOMAIN,
-} from '../../protocol/services/catalog.ts';
+} from '#protocol/services/catalog.ts';
 
 const PEERS_LABEL = 'peers';
 const TCP_LABEL = '_tcp';

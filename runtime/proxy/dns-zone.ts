@@ -1,6 +1,6 @@
 /** Answers DNS queries about the service catalog, as the authoritative server of SERVICE_DOMAIN. */
 import dns, { type Answer, type OptAnswer, type Packet, type Question } from 'dns-packet';
-import { type CatalogEntry, SERVICE_DOMAIN } from '../../protocol/services/catalog.ts';
+import { type CatalogEntry, SERVICE_DOMAIN } from '#protocol/services/catalog.ts';
 import { findRecords, type NameRecords } from './dns-records.ts';
 
 const codes = { NOERROR: 0, FORMERR: 1, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 } as const;

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import dns, { type OptAnswer } from 'dns-packet';
 import fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
-import { reservePort } from '../../tests/support/nats-server.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { DnsZone } from './dns-zone.ts';
 import { buildEntry, createProxyServer, host } from './testing/fixture.ts';
 

@@ -9,8 +9,8 @@ import {
   request as sendRequest,
 } from 'node:http';
 import type { Socket } from 'node:net';
-import { limits } from '../../protocol/core/limits.ts';
-import { SERVICE_DOMAIN } from '../../protocol/services/catalog.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { SERVICE_DOMAIN } from '#protocol/services/catalog.ts';
 import type { Backend, Balancer } from './balancer.ts';
 import type { Flow } from './forwarding/drain.ts';
 import { abort, SOCKET_OPTIONS } from './forwarding/sockets.ts';

@@ -5,10 +5,10 @@
 import { existsSync, rmSync } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
-import { mergeCatalogs, type ProxyStatus } from '../../actors/ports/service-proxy.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { assertMessageFormat } from '../../protocol/core/formats.ts';
-import type { CatalogEntry } from '../../protocol/services/catalog.ts';
+import { mergeCatalogs, type ProxyStatus } from '#actors/ports/service-proxy.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { assertMessageFormat } from '#protocol/core/formats.ts';
+import type { CatalogEntry } from '#protocol/services/catalog.ts';
 import { isHostStopping } from '../basics/host-state.ts';
 import { createLogger } from '../basics/log.ts';
 import { rotateLog } from '../basics/log-file.ts';

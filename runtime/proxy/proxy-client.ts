@@ -7,7 +7,7 @@ import { mkdirSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Logger } from '../../actors/ports/actor.ts';
+import type { Logger } from '#actors/ports/actor.ts';
 import {
   type Catalog,
   EMPTY_CATALOG,
@@ -15,8 +15,8 @@ import {
   mergeCatalogs,
   type ProxyStatus,
   type ServiceProxy,
-} from '../../actors/ports/service-proxy.ts';
-import { describeOutdatedProxy, type ProxyMetrics } from '../../protocol/services/catalog.ts';
+} from '#actors/ports/service-proxy.ts';
+import { describeOutdatedProxy, type ProxyMetrics } from '#protocol/services/catalog.ts';
 import { raisePriority } from '../basics/cpu-priority.ts';
 import { spawnWithLog } from '../basics/log-file.ts';
 import { getProgramArgs } from '../process/programs.ts';

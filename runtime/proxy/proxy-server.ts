@@ -2,15 +2,15 @@
 import { randomUUID } from 'node:crypto';
 import { type EventEmitter, once } from 'node:events';
 import type { Server } from 'node:net';
-import type { Logger } from '../../actors/ports/actor.ts';
-import { limits } from '../../protocol/core/limits.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   type CatalogEntry,
   type Listener as CatalogListener,
   type ProxyMetrics,
   type ProxyReport,
   selectListenerPort,
-} from '../../protocol/services/catalog.ts';
+} from '#protocol/services/catalog.ts';
 import { Balancer } from './balancer.ts';
 import type { ProxySettings } from './control.ts';
 import { bindTcpDns, bindUdpDns } from './dns-server.ts';

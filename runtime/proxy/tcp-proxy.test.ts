@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
-import { reservePort } from '../../tests/support/nats-server.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { buildEntry, createProxyServer, host, listen, startProxy } from './testing/fixture.ts';
 
 it.each([0, 4e6])('retries a connect, and passes on a half-close after %i bytes', async (bytes) => {

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { SaveCallback } from '../../actors/ports/actor.ts';
-import { SeededRandom } from '../../simulation/core/random.ts';
+import type { SaveCallback } from '#actors/ports/actor.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import { openFileStorage } from './files.ts';
 
 const disk = vi.hoisted(() => ({

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { storageConformance } from '../../tests/conformance/storage.ts';
+import { storageConformance } from '#tests/conformance/storage.ts';
 import { openFileStorage } from './files.ts';
 
 const disk = vi.hoisted(() => ({

@@ -29,8 +29,8 @@ import type {
   SaveCallback,
   Storage,
   StorageFailure,
-} from '../../actors/ports/actor.ts';
-import { assert, InvariantError, MesozooError } from '../../protocol/core/errors.ts';
+} from '#actors/ports/actor.ts';
+import { assert, InvariantError, MesozooError } from '#protocol/core/errors.ts';
 import { readRangeSync, syncDirectorySync, truncateAndSync } from './blocking-files.ts';
 import { type FileWrite, OpenFile } from './open-file.ts';
 import { TemporaryFile } from './temporary-file.ts';

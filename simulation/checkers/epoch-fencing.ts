@@ -4,10 +4,10 @@
  * the messages between masters and agents.
  */
 
-import { splitMasterMessage } from '../../protocol/agents/batches.ts';
-import type { AgentMessage, MasterMessage } from '../../protocol/agents/messages.ts';
-import { decode } from '../../protocol/core/codec.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
+import { splitMasterMessage } from '#protocol/agents/batches.ts';
+import type { AgentMessage, MasterMessage } from '#protocol/agents/messages.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import type { Violations } from '../core/violations.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
 

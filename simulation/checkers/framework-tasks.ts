@@ -7,8 +7,8 @@
  * - the terminal state is true;
  * - no existing task was reported as unknown.
  */
-import type { TaskStatus } from '../../protocol/frameworks/framework-events.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { Violations } from '../core/violations.ts';
 import type { KnownLaunch, LaunchOracle } from '../oracles/launch-oracle.ts';
 import type { ProcessOracle } from '../oracles/process-oracle.ts';

@@ -4,16 +4,12 @@
  * (simulation/injected-bugs.slow.test.ts).
  */
 import { describe, expect, test } from 'vitest';
-import { encodeEntry } from '../../actors/coord/znodes/codec/entry-codec.ts';
-import { encodeOperation } from '../../actors/coord/znodes/codec/operation-codec.ts';
-import type { LaunchNode } from '../../actors/master/model/launch.ts';
-import type { TaskStatus } from '../../protocol/frameworks/framework-events.ts';
-import {
-  NOTHING,
-  type Resources,
-  type StandardResources,
-} from '../../protocol/resources/resources.ts';
-import type { Operation, ZnodeOperation } from '../../protocol/znodes/operations.ts';
+import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
+import { encodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
+import type { LaunchNode } from '#actors/master/model/launch.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { NOTHING, type Resources, type StandardResources } from '#protocol/resources/resources.ts';
+import type { Operation, ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { Trace } from '../core/trace.ts';
 import { Violations } from '../core/violations.ts';
 import { LaunchOracle } from '../oracles/launch-oracle.ts';

@@ -2,8 +2,8 @@
  * Compares each acknowledged task with the processes that really ran: it has exactly one final
  * state, that state is true and was reported correctly, and none of its processes is still running.
  */
-import { normalizeDependencies } from '../../protocol/tasks/task-request.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
+import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { Violations } from '../core/violations.ts';
 import type { ProcessOracle } from '../oracles/process-oracle.ts';
 import type { TaskOracle } from '../oracles/task-oracle.ts';

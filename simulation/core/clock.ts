@@ -1,7 +1,7 @@
 /**
  * A process's clock in virtual time, with its own monotonic origin, drift and wall-clock offset.
  */
-import type { Clock, Timer } from '../../actors/ports/actor.ts';
+import type { Clock, Timer } from '#actors/ports/actor.ts';
 import type { Lifetime } from './lifetime.ts';
 import type { Scheduler } from './scheduler.ts';
 

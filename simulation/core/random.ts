@@ -5,7 +5,7 @@
  * new consumer therefore does not shift the draws of the others. Renaming a fork does change them,
  * and invalidates recorded seeds.
  */
-import type { Random } from '../../actors/ports/actor.ts';
+import type { Random } from '#actors/ports/actor.ts';
 
 export class SeededRandom implements Random {
   private readonly path: string;

@@ -3,7 +3,7 @@
  * while; `heal` repairs all at once. It never damages more than a minority of the coords' disks,
  * because the system's guarantees end there.
  */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { SeededRandom } from '../core/random.ts';
 import { GOOD_NETWORK, type NetworkSettings } from '../network/settings.ts';
 import { type CoordNode, getCoordStatus, isDamaged } from '../nodes/coord.ts';

@@ -3,7 +3,7 @@
  * within these ranges.
  */
 
-import type { MasterTiming } from '../../actors/master/config/options.ts';
+import type { MasterTiming } from '#actors/master/config/options.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { NetworkSettings } from '../network/settings.ts';
 import type { LoadPeriods } from './load-cycle.ts';

@@ -9,8 +9,8 @@ import type {
   PublishOptions,
   Subscription,
   Transport,
-} from '../../actors/ports/actor.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+} from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { CrashKind, Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import {

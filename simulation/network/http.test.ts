@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { HttpStream } from '../../actors/ports/actor.ts';
-import { httpConformance } from '../../tests/conformance/http.ts';
+import type { HttpStream } from '#actors/ports/actor.ts';
+import { httpConformance } from '#tests/conformance/http.ts';
 import { Lifetime } from '../core/lifetime.ts';
 import { World } from '../world/world.ts';
 import type { HttpConnection } from './http.ts';

@@ -15,10 +15,10 @@ import type {
   HttpUploadHandlers,
   TcpConnection,
   TcpHandlers,
-} from '../../actors/ports/actor.ts';
-import { getBodyChunks } from '../../actors/shared/http/responses.ts';
-import { pack, unpack } from '../../protocol/core/codec.ts';
-import { assert } from '../../protocol/core/errors.ts';
+} from '#actors/ports/actor.ts';
+import { getBodyChunks } from '#actors/shared/http/responses.ts';
+import { pack, unpack } from '#protocol/core/codec.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SimulatedTcp } from './tcp.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Delivery } from '../../actors/ports/actor.ts';
+import type { Delivery } from '#actors/ports/actor.ts';
 import { Lifetime } from '../core/lifetime.ts';
 import { World } from '../world/world.ts';
 import { SimulatedConnection } from './connection.ts';

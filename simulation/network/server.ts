@@ -3,9 +3,9 @@
  * faults. Messages from one publisher to one subscriber stay in order while both are connected,
  * except on subjects whose protocol tolerates reordering (`isUnreliable`).
  */
-import type { Delivery, Endpoint } from '../../actors/ports/actor.ts';
-import type { ErrorBody } from '../../protocol/core/errors.ts';
-import { limits } from '../../protocol/core/limits.ts';
+import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
+import type { ErrorBody } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 import type { Trace } from '../core/trace.ts';

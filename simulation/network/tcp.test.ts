@@ -3,7 +3,7 @@
  * stalls.
  */
 import { describe, expect, test } from 'vitest';
-import type { TcpConnection, TcpHandlers } from '../../actors/ports/actor.ts';
+import type { TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
 import { Lifetime } from '../core/lifetime.ts';
 import { World } from '../world/world.ts';
 

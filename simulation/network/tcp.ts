@@ -3,7 +3,7 @@
  * delayed. A partition stalls them. A connection closes when it stalls for too long or when a
  * process dies, and the two ends notice at different times.
  */
-import type { Tcp, TcpConnection, TcpHandlers } from '../../actors/ports/actor.ts';
+import type { Tcp, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
 import type { CrashKind, Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';

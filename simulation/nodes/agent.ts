@@ -3,11 +3,11 @@
  * host.
  */
 
-import { AgentActor } from '../../actors/agent/agent.ts';
-import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
-import { REVOCABLE_ATTRIBUTE } from '../../protocol/agents/revocation.ts';
-import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
-import type { Resources } from '../../protocol/resources/resources.ts';
+import { AgentActor } from '#actors/agent/agent.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import { REVOCABLE_ATTRIBUTE } from '#protocol/agents/revocation.ts';
+import { inboxPrefixes } from '#protocol/nats/subjects.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import type { SimulatedShutdown } from '../processes/host-shutdown.ts';
 import { HostProcesses, type VirtualProcess } from '../processes/processes.ts';
 import { SimulatedProxy } from '../processes/proxy.ts';

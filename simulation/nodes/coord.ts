@@ -1,11 +1,11 @@
 /** A simulated coord with its disk. */
 
-import { developmentDefaults } from '../../actors/coord/api/zookeeper/config/settings.ts';
-import type { CoordLimits } from '../../actors/coord/config/limits.ts';
-import { CoordActor } from '../../actors/coord/server/coord.ts';
-import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
-import type { MemberId } from '../../protocol/core/ids.ts';
-import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
+import { developmentDefaults } from '#actors/coord/api/zookeeper/config/settings.ts';
+import type { CoordLimits } from '#actors/coord/config/limits.ts';
+import { CoordActor } from '#actors/coord/server/coord.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { SimulatedDisk } from '../world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../world/process.ts';

@@ -1,12 +1,12 @@
 /** A simulated master. */
 
-import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
-import { bundledTasks } from '../../actors/framework/tasks/tasks-framework.ts';
-import type { MasterTiming } from '../../actors/master/config/options.ts';
-import { MasterActor } from '../../actors/master/master.ts';
-import { policyNames } from '../../protocol/cluster/role-api.ts';
-import type { MasterId } from '../../protocol/core/ids.ts';
-import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import { bundledTasks } from '#actors/framework/tasks/tasks-framework.ts';
+import type { MasterTiming } from '#actors/master/config/options.ts';
+import { MasterActor } from '#actors/master/master.ts';
+import { policyNames } from '#protocol/cluster/role-api.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
+import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import { SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
 import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';

@@ -1,6 +1,6 @@
 /** Types and constants shared by all nodes of a simulated cluster. */
-import type { Actor, Ports } from '../../actors/ports/actor.ts';
-import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
+import type { Actor, Ports } from '#actors/ports/actor.ts';
+import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { ClockError } from '../core/clock.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SimulatedDisk } from '../world/disk.ts';

@@ -1,8 +1,8 @@
 /** Yields the operations of a slot that changed the znode tree, with multis flattened. */
 
-import { decodeEntry } from '../../actors/coord/znodes/codec/entry-codec.ts';
-import { decodeOperation } from '../../actors/coord/znodes/codec/operation-codec.ts';
-import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
+import { decodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
+import { decodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
+import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 
 export function* appliedOperations({ value, applied }: AppliedSlot): Generator<ZnodeOperation> {

@@ -2,14 +2,14 @@
  * Finds the changes of launches in the applied operations. A launch is stored in a znode of its
  * own, or in the state znode of its task, which then takes precedence.
  */
-import type { TaskNode, TaskStateNode } from '../../actors/framework/tasks/model/task-codec.ts';
-import { restoreLaunch } from '../../actors/master/bundled/launch-record.ts';
-import { type Launch, type LaunchNode, toLaunchNode } from '../../actors/master/model/launch.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import type { TaskInfo } from '../../protocol/frameworks/framework-api.ts';
-import { toMesos } from '../../protocol/resources/mesos-resources.ts';
-import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
+import { restoreLaunch } from '#actors/master/bundled/launch-record.ts';
+import { type Launch, type LaunchNode, toLaunchNode } from '#actors/master/model/launch.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 
 /** Id of the bundled framework that runs submitted tasks. */
 export const TASKS = 'tasks';

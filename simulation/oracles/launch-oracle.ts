@@ -4,11 +4,11 @@
  * launch is never created again.
  */
 
-import { PENDING_MAX } from '../../actors/master/launches/status-sender.ts';
-import type { LaunchNode } from '../../actors/master/model/launch.ts';
-import { launchChart } from '../../actors/master/model/launch-chart.ts';
-import type { TaskStatus } from '../../protocol/frameworks/framework-events.ts';
-import type { Resources } from '../../protocol/resources/resources.ts';
+import { PENDING_MAX } from '#actors/master/launches/status-sender.ts';
+import type { LaunchNode } from '#actors/master/model/launch.ts';
+import { launchChart } from '#actors/master/model/launch-chart.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import type { Violations } from '../core/violations.ts';
 import { appliedOperations } from './applied-operations.ts';
 import { type LaunchChange, LaunchChanges } from './launch-changes.ts';

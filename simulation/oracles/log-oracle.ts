@@ -3,8 +3,8 @@
  * first member that applies it. Every member that applies the slot later, also after a restart,
  * must have the same value and the same tree digest.
  */
-import type { Applied } from '../../actors/coord/znodes/model/contract.ts';
-import type { TreeEvent } from '../../protocol/znodes/operations.ts';
+import type { Applied } from '#actors/coord/znodes/model/contract.ts';
+import type { TreeEvent } from '#protocol/znodes/operations.ts';
 import { Hash64 } from '../core/hash.ts';
 import type { Violations } from '../core/violations.ts';
 

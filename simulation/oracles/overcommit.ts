@@ -8,7 +8,7 @@ import {
   NOTHING,
   type PortRange,
   type Resources,
-} from '../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 
 export interface AttemptAllocation {
   readonly attemptId: string;

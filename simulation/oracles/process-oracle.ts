@@ -2,7 +2,7 @@
  * Oracle for the task processes that really run on the simulated hosts. Checks that no host is
  * overcommitted and that no attempt is started twice. A process with idle priority takes no cpus.
  */
-import type { Resources } from '../../protocol/resources/resources.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import type { Violations } from '../core/violations.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
 import { taskEnvironment } from '../records/task-records.ts';

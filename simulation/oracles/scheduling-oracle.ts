@@ -3,14 +3,14 @@
  * launches and queued tasks.
  */
 
-import type { LaunchNode } from '../../actors/master/model/launch.ts';
-import type { MaintenanceRecord } from '../../actors/master/state/maintenance.ts';
-import type { PolicySetting, RoleSettingsView } from '../../protocol/cluster/role-api.ts';
-import type { ResourceRequest } from '../../protocol/resources/resources.ts';
-import type { TaskRequest } from '../../protocol/tasks/task-request.ts';
-import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
-import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { LaunchNode } from '#actors/master/model/launch.ts';
+import type { MaintenanceRecord } from '#actors/master/state/maintenance.ts';
+import type { PolicySetting, RoleSettingsView } from '#protocol/cluster/role-api.ts';
+import type { ResourceRequest } from '#protocol/resources/resources.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
+import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { appliedOperations } from './applied-operations.ts';
 import { type LaunchChange, LaunchChanges } from './launch-changes.ts';
 import { hasEnded } from './launch-oracle.ts';

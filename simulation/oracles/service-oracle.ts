@@ -1,11 +1,11 @@
 /** Oracle for services: their committed records, their discovery znodes and their real processes. */
 
-import type { Instance, Service, Version } from '../../actors/framework/services/model/records.ts';
-import type { Volume } from '../../actors/master/scheduling/ledger/reservations.ts';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import { SERVICES_PATH } from '../../protocol/services/instance-znode.ts';
-import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
-import { baseName, parentPath, treePaths } from '../../protocol/znodes/paths.ts';
+import type { Instance, Service, Version } from '#actors/framework/services/model/records.ts';
+import type { Volume } from '#actors/master/scheduling/ledger/reservations.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { SERVICES_PATH } from '#protocol/services/instance-znode.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
+import { baseName, parentPath, treePaths } from '#protocol/znodes/paths.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
 import { appliedOperations } from './applied-operations.ts';
 import type { AppliedSlot } from './log-oracle.ts';

@@ -3,16 +3,16 @@
  * never changes and that no agent is overcommitted.
  */
 
-import type { TaskNode, TaskStateNode } from '../../actors/framework/tasks/model/task-codec.ts';
-import type { Resources } from '../../protocol/resources/resources.ts';
+import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import {
   agentLossReasons,
   isFinal,
   type TaskReason,
   type TaskState,
-} from '../../protocol/tasks/task-states.ts';
-import type { ZnodeOperation } from '../../protocol/znodes/operations.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+} from '#protocol/tasks/task-states.ts';
+import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Violations } from '../core/violations.ts';
 import { appliedOperations } from './applied-operations.ts';
 import type { AppliedSlot } from './log-oracle.ts';

@@ -1,6 +1,6 @@
 /** Replays a file of recorded Mesos or YARN scenarios. */
 import type { z } from 'zod';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { playMesos } from './mesos/play.ts';
 import { mesosScenario } from './mesos/scenario.ts';
 import type { ScenarioResult } from './report/results.ts';

@@ -1,5 +1,5 @@
 /** Implements the HostShutdown port for simulated agents, as if they shared a host. */
-import type { HostShutdown, StoppingInstance } from '../../actors/ports/host-shutdown.ts';
+import type { HostShutdown, StoppingInstance } from '#actors/ports/host-shutdown.ts';
 import type { SimulatedProxy } from './proxy.ts';
 
 export class SimulatedShutdown {

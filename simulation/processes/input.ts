@@ -2,7 +2,7 @@
  * Standard input of a virtual process. A script with `cat` reads it as it arrives; any other script
  * never reads it.
  */
-import type { Pipe, PipeHandlers } from '../../actors/ports/processes.ts';
+import type { Pipe, PipeHandlers } from '#actors/ports/processes.ts';
 
 export class VirtualInput {
   private waiting: Uint8Array[] = [];

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ProcessEnd, ProcessIdentity } from '../../actors/ports/processes.ts';
+import type { ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
 import { Lifetime } from '../core/lifetime.ts';
 import { World } from '../world/world.ts';
 import { HostProcesses } from './processes.ts';

@@ -3,7 +3,7 @@
  * agent that started them, leave an exit record for its next run, and vanish when the host crashes.
  * Checkers treat them as ground logOracle.
  */
-import type { Lending } from '../../actors/ports/lending.ts';
+import type { Lending } from '#actors/ports/lending.ts';
 import type {
   LaunchSpec,
   Pipe,
@@ -12,7 +12,7 @@ import type {
   Processes as ProcessesPort,
   ProcessIdentity,
   ProcessUsage,
-} from '../../actors/ports/processes.ts';
+} from '#actors/ports/processes.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';

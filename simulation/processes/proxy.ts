@@ -8,7 +8,7 @@ import {
   EMPTY_REPORT,
   mergeCatalogs,
   type ServiceProxy,
-} from '../../actors/ports/service-proxy.ts';
+} from '#actors/ports/service-proxy.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';

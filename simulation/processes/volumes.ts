@@ -1,5 +1,5 @@
 /** The volume directories of one host; implements the agent's VolumeDirectories port. */
-import type { VolumeDirectories } from '../../actors/ports/volume-directories.ts';
+import type { VolumeDirectories } from '#actors/ports/volume-directories.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 

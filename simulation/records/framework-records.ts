@@ -2,8 +2,8 @@
  * The simulated framework's durable store: the tasks it launched and the statuses it received. It
  * survives crashes and is shared by the instances. Framework clients write it and checkers read it.
  */
-import type { TaskStatus } from '../../protocol/frameworks/framework-events.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 
 export interface ReceivedStatus {
   readonly status: TaskStatus;

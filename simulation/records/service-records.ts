@@ -1,5 +1,5 @@
 /** What the user of a service has asked for. The workload writes these records; checkers read them. */
-import type { InstanceCount } from '../../protocol/services/service-spec.ts';
+import type { InstanceCount } from '#protocol/services/service-spec.ts';
 
 /** Variables that identify an instance's release, such as `good-3`, and its configuration value. */
 export const serviceEnvironment = { release: 'SIM_RELEASE', value: 'SIM_VALUE' } as const;

@@ -2,8 +2,8 @@
  * The submitted tasks and the replies about them. Task clients write these records and checkers
  * read them.
  */
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import type { TaskState } from '../../protocol/tasks/task-states.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
 
 /** Environment variables from which the process oracle learns a task's key and resources. */
 export const taskEnvironment = {

@@ -2,13 +2,13 @@
  * Workload of backfill: more work than the agents can run, with time limits, gangs and GPUs. It has
  * its own masters and agents, because the checks of `TaskWorkload` assume one process per attempt.
  */
-import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
-import type { MasterActor } from '../../actors/master/master.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import type { ExplainReply } from '../../protocol/tasks/task-views.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { MasterActor } from '#actors/master/master.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import {
   type Amounts,
   BackfillChecker,

@@ -3,10 +3,10 @@
  * and marks some as gone. It retries each command until it is acknowledged.
  */
 
-import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
-import type { Actor, Ports } from '../../actors/ports/actor.ts';
-import { policyNames } from '../../protocol/cluster/role-api.ts';
-import { encode } from '../../protocol/core/codec.ts';
+import { type Outcome, RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
+import type { Actor, Ports } from '#actors/ports/actor.ts';
+import { policyNames } from '#protocol/cluster/role-api.ts';
+import { encode } from '#protocol/core/codec.ts';
 import type { LeaderState } from '../checkers/scheduling/operator-commands.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { CommandName, OperatorCommand, OperatorRecords } from '../records/operator-records.ts';

@@ -2,7 +2,7 @@
  * Workload of an operator, with the checks of quotas, constraints, guarantees and agent
  * maintenance.
  */
-import type { Resources } from '../../protocol/resources/resources.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import { AgentViews } from '../checkers/scheduling/agent-views.ts';
 import { checkLaunch } from '../checkers/scheduling/launch-rules.ts';
 import { checkCommandCommitted, checkLeader } from '../checkers/scheduling/operator-commands.ts';

@@ -3,12 +3,12 @@
  * reply subject. There are no agents, so the tasks stay queued. In the mode `masterFaults` the
  * workload injects the faults itself, and always leaves one master unharmed.
  */
-import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
-import type { MasterActor } from '../../actors/master/master.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { MasterActor } from '#actors/master/master.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import {
   checkHeard,
   checkOutcomes,

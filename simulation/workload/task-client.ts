@@ -4,14 +4,14 @@
  * key when a reply is lost, and sometimes at random.
  */
 
-import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
-import type { Actor, Ports } from '../../actors/ports/actor.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import { createSubjects, type Subjects } from '../../protocol/nats/subjects.ts';
-import type { TaskRequestName } from '../../protocol/tasks/task-api.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import type { TaskEvent, TaskView } from '../../protocol/tasks/task-views.ts';
+import { type Outcome, RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
+import type { Actor, Ports } from '#actors/ports/actor.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import type { TaskRequestName } from '#protocol/tasks/task-api.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import type { SeededRandom } from '../core/random.ts';
 import { type TaskRecord, type TaskRecords, taskEnvironment } from '../records/task-records.ts';
 

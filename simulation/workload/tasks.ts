@@ -2,9 +2,9 @@
  * Workload of submitted tasks: creates the masters, agents and task clients, and checks the tasks'
  * outcomes.
  */
-import type { InjectedBugs } from '../../actors/core/injected-bugs.ts';
-import type { Resources } from '../../protocol/resources/resources.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import { EpochChecker } from '../checkers/epoch-fencing.ts';
 import { checkTasks } from '../checkers/tasks.ts';
 import type { SeededRandom } from '../core/random.ts';

@@ -2,8 +2,8 @@
  * Varies the submissions of the `day` profile in size, duration, priority and placement
  * constraints.
  */
-import type { Constraint } from '../../protocol/resources/constraints.ts';
-import type { SubmitInput } from '../../protocol/tasks/task-request.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { SeededRandom } from '../core/random.ts';
 import { taskEnvironment } from '../records/task-records.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { storageConformance } from '../../tests/conformance/storage.ts';
+import { storageConformance } from '#tests/conformance/storage.ts';
 import { Lifetime } from '../core/lifetime.ts';
 import { SeededRandom } from '../core/random.ts';
 import { Scheduler } from '../core/scheduler.ts';

@@ -5,9 +5,9 @@
  * bit rot (`rot`).
  */
 
-import { createInMemoryAtomicFile } from '../../actors/core/in-memory-atomic-file.ts';
-import type { SaveCallback, Storage, StorageFailure } from '../../actors/ports/actor.ts';
-import { assert, MesozooError } from '../../protocol/core/errors.ts';
+import { createInMemoryAtomicFile } from '#actors/core/in-memory-atomic-file.ts';
+import type { SaveCallback, Storage, StorageFailure } from '#actors/ports/actor.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Actor, Ports, Storage } from '../../actors/ports/actor.ts';
+import type { Actor, Ports, Storage } from '#actors/ports/actor.ts';
 import { SimulatedDisk } from './disk.ts';
 import { SimulatedProcess } from './process.ts';
 import { World } from './world.ts';

@@ -4,10 +4,10 @@
  * clock error persist across runs.
  */
 
-import { SKIPPED_RECORD } from '../../actors/client/system/skipped-records.ts';
-import { Host, type HostedPorts } from '../../actors/core/host.ts';
-import type { Actor, Logger } from '../../actors/ports/actor.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { SKIPPED_RECORD } from '#actors/client/system/skipped-records.ts';
+import { Host, type HostedPorts } from '#actors/core/host.ts';
+import type { Actor, Logger } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { type ClockError, PERFECT_CLOCK, SimulatedClock } from '../core/clock.ts';
 import { type CrashKind, Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';

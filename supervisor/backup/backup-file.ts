@@ -8,12 +8,12 @@ import { renameSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { z } from 'zod';
-import type { StateImage } from '../../actors/coord/znodes/image.ts';
-import { fromImage, toImage, znodeStates } from '../../actors/coord/znodes/state-machine.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { assertFormat, formatVersions } from '../../protocol/core/formats.ts';
-import { version } from '../../runtime/process/version.ts';
-import { readRangeSync, syncDirectorySync } from '../../runtime/storage/blocking-files.ts';
+import type { StateImage } from '#actors/coord/znodes/image.ts';
+import { fromImage, toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
+import { version } from '#runtime/process/version.ts';
+import { readRangeSync, syncDirectorySync } from '#runtime/storage/blocking-files.ts';
 import { withFileErrors } from './file-errors.ts';
 import { type TaskSecrets, taskSecretsSchema } from './task-secrets.ts';
 

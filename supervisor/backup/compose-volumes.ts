@@ -18,8 +18,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { decodeIdentity } from '../../actors/coord/log/identity.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { decodeIdentity } from '#actors/coord/log/identity.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   createClusterRecord,
   DataDirectory,

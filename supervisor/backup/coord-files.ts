@@ -1,23 +1,19 @@
 /** Reads a coord's state from its files without changing them, and writes those of a new coord. */
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  type Bootstrap,
-  bootstrapIdentity,
-  saveIdentity,
-} from '../../actors/coord/log/identity.ts';
-import { type OpenedData, openData } from '../../actors/coord/log/open.ts';
-import { SNAPSHOT_CHUNK_BYTES, SnapshotWriter } from '../../actors/coord/log/snapshots.ts';
-import type { StateImage } from '../../actors/coord/znodes/image.ts';
-import type { ZnodeState } from '../../actors/coord/znodes/model/contract.ts';
-import { fromImage, toImage, znodeStates } from '../../actors/coord/znodes/state-machine.ts';
-import type { SaveCallback, Storage } from '../../actors/ports/actor.ts';
-import { InvariantError, MesozooError } from '../../protocol/core/errors.ts';
-import { type MemberId, NO_BALLOT, type Slot } from '../../protocol/core/ids.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { openFileStorage } from '../../runtime/storage/files.ts';
+import { type Bootstrap, bootstrapIdentity, saveIdentity } from '#actors/coord/log/identity.ts';
+import { type OpenedData, openData } from '#actors/coord/log/open.ts';
+import { SNAPSHOT_CHUNK_BYTES, SnapshotWriter } from '#actors/coord/log/snapshots.ts';
+import type { StateImage } from '#actors/coord/znodes/image.ts';
+import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
+import { fromImage, toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import type { SaveCallback, Storage } from '#actors/ports/actor.ts';
+import { InvariantError, MesozooError } from '#protocol/core/errors.ts';
+import { type MemberId, NO_BALLOT, type Slot } from '#protocol/core/ids.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { openFileStorage } from '#runtime/storage/files.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { listEntries } from '../config/mount-points.ts';
 

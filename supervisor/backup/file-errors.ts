@@ -1,7 +1,7 @@
 /** The errors of `node:fs` name a system call, and often a temporary file or none. */
 import { getSystemErrorMessage } from 'node:util';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { toDatabaseFailure } from '../../runtime/storage/history/database.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { toDatabaseFailure } from '#runtime/storage/history/database.ts';
 
 export function isDiskFull(error: unknown): boolean {
   const { code = '' } = error as NodeJS.ErrnoException;

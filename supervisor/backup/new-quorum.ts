@@ -2,14 +2,14 @@
 
 import { statSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { systemAcl } from '../../actors/client/system-acl.ts';
-import type { StateImage } from '../../actors/coord/znodes/image.ts';
-import { toSystemDigest } from '../../protocol/auth/keyring.ts';
-import { assertClusterVersion, decodeClusterVersion } from '../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { MemberId } from '../../protocol/core/ids.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
-import { version } from '../../runtime/process/version.ts';
+import { systemAcl } from '#actors/client/system-acl.ts';
+import type { StateImage } from '#actors/coord/znodes/image.ts';
+import { toSystemDigest } from '#protocol/auth/keyring.ts';
+import { assertClusterVersion, decodeClusterVersion } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { version } from '#runtime/process/version.ts';
 import { assertNoSupervisor, findChildren, lockForSupervisor } from '../children/orphans.ts';
 import { createClusterRecord, type DataDirectory, type Secrets } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';

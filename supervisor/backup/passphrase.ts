@@ -2,7 +2,7 @@
 
 import { createCipheriv, createDecipheriv, randomBytes, scryptSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { parseSecrets, type Secrets } from '../config/data-directory.ts';
 import { withFileErrors } from './file-errors.ts';
 

@@ -1,10 +1,10 @@
 /** Rebuilds a quorum from the coords of this host, after a majority has been lost for good. */
 
 import { existsSync } from 'node:fs';
-import { type StateImage, startNewHistory } from '../../actors/coord/znodes/image.ts';
-import { successor } from '../../actors/coord/znodes/snapshot/snapshot.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import { type StateImage, startNewHistory } from '#actors/coord/znodes/image.ts';
+import { successor } from '#actors/coord/znodes/snapshot/snapshot.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { applySecretOverrides, type DataDirectory } from '../config/data-directory.ts';
 import { type Enrollment, readEnrollment, writeEnrollment } from '../hosts/model/enrollment.ts';
 import { listServers, registrySchema } from '../hosts/model/registry.ts';

@@ -2,12 +2,12 @@
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { parseEnv } from 'node:util';
-import { type StateImage, startNewHistory } from '../../actors/coord/znodes/image.ts';
-import { successor } from '../../actors/coord/znodes/snapshot/snapshot.ts';
-import { toSuccessorPattern } from '../../protocol/agents/agent-ids.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
-import { HISTORY_FILE } from '../../runtime/storage/history/database.ts';
+import { type StateImage, startNewHistory } from '#actors/coord/znodes/image.ts';
+import { successor } from '#actors/coord/znodes/snapshot/snapshot.ts';
+import { toSuccessorPattern } from '#protocol/agents/agent-ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { HISTORY_FILE } from '#runtime/storage/history/database.ts';
 import {
   type DataDirectory,
   listNumbers,

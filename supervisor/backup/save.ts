@@ -6,11 +6,11 @@
 import { existsSync, globSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { StateImage } from '../../actors/coord/znodes/image.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
-import { copyNewestHistory } from '../../runtime/storage/history/copy.ts';
-import { HISTORY_FILE } from '../../runtime/storage/history/database.ts';
+import type { StateImage } from '#actors/coord/znodes/image.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { copyNewestHistory } from '#runtime/storage/history/copy.ts';
+import { HISTORY_FILE } from '#runtime/storage/history/database.ts';
 import {
   applySecretOverrides,
   type DataDirectory,

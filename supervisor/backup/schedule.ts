@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { z } from 'zod';
-import { lowerPriority } from '../../runtime/basics/cpu-priority.ts';
+import { lowerPriority } from '#runtime/basics/cpu-priority.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { formatFileTime } from '../config/replacement.ts';
 import type { Reporter } from '../core/reporter.ts';

@@ -5,7 +5,7 @@
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { z } from 'zod';
-import { secretsIdPattern } from '../../protocol/tasks/spec/task-secrets.ts';
+import { secretsIdPattern } from '#protocol/tasks/spec/task-secrets.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { LOST_AND_FOUND } from '../config/mount-points.ts';
 

@@ -7,11 +7,11 @@ import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } 
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { CGROUP_MOUNT } from '../../runtime/agent/cgroups/systemd.ts';
-import { disableControllers } from '../../runtime/agent/cgroups/task-scope.ts';
-import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
-import { makeTraversable } from '../../runtime/storage/traversable.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { CGROUP_MOUNT } from '#runtime/agent/cgroups/systemd.ts';
+import { disableControllers } from '#runtime/agent/cgroups/task-scope.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
+import { makeTraversable } from '#runtime/storage/traversable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isAlive } from '../core/process-identity.ts';

@@ -2,7 +2,7 @@
  * Gives a supervisor that was started by hand what the unit of `--at-boot` has: a slice, and in it a
  * high cpu weight. Its agents put the scopes of their tasks beside it.
  */
-import { listAncestry, readAllowance } from '../../runtime/agent/cgroups/allowance.ts';
+import { listAncestry, readAllowance } from '#runtime/agent/cgroups/allowance.ts';
 import {
   CGROUP_MOUNT,
   DEFAULT_SLICE,
@@ -14,7 +14,7 @@ import {
   SERVER_CPU_WEIGHT,
   SERVER_SCOPE_PREFIX,
   type Unit,
-} from '../../runtime/agent/cgroups/systemd.ts';
+} from '#runtime/agent/cgroups/systemd.ts';
 import { findChildren } from '../children/orphans.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import type { UpOptions } from '../config/options.ts';

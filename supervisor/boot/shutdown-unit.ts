@@ -5,13 +5,9 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  deriveScopeName,
-  findOwnUnit,
-  runSystemdProgram,
-} from '../../runtime/agent/cgroups/systemd.ts';
-import { HOST_STATE_SCRIPT, isHostStopping } from '../../runtime/basics/host-state.ts';
-import { readCatalog } from '../../runtime/proxy/control.ts';
+import { deriveScopeName, findOwnUnit, runSystemdProgram } from '#runtime/agent/cgroups/systemd.ts';
+import { HOST_STATE_SCRIPT, isHostStopping } from '#runtime/basics/host-state.ts';
+import { readCatalog } from '#runtime/proxy/control.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isAlive } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';

@@ -4,8 +4,8 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import { renderMarkerLine, type UnitSpec } from './unit.ts';
 
 const REPLY_TIMEOUT_MS = 120_000;

@@ -1,8 +1,8 @@
 /** Renders the systemd unit for one data directory, and the unit's environment file. */
 import { isAbsolute } from 'node:path';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { SERVER_CPU_WEIGHT } from '../../runtime/agent/cgroups/systemd.ts';
-import { EXIT_UNSUPPORTED_FORMAT } from '../../runtime/process/exit-codes.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { SERVER_CPU_WEIGHT } from '#runtime/agent/cgroups/systemd.ts';
+import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
 import { KEEP_TASKS_SIGNAL } from '../core/stop-policy.ts';
 
 export interface UnitSpec {

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { defaultAgentTiming } from '../../actors/agent/model/options.ts';
+import { defaultAgentTiming } from '#actors/agent/model/options.ts';
 import {
   isAlive,
   type ProcessIdentity,

@@ -4,13 +4,13 @@
  * session, so Ctrl-C does not reach it.
  */
 import { ChildProcess, spawn } from 'node:child_process';
-import { Lifecycle } from '../../actors/core/lifecycle.ts';
-import type { Inspection } from '../../actors/ports/inspection.ts';
-import { type ChildContext, childMachine } from '../../machines/supervisor/child.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { raisePriority } from '../../runtime/basics/cpu-priority.ts';
-import { spawnWithLog } from '../../runtime/basics/log-file.ts';
-import { EXIT_UNSUPPORTED_FORMAT, fatalExitCodes } from '../../runtime/process/exit-codes.ts';
+import { Lifecycle } from '#actors/core/lifecycle.ts';
+import type { Inspection } from '#actors/ports/inspection.ts';
+import { type ChildContext, childMachine } from '#machines/supervisor/child.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { raisePriority } from '#runtime/basics/cpu-priority.ts';
+import { spawnWithLog } from '#runtime/basics/log-file.ts';
+import { EXIT_UNSUPPORTED_FORMAT, fatalExitCodes } from '#runtime/process/exit-codes.ts';
 import { type ProcessIdentity, readStartTime } from '../core/process-identity.ts';
 import { adoptProcess } from './adopted-process.ts';
 import { readCrashReason } from './log-file.ts';

@@ -2,9 +2,9 @@
  * Follows the agents of a data directory while they wait for the instances of services to stop.
  * Nothing that stops a cluster may time out during that wait.
  */
-import { readShutdownProgress } from '../../runtime/agent/host/host-shutdown.ts';
-import { HURRY_SIGNAL } from '../../runtime/agent/host/shutdown-report.ts';
-import { sendSignal } from '../../runtime/agent/linux/signals.ts';
+import { readShutdownProgress } from '#runtime/agent/host/host-shutdown.ts';
+import { HURRY_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { sendSignal } from '#runtime/agent/linux/signals.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import type { Reporter } from '../core/reporter.ts';
 

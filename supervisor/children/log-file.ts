@@ -1,6 +1,6 @@
 /** The supervisor's part in its children's logs. Coords, masters and agents rotate their own. */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { rotateLog } from '../../runtime/basics/log-file.ts';
+import { rotateLog } from '#runtime/basics/log-file.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 
 /** Enough to hold the last line. */

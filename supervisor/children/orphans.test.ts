@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { isAlive, readStartTime } from '../core/process-identity.ts';
 import { buildNatsServerCommand } from '../nats/nats-server.ts';

@@ -6,9 +6,9 @@
  */
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { END_TASKS_SIGNAL } from '../../runtime/agent/host/shutdown-report.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { END_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import type { ChildRecord, DataDirectory, ProcessesRecord } from '../config/data-directory.ts';
 import { getCommandName } from '../core/paths.ts';
 import { isAlive, readStartTime, signalProcess } from '../core/process-identity.ts';

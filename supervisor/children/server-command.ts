@@ -1,7 +1,7 @@
 /** Builds the command line that starts a coord, master or agent. */
 
 import { availableParallelism } from 'node:os';
-import { getProgramArgs } from '../../runtime/process/programs.ts';
+import { getProgramArgs } from '#runtime/process/programs.ts';
 
 export type ServerKind = 'coord' | 'master' | 'agent';
 

@@ -4,9 +4,9 @@
  */
 
 import { existsSync } from 'node:fs';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { stopProxy } from '../../runtime/proxy/control.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { stopProxy } from '#runtime/proxy/control.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isAlive, signalProcess } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';

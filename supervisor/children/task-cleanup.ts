@@ -5,17 +5,17 @@
 
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
-import type { Transport } from '../../actors/ports/actor.ts';
-import { decode } from '../../protocol/core/codec.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import { formatForcedKill } from '../../protocol/services/stop-policy.ts';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import type { TaskEvent } from '../../protocol/tasks/task-views.ts';
-import { formatStateName, formatTaskLabel } from '../../protocol/tasks/text/task-label.ts';
-import { readShutdownReport } from '../../runtime/agent/host/shutdown-report.ts';
-import { spawnWithLog } from '../../runtime/basics/log-file.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
-import { stopProxy } from '../../runtime/proxy/control.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { formatForcedKill } from '#protocol/services/stop-policy.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskEvent } from '#protocol/tasks/task-views.ts';
+import { formatStateName, formatTaskLabel } from '#protocol/tasks/text/task-label.ts';
+import { readShutdownReport } from '#runtime/agent/host/shutdown-report.ts';
+import { spawnWithLog } from '#runtime/basics/log-file.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import { stopProxy } from '#runtime/proxy/control.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { buildKeyringEnv } from '../config/keyring.ts';
 import type { Reporter } from '../core/reporter.ts';

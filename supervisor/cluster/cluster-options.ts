@@ -1,5 +1,5 @@
 /** What a `Cluster` runs on this host. */
-import type { Inspection } from '../../actors/ports/inspection.ts';
+import type { Inspection } from '#actors/ports/inspection.ts';
 import type { ClusterRecord, DataDirectory, Secrets } from '../config/data-directory.ts';
 import type { ZooCfgFile } from '../config/zoo-cfg-file.ts';
 import type { NatsServer } from '../nats/nats-server.ts';

@@ -4,15 +4,12 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type { SessionCredentials } from '../../actors/client/contract.ts';
-import { DEFAULT_DNS_PORT } from '../../protocol/services/catalog.ts';
-import { getPortShare } from '../../runtime/agent/host/host-resources.ts';
-import {
-  END_TASKS_SIGNAL,
-  REQUEUE_TASKS_SIGNAL,
-} from '../../runtime/agent/host/shutdown-report.ts';
-import { readSessionFile } from '../../runtime/process/session-file.ts';
-import { stopProxy } from '../../runtime/proxy/control.ts';
+import type { SessionCredentials } from '#actors/client/contract.ts';
+import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
+import { getPortShare } from '#runtime/agent/host/host-resources.ts';
+import { END_TASKS_SIGNAL, REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { readSessionFile } from '#runtime/process/session-file.ts';
+import { stopProxy } from '#runtime/proxy/control.ts';
 import { Child, type ChildExit } from '../children/child.ts';
 import { awaitExit } from '../children/instance-shutdown.ts';
 import { buildServerCommand, NATS_ENV, SERVER_ENV } from '../children/server-command.ts';

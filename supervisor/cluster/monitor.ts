@@ -3,9 +3,9 @@
  * a child exits.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Transport } from '../../actors/ports/actor.ts';
-import { findQuorumProblems } from '../../protocol/cluster/health.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import { findQuorumProblems } from '#protocol/cluster/health.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { UpOptions } from '../config/options.ts';
 import { formatPath } from '../core/paths.ts';
 import type { Reporter } from '../core/reporter.ts';

@@ -2,14 +2,14 @@
  * Observes the cluster through NATS requests: which coord and master are the leaders, and which
  * agents are registered.
  */
-import type { MemberState } from '../../actors/coord/server/member-state.ts';
-import type { Transport } from '../../actors/ports/actor.ts';
-import type { AgentEntry, AgentReplies } from '../../protocol/cluster/agent-api.ts';
-import type { AgentView, ClusterState } from '../../protocol/cluster/cluster-api.ts';
-import type { LogLevelReply } from '../../protocol/cluster/log-api.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import { isFinal, taskStates } from '../../protocol/tasks/task-states.ts';
+import type { MemberState } from '#actors/coord/server/member-state.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import type { AgentEntry, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import type { AgentView, ClusterState } from '#protocol/cluster/cluster-api.ts';
+import type { LogLevelReply } from '#protocol/cluster/log-api.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
 
 export interface ObservedState {
   readonly leadingCoord?: { readonly member: number; readonly ballot: number };

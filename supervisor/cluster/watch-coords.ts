@@ -1,5 +1,5 @@
 /** Starts and stops coords to match `coords.json`, which `mesozoo coord` writes. */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { Cluster } from './cluster.ts';

@@ -6,11 +6,11 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, watch, watchFile } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { formatVersions } from '../../protocol/core/formats.ts';
-import { isOlderRelease, version } from '../../runtime/process/version.ts';
-import { replaceFileSync } from '../../runtime/storage/blocking-files.ts';
-import { makeTraversable } from '../../runtime/storage/traversable.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
+import { isOlderRelease, version } from '#runtime/process/version.ts';
+import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
+import { makeTraversable } from '#runtime/storage/traversable.ts';
 import type { ProcessIdentity } from '../core/process-identity.ts';
 import { closeNewDisks, isEmptyDirectory } from './mount-points.ts';
 

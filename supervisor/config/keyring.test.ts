@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { Seal } from '../../actors/shared/auth/seal.ts';
-import { deriveLogins, userLogins } from '../../actors/shared/auth/user-logins.ts';
-import { getClaimedOwner, type Login } from '../../protocol/auth/logins.ts';
-import type { UserRecord } from '../../protocol/auth/user-api.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
+import { Seal } from '#actors/shared/auth/seal.ts';
+import { deriveLogins, userLogins } from '#actors/shared/auth/user-logins.ts';
+import { getClaimedOwner, type Login } from '#protocol/auth/logins.ts';
+import type { UserRecord } from '#protocol/auth/user-api.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
 import { parseSecrets, type Secrets } from './data-directory.ts';
 import { getKeyring, installSecret, retireSecret, switchSecret } from './keyring.ts';
 

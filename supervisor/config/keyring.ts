@@ -1,7 +1,7 @@
 /** What each phase of a rotation does to `secrets.json`. Repeating a change has no effect. */
 import { createHmac } from 'node:crypto';
-import { type Keyring, readKeyring } from '../../protocol/auth/keyring.ts';
-import { SECRETS_CACHE_MS } from '../../runtime/auth/secrets-file.ts';
+import { type Keyring, readKeyring } from '#protocol/auth/keyring.ts';
+import { SECRETS_CACHE_MS } from '#runtime/auth/secrets-file.ts';
 import type { DataDirectory, Secrets } from './data-directory.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** The ports on which each local coord serves ZooKeeper clients, admin commands and metrics. */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { probePort } from './port-probe.ts';
 import type { ZooCfgFile } from './zoo-cfg-file.ts';
 

@@ -13,7 +13,7 @@ import {
   statSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
-import { syncDirectorySync } from '../../runtime/storage/blocking-files.ts';
+import { syncDirectorySync } from '#runtime/storage/blocking-files.ts';
 
 /** mkfs creates it, and only root may read it. */
 export const LOST_AND_FOUND = 'lost+found';

@@ -3,10 +3,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
-import { attributes, customResources } from '../../runtime/process/agent-attributes.ts';
-import { isPackage } from '../../runtime/process/version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { attributes, customResources } from '#runtime/process/agent-attributes.ts';
+import { isPackage } from '#runtime/process/version.ts';
 import { DEFAULT_DATA_DIRECTORY } from '../core/paths.ts';
 import { DataDirectory } from './data-directory.ts';
 

@@ -14,9 +14,9 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { syncDirectorySync } from '../../runtime/storage/blocking-files.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { syncDirectorySync } from '#runtime/storage/blocking-files.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { DataDirectory } from './data-directory.ts';
 import { isEmptyDirectory, listEntries, replaceContents } from './mount-points.ts';
 

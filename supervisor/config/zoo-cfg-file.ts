@@ -8,11 +8,11 @@ import {
   type IgnoredKey,
   parseZooCfg,
   zooCfgKeys,
-} from '../../actors/coord/api/zookeeper/config/zoo-cfg.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { openSasl } from '../../runtime/auth/sasl.ts';
-import { didYouMean } from '../../runtime/basics/suggest.ts';
-import { buildTlsServerOptions } from '../../runtime/net/tls/server-options.ts';
+} from '#actors/coord/api/zookeeper/config/zoo-cfg.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { openSasl } from '#runtime/auth/sasl.ts';
+import { didYouMean } from '#runtime/basics/suggest.ts';
+import { buildTlsServerOptions } from '#runtime/net/tls/server-options.ts';
 import { firstPorts, LOOPBACK, type MemberHosts, type MemberPorts } from './member-ports.ts';
 
 export interface ZooCfgFile {

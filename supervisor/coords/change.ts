@@ -3,8 +3,8 @@
  * start or stop the process.
  */
 
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import {
   isRunning,
   type LocalCluster,

@@ -3,8 +3,8 @@
  * `coords.json`; the supervisor starts and stops them, and records the result in `processes.json`.
  */
 
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import type { CoordsRecord, DataDirectory } from '../config/data-directory.ts';
 import { getMemberPorts } from '../config/member-ports.ts';
 import { readZooCfgFile } from '../config/zoo-cfg-file.ts';

@@ -1,12 +1,12 @@
 /** Lists the coords by combining `/zookeeper/config` with the leading master's view of them. */
 
-import { CoordStatusCollector } from '../../actors/shared/coord-status.ts';
-import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
-import { type CoordReport, findQuorumProblems } from '../../protocol/cluster/health.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { CONFIG_PATH } from '../../protocol/znodes/paths.ts';
-import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { CoordStatusCollector } from '#actors/shared/coord-status.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { type CoordReport, findQuorumProblems } from '#protocol/cluster/health.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
+import type { ZnodeReplies } from '#protocol/znodes/znode-api.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 /** One `server.N` line of the configuration. */
 export interface ConfiguredCoord {

@@ -1,8 +1,8 @@
 /** Sends a reconfiguration request to the quorum, retrying after transient errors. */
 
-import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
-import type { ZnodeReplies, ZnodeRequest } from '../../protocol/znodes/znode-api.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { ZnodeReplies, ZnodeRequest } from '#protocol/znodes/znode-api.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { type ConfiguredCoord, decodeConfiguration } from './members.ts';
 
 export interface RetryPolicy {

@@ -5,16 +5,16 @@
  * This class therefore remembers them, and registers them again with a new `ProcessInspection` for
  * every connection.
  */
-import type { Transport } from '../../actors/ports/actor.ts';
+import type { Transport } from '#actors/ports/actor.ts';
 import type {
   Inspection,
   InspectionRegistration,
   WatchableActor,
-} from '../../actors/ports/inspection.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { ProcessInspection } from '../../runtime/inspection/process-inspection.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+} from '#actors/ports/inspection.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { ProcessInspection } from '#runtime/inspection/process-inspection.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 
 export class SupervisorInspection implements Inspection {
   private readonly registrations = new Map<WatchableActor, InspectionRegistration | undefined>();

@@ -3,7 +3,7 @@
  * loads this file.
  */
 import { relative } from 'node:path';
-import { isPackage } from '../../runtime/process/version.ts';
+import { isPackage } from '#runtime/process/version.ts';
 
 export const DEFAULT_DATA_DIRECTORY = '.mesozoo';
 

@@ -1,7 +1,7 @@
 /** Identifies a process by its pid and start time, because pids are reused. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { isGone, readStat } from '../../runtime/basics/process-stat.ts';
+import { isGone, readStat } from '#runtime/basics/process-stat.ts';
 
 export interface ProcessIdentity {
   readonly pid: number;

@@ -2,8 +2,8 @@
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { getHomeDirectory } from '../../runtime/auth/current-account.ts';
-import { isPackage } from '../../runtime/process/version.ts';
+import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { isPackage } from '#runtime/process/version.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 /** Relative to a clone, or to a release that an upgrade has copied it to. */

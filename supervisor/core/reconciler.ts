@@ -2,7 +2,7 @@
  * Runs a reconciliation function on demand, never concurrently with itself, and retries it until it
  * succeeds.
  */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const RETRY_DELAY_MS = 500;
 /**

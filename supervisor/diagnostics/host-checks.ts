@@ -2,10 +2,10 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, globSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { formatDuration, formatMebibytes } from '../../protocol/core/format.ts';
-import { readMissingLimits } from '../../runtime/agent/cgroups/missing-limits.ts';
-import { findProgram } from '../../runtime/agent/linux/programs.ts';
-import { version } from '../../runtime/process/version.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { readMissingLimits } from '#runtime/agent/cgroups/missing-limits.ts';
+import { findProgram } from '#runtime/agent/linux/programs.ts';
+import { version } from '#runtime/process/version.ts';
 import { Systemd } from '../boot/systemd.ts';
 import { readCrashReason } from '../children/log-file.ts';
 import { findChildren } from '../children/orphans.ts';

@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { CertificateAuthority } from '../../runtime/net/tls/authority.ts';
-import { encodeCaData, readCaFromEnv } from '../../runtime/net/tls/ca-data.ts';
-import { isRenewalDue, readCertificate, readLifetimeMs } from '../../runtime/net/tls/renewal.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { CertificateAuthority } from '#runtime/net/tls/authority.ts';
+import { encodeCaData, readCaFromEnv } from '#runtime/net/tls/ca-data.ts';
+import { isRenewalDue, readCertificate, readLifetimeMs } from '#runtime/net/tls/renewal.ts';
 import { DataDirectory, type Secrets } from '../config/data-directory.ts';
 import { CertificateRenewer } from './certificates.ts';
 import {

@@ -4,14 +4,14 @@
  */
 import { createPublicKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   generateHttpsKey,
   getCheckIntervalMs,
   isRenewalDue,
   readCertificate,
   readLifetimeMs,
-} from '../../runtime/net/tls/renewal.ts';
+} from '#runtime/net/tls/renewal.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import { Reconciler } from '../core/reconciler.ts';
@@ -65,7 +65,7 @@ export class CertificateRenewer {
     if (!hasIdentity()) await this.renew();
     if (hasIdentity()) return;
     // No client trusts this certificate, but file transfers work with it, because they pin its key.
-    const { CertificateAuthority } = await import('../../runtime/net/tls/authority.ts');
+    const { CertificateAuthority } = await import('#runtime/net/tls/authority.ts');
     const { publicKey, pem } = generateHttpsKey();
     const authority = new CertificateAuthority(enrollment()!.hostSecret!);
     const certificate = await authority.issueHttps('agents', publicKey, []);

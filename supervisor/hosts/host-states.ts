@@ -3,10 +3,10 @@
  * in the registry. The charts own the state that `mesozoo host ls` shows, select the hosts to
  * decommission, and stop this supervisor when its own host has left.
  */
-import { Lifecycle } from '../../actors/core/lifecycle.ts';
-import type { Inspection } from '../../actors/ports/inspection.ts';
-import { hostMachine } from '../../machines/supervisor/host.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
+import { Lifecycle } from '#actors/core/lifecycle.ts';
+import type { Inspection } from '#actors/ports/inspection.ts';
+import { hostMachine } from '#machines/supervisor/host.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
 import type { HostStatus } from './join/api.ts';
 import type { VersionedRegistry } from './registry/store.ts';
 

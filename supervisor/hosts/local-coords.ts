@@ -3,7 +3,7 @@
  * removes surplus coords.
  */
 
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { addMember, removeMember } from '../coords/change.ts';
 import { lockCoords, withJoinCompleted, withoutCoord } from '../coords/local.ts';

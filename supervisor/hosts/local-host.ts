@@ -5,14 +5,14 @@
 
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Delivery, Transport } from '../../actors/ports/actor.ts';
-import type { Inspection } from '../../actors/ports/inspection.ts';
-import type { HostReplies, HostRequest, HostRequestName } from '../../protocol/cluster/host-api.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { createSubjects, queues } from '../../protocol/nats/subjects.ts';
-import { createConnection } from '../../runtime/nats/client-connection.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import type { Delivery, Transport } from '#actors/ports/actor.ts';
+import type { Inspection } from '#actors/ports/inspection.ts';
+import type { HostReplies, HostRequest, HostRequestName } from '#protocol/cluster/host-api.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { createSubjects, queues } from '#protocol/nats/subjects.ts';
+import { createConnection } from '#runtime/nats/client-connection.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import type { UpOptions } from '../config/options.ts';

@@ -5,10 +5,10 @@
  * only the pinned keys of such hosts (decision 48).
  */
 
-import { agentPermissions } from '../../protocol/nats/agent-permissions.ts';
-import type { NatsSettings } from '../../protocol/nats/nats-config.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
-import { decodePublicKey, fingerprintKey, toNkey } from '../../runtime/net/tls/host-key.ts';
+import { agentPermissions } from '#protocol/nats/agent-permissions.ts';
+import type { NatsSettings } from '#protocol/nats/nats-config.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import { decodePublicKey, fingerprintKey, toNkey } from '#runtime/net/tls/host-key.ts';
 import type { NatsSection } from '../nats/configuration.ts';
 import { formatHostPort, getHostPorts, getListenAddress } from './model/ports.ts';
 import type { HostRegistry, Server } from './model/registry.ts';

@@ -9,11 +9,11 @@
  */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Transport } from '../../actors/ports/actor.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { connectTransport } from '../../runtime/nats/nats.ts';
-import { createNkeyAuthenticator } from '../../runtime/net/tls/host-key.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { connectTransport } from '#runtime/nats/nats.ts';
+import { createNkeyAuthenticator } from '#runtime/net/tls/host-key.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { formatNatsUrls } from './model/ports.ts';
 import type { Server } from './model/registry.ts';

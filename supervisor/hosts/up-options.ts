@@ -1,7 +1,7 @@
 /**
  * Merges the options of `mesozoo up` with those that were fixed when this host joined a cluster.
  */
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { parseUpOptions, type UpOptions } from '../config/options.ts';
 import { readEnrollment } from './model/enrollment.ts';

@@ -12,10 +12,10 @@ import { pipeline } from 'node:stream/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { readCommit } from '../../runtime/process/commit.ts';
-import { isPackage } from '../../runtime/process/version.ts';
-import { lockDirectory } from '../../runtime/storage/directory-lock.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { readCommit } from '#runtime/process/commit.ts';
+import { isPackage } from '#runtime/process/version.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const PACK_MS = 300_000;

@@ -7,8 +7,8 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { version } from '../../runtime/process/version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { version } from '#runtime/process/version.ts';
 import type { Archives } from './archives.ts';
 
 export interface Invitation {

@@ -4,7 +4,7 @@
  */
 import { existsSync, lstatSync, realpathSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { syncDirectorySync } from '../../runtime/storage/blocking-files.ts';
+import { syncDirectorySync } from '#runtime/storage/blocking-files.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 
 type LinkName = 'current' | 'previous';

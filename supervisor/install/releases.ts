@@ -17,10 +17,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { formatVersions } from '../../protocol/core/formats.ts';
-import { toExitCode } from '../../runtime/process/exit-codes.ts';
-import { programSources } from '../../runtime/process/programs.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
+import { toExitCode } from '#runtime/process/exit-codes.ts';
+import { programSources } from '#runtime/process/programs.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { INSTALLATION_BIN } from '../core/programs.ts';
 import { findAddonDirectories, packInstallation } from './archives.ts';

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
-import type { Account } from '../../protocol/auth/accounts.ts';
+import type { Account } from '#protocol/auth/accounts.ts';
 
 export interface HostAccount extends Account {
   /** The uid is above those of system accounts, and the account has a shell. */

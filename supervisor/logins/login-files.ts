@@ -3,8 +3,8 @@
  * instead of the password, because its output may go to a log.
  */
 import { readFileSync } from 'node:fs';
-import type { Login } from '../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 
 export const loginFiles = {

@@ -5,16 +5,16 @@
 
 import { EventEmitter, once } from 'node:events';
 import { z } from 'zod';
-import { followUsers, type Users } from '../../actors/client/watches/known-users.ts';
-import { deriveLogins, userLogins } from '../../actors/shared/auth/user-logins.ts';
-import { toSystemDigest } from '../../protocol/auth/keyring.ts';
-import type { Login } from '../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { userRecord } from '../../protocol/auth/user-api.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { NatsLogin } from '../../protocol/nats/nats-config.ts';
-import { createConnection } from '../../runtime/nats/client-connection.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import { followUsers, type Users } from '#actors/client/watches/known-users.ts';
+import { deriveLogins, userLogins } from '#actors/shared/auth/user-logins.ts';
+import { toSystemDigest } from '#protocol/auth/keyring.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { userRecord } from '#protocol/auth/user-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { NatsLogin } from '#protocol/nats/nats-config.ts';
+import { createConnection } from '#runtime/nats/client-connection.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';

@@ -3,8 +3,8 @@ import { chmodSync, existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } 
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { getCurrentAccount } from '../../runtime/auth/current-account.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import {
   createMessageReader,
   getLoginSocketAddress,
@@ -12,8 +12,8 @@ import {
   PROOF_MODE,
   proveAccount,
   send,
-} from '../../runtime/auth/local-auth.ts';
-import { reservePort } from '../../tests/support/nats-server.ts';
+} from '#runtime/auth/local-auth.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { type LoginResolver, startLoginServer } from './login-server.ts';
 
 const password = `u_${'0'.repeat(40)}`;

@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import { chmodSync, lstatSync, mkdtempSync, rmdirSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import type { Login } from '../../protocol/auth/logins.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   createMessageReader,
   getLoginSocketAddress,
@@ -15,7 +15,7 @@ import {
   PROOF_MODE,
   PROOF_TIMEOUT_MS,
   send,
-} from '../../runtime/auth/local-auth.ts';
+} from '#runtime/auth/local-auth.ts';
 
 /**
  * Resolves with undefined if the account needs no login. A MesozooError is passed on to the client.

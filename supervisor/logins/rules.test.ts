@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createUser } from '../../actors/client/testing/followed-users.ts';
+import { createUser } from '#actors/client/testing/followed-users.ts';
 import { resolveOwner } from './rules.ts';
 
 const users = new Map([

@@ -1,7 +1,7 @@
 /** The rules that map a Unix account to a user. */
-import type { Users } from '../../actors/client/watches/known-users.ts';
-import { LOCAL_USER, USER_NAME } from '../../protocol/auth/owners.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import type { Users } from '#actors/client/watches/known-users.ts';
+import { LOCAL_USER, USER_NAME } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { HostAccount } from './accounts.ts';
 
 export interface LoginRequest {

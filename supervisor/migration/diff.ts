@@ -1,7 +1,7 @@
 /** Compares the trees of two live servers, each of which may be ZooKeeper or a coord. */
 import { isDeepStrictEqual } from 'node:util';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { CONFIG_PATH, parentPath, validatePath } from '../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { CONFIG_PATH, parentPath, validatePath } from '#protocol/znodes/paths.ts';
 import { ZooKeeperReader } from './zookeeper-reader.ts';
 import { RESERVED_PATHS } from './zookeeper-state.ts';
 

@@ -2,11 +2,11 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { endSessions } from '../../actors/coord/znodes/image.ts';
-import { NO_DATA } from '../../actors/coord/znodes/model/data.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { CONFIG_PATH } from '../../protocol/znodes/paths.ts';
-import { syncDirectorySync } from '../../runtime/storage/blocking-files.ts';
+import { endSessions } from '#actors/coord/znodes/image.ts';
+import { NO_DATA } from '#actors/coord/znodes/model/data.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
+import { syncDirectorySync } from '#runtime/storage/blocking-files.ts';
 import { readCompleteState } from '../backup/coord-files.ts';
 import { whileStopped } from '../backup/new-quorum.ts';
 import type { DataDirectory } from '../config/data-directory.ts';

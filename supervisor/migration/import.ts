@@ -1,12 +1,12 @@
 /** Imports ZooKeeper's data directory into a new or stopped cluster (decision 75). */
 import { isDeepStrictEqual } from 'node:util';
-import { type StateImage, startNewHistory } from '../../actors/coord/znodes/image.ts';
-import { openAcl } from '../../actors/coord/znodes/model/acl.ts';
-import { isProtected, type Znode } from '../../actors/coord/znodes/store/tree.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Zxid } from '../../protocol/core/ids.ts';
-import { CONFIG_ROOT, SERVICES_PATH } from '../../protocol/services/instance-znode.ts';
-import { CONFIG_PATH } from '../../protocol/znodes/paths.ts';
+import { type StateImage, startNewHistory } from '#actors/coord/znodes/image.ts';
+import { openAcl } from '#actors/coord/znodes/model/acl.ts';
+import { isProtected, type Znode } from '#actors/coord/znodes/store/tree.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
+import { CONFIG_ROOT, SERVICES_PATH } from '#protocol/services/instance-znode.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import { readCompleteState } from '../backup/coord-files.ts';
 import { assertEmpty, whileStopped, writeQuorum } from '../backup/new-quorum.ts';
 import { type DataDirectory, listNumbers } from '../config/data-directory.ts';

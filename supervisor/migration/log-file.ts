@@ -2,13 +2,13 @@
  * ZooKeeper's transaction log: a header, records of checksum, length, transaction and end marker,
  * and then preallocated zeros.
  */
-import { JuteReader } from '../../actors/coord/api/zookeeper/wire/jute.ts';
-import { opcodes } from '../../actors/coord/api/zookeeper/wire/opcodes.ts';
-import { ByteView } from '../../actors/coord/codec/byte-view.ts';
-import { internAcl } from '../../actors/coord/znodes/model/acl.ts';
-import { dataOrNull } from '../../actors/coord/znodes/model/data.ts';
-import type { MesozooError } from '../../protocol/core/errors.ts';
-import type { SessionId, Zxid } from '../../protocol/core/ids.ts';
+import { JuteReader } from '#actors/coord/api/zookeeper/wire/jute.ts';
+import { opcodes } from '#actors/coord/api/zookeeper/wire/opcodes.ts';
+import { ByteView } from '#actors/coord/codec/byte-view.ts';
+import { internAcl } from '#actors/coord/znodes/model/acl.ts';
+import { dataOrNull } from '#actors/coord/znodes/model/data.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
 import { badData, computeChecksum, type RecordStream } from './record-stream.ts';
 import { formatZxid, type ZooKeeperState, ZXIDS_PER_EPOCH } from './zookeeper-state.ts';
 

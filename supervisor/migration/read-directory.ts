@@ -1,9 +1,9 @@
 /** Rebuilds the state of a ZooKeeper server from its files, without changing them. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { StateImage } from '../../actors/coord/znodes/image.ts';
-import { isProtected } from '../../actors/coord/znodes/store/tree.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import type { StateImage } from '#actors/coord/znodes/image.ts';
+import { isProtected } from '#actors/coord/znodes/store/tree.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { withFileErrors } from '../backup/file-errors.ts';
 import { replayLog } from './log-file.ts';
 import { badData, RecordStream } from './record-stream.ts';

@@ -4,10 +4,10 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import adler32 from 'adler-32';
 import snappy from 'snappyjs';
-import { FrameDecoder } from '../../actors/coord/api/zookeeper/wire/framing.ts';
-import { JuteReader } from '../../actors/coord/api/zookeeper/wire/jute.ts';
-import { ByteView } from '../../actors/coord/codec/byte-view.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { FrameDecoder } from '#actors/coord/api/zookeeper/wire/framing.ts';
+import { JuteReader } from '#actors/coord/api/zookeeper/wire/jute.ts';
+import { ByteView } from '#actors/coord/codec/byte-view.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 export const CHUNK_BYTES = 256 * 1024;
 /** Keeps a damaged length from filling the memory. ZooKeeper's default limit is 1 MiB. */

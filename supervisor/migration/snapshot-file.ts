@@ -2,13 +2,13 @@
  * ZooKeeper's snapshot: a header, the sessions, a table of ACLs, the nodes (parents first) up to the
  * path "/", and a checksum. Versions since 3.6 append optional blocks, which are not needed here.
  */
-import { type JuteReader, JuteWriter } from '../../actors/coord/api/zookeeper/wire/jute.ts';
-import type { StateImage } from '../../actors/coord/znodes/image.ts';
-import { type Acl, internAcl, openAcl } from '../../actors/coord/znodes/model/acl.ts';
-import { dataOrNull, NULL_DATA } from '../../actors/coord/znodes/model/data.ts';
-import { successor } from '../../actors/coord/znodes/snapshot/snapshot.ts';
-import type { NodeRecord, Znode } from '../../actors/coord/znodes/store/tree.ts';
-import type { SessionId, Zxid } from '../../protocol/core/ids.ts';
+import { type JuteReader, JuteWriter } from '#actors/coord/api/zookeeper/wire/jute.ts';
+import type { StateImage } from '#actors/coord/znodes/image.ts';
+import { type Acl, internAcl, openAcl } from '#actors/coord/znodes/model/acl.ts';
+import { dataOrNull, NULL_DATA } from '#actors/coord/znodes/model/data.ts';
+import { successor } from '#actors/coord/znodes/snapshot/snapshot.ts';
+import type { NodeRecord, Znode } from '#actors/coord/znodes/store/tree.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
 import { badData, CHUNK_BYTES, computeChecksum, type RecordStream } from './record-stream.ts';
 import type { ZooKeeperState } from './zookeeper-state.ts';
 

@@ -1,9 +1,9 @@
 /** A read-only client of ZooKeeper's protocol, which pipelines requests and never reconnects. */
 import { connect, type Socket } from 'node:net';
-import { FrameDecoder } from '../../actors/coord/api/zookeeper/wire/framing.ts';
-import { type JuteReader, JuteWriter } from '../../actors/coord/api/zookeeper/wire/jute.ts';
-import { opcodes, specialXids } from '../../actors/coord/api/zookeeper/wire/opcodes.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { FrameDecoder } from '#actors/coord/api/zookeeper/wire/framing.ts';
+import { type JuteReader, JuteWriter } from '#actors/coord/api/zookeeper/wire/jute.ts';
+import { opcodes, specialXids } from '#actors/coord/api/zookeeper/wire/opcodes.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const TIMEOUT_MS = 30_000;
 const REPLY_BYTES_MAX = 256 * 1024 * 1024;

@@ -1,23 +1,23 @@
 /** ZooKeeper's tree and sessions while they are rebuilt from a snapshot and a log. */
 
-import type { StateImage } from '../../actors/coord/znodes/image.ts';
-import { openAcl } from '../../actors/coord/znodes/model/acl.ts';
-import { runAtOnce } from '../../actors/coord/znodes/model/steps.ts';
-import { initQuotaStats } from '../../actors/coord/znodes/operations/quotas.ts';
-import { Session } from '../../actors/coord/znodes/sessions/sessions.ts';
-import { toImage, znodeStates } from '../../actors/coord/znodes/state-machine.ts';
-import { QUOTA_ROOT } from '../../actors/coord/znodes/store/quota-paths.ts';
+import type { StateImage } from '#actors/coord/znodes/image.ts';
+import { openAcl } from '#actors/coord/znodes/model/acl.ts';
+import { runAtOnce } from '#actors/coord/znodes/model/steps.ts';
+import { initQuotaStats } from '#actors/coord/znodes/operations/quotas.ts';
+import { Session } from '#actors/coord/znodes/sessions/sessions.ts';
+import { toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import { QUOTA_ROOT } from '#actors/coord/znodes/store/quota-paths.ts';
 import {
   isProtected,
   type MutableField,
   type NodeRecord,
   type Tree,
   type Znode,
-} from '../../actors/coord/znodes/store/tree.ts';
-import type { MemberId, SessionId, SessionIncarnation, Zxid } from '../../protocol/core/ids.ts';
-import { limits } from '../../protocol/core/limits.ts';
-import { validateAcl } from '../../protocol/znodes/acl.ts';
-import { CONFIG_PATH, treePaths, validatePath } from '../../protocol/znodes/paths.ts';
+} from '#actors/coord/znodes/store/tree.ts';
+import type { MemberId, SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { validateAcl } from '#protocol/znodes/acl.ts';
+import { CONFIG_PATH, treePaths, validatePath } from '#protocol/znodes/paths.ts';
 import { badData } from './record-stream.ts';
 
 /** These subtrees belong to one mesozoo cluster, and are never migrated. */

@@ -1,13 +1,13 @@
 /** Closes the session of a master that has exited, so that a standby takes over at once. */
-import type { SessionCredentials } from '../../actors/client/contract.ts';
-import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
-import { isSessionGone } from '../../actors/client/session/request-queue.ts';
-import type { Transport } from '../../actors/ports/actor.ts';
-import { pack } from '../../protocol/core/codec.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import type { SessionCredentials } from '#actors/client/contract.ts';
+import { type Outcome, RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
+import { isSessionGone } from '#actors/client/session/request-queue.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 
 /** Together about the session's timeout, after which a further attempt would gain nothing. */
 const ATTEMPTS = 5;

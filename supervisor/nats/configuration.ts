@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { z } from 'zod';
-import { ANONYMOUS } from '../../protocol/auth/logins.ts';
+import { ANONYMOUS } from '#protocol/auth/logins.ts';
 import {
   formatNatsConfig,
   type KeyLogin,
@@ -14,9 +14,9 @@ import {
   type NatsSettings,
   roleLogins,
   serverSettings,
-} from '../../protocol/nats/nats-config.ts';
-import { rolePermissions } from '../../protocol/nats/permissions.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+} from '#protocol/nats/nats-config.ts';
+import { rolePermissions } from '#protocol/nats/permissions.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 
 /** The part of the configuration that one supervisor component owns; plain JSON. */

@@ -1,12 +1,12 @@
 /** The supervisor's own NATS connection. */
-import type { Login } from '../../protocol/auth/logins.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { createConnection } from '../../runtime/nats/client-connection.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
-import { type ConnectedTransport, connectTransport } from '../../runtime/nats/nats.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { createConnection } from '#runtime/nats/client-connection.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import { type ConnectedTransport, connectTransport } from '#runtime/nats/nats.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 
 const CONNECT_MS = 5_000;

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const SILENCE_SECONDS = 4;
 /** Allows for a slow download of the package lists. */

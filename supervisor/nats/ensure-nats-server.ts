@@ -3,7 +3,7 @@
  * replaces an outdated one with the makers' release. Exits with 1 if none is available.
  */
 import { parseArgs } from 'node:util';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { ensureCurrentNatsServer, ensureNatsServer } from './nats-server.ts';
 
 const { values } = parseArgs({ options: { current: { type: 'boolean' } } });

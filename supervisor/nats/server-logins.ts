@@ -4,8 +4,8 @@
  */
 import { mkdirSync } from 'node:fs';
 import { z } from 'zod';
-import { rolePermissions } from '../../protocol/nats/permissions.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import { rolePermissions } from '#protocol/nats/permissions.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { type DataDirectory, generateSecret } from '../config/data-directory.ts';
 import type { NatsSection } from './configuration.ts';
 

@@ -3,14 +3,14 @@
  * registry.
  */
 
-import type { CoordClient } from '../../actors/client/contract.ts';
-import { SessionClient } from '../../actors/client/session/session-client.ts';
-import type { Ports, Transport } from '../../actors/ports/actor.ts';
-import { type SecretSource, toSystemDigest } from '../../protocol/auth/keyring.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import { SessionClient } from '#actors/client/session/session-client.ts';
+import type { Ports, Transport } from '#actors/ports/actor.ts';
+import { type SecretSource, toSystemDigest } from '#protocol/auth/keyring.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 
 export interface TreeSession {
   readonly ports: Ports;

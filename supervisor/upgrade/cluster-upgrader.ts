@@ -3,10 +3,10 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ClusterState } from '../../protocol/cluster/cluster-api.ts';
-import { assessHealth } from '../../protocol/cluster/health.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import type { Connection } from '../../runtime/nats/client-connection.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { assessHealth } from '#protocol/cluster/health.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { ComposeVolumes } from '../backup/compose-volumes.ts';
 import { applySecretOverrides, type DataDirectory } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';

@@ -1,10 +1,10 @@
 /** The supervisor's part of an upgrade: carries out the orders for this host, and reports on them. */
 import { realpathSync, rmSync } from 'node:fs';
-import type { SecretSource } from '../../protocol/auth/keyring.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { createConnection } from '../../runtime/nats/client-connection.ts';
-import { DEFAULT_CLUSTER } from '../../runtime/nats/cluster-name.ts';
-import { version } from '../../runtime/process/version.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { createConnection } from '#runtime/nats/client-connection.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import { version } from '#runtime/process/version.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterObserver } from '../cluster/observer.ts';
 import type { DataDirectory } from '../config/data-directory.ts';

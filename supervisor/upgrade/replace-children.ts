@@ -1,8 +1,8 @@
 /** Restarts the servers of this host one at a time, followers before leaders. Tasks keep running. */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { getProgramArgs } from '../../runtime/process/programs.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { getProgramArgs } from '#runtime/process/programs.ts';
 import type { Child } from '../children/child.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterObserver, ObservedState } from '../cluster/observer.ts';

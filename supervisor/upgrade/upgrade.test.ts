@@ -5,9 +5,9 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '../../protocol/core/cluster-version.ts';
-import { formatVersions, listIncompatibleFormats } from '../../protocol/core/formats.ts';
-import { isOlderRelease, releaseVersion } from '../../runtime/process/version.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { formatVersions, listIncompatibleFormats } from '#protocol/core/formats.ts';
+import { isOlderRelease, releaseVersion } from '#runtime/process/version.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { addInvitation, type HostRegistry, registrySchema } from '../hosts/model/registry.ts';
 import { MIXED, reportSchema } from '../hosts/model/upgrade-record.ts';

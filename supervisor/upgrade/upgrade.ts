@@ -2,13 +2,10 @@
 
 import { hash } from 'node:crypto';
 import { transition } from 'xstate';
-import { type UpgradeEvent, upgradeMachine } from '../../machines/supervisor/upgrade.ts';
-import {
-  isOlderMinorRelease,
-  LATEST_CLUSTER_VERSION,
-} from '../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { isOlderRelease, version as ownVersion } from '../../runtime/process/version.ts';
+import { type UpgradeEvent, upgradeMachine } from '#machines/supervisor/upgrade.ts';
+import { isOlderMinorRelease, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { isOlderRelease, version as ownVersion } from '#runtime/process/version.ts';
 import {
   describeUpgrade,
   MIXED,

@@ -3,7 +3,7 @@
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SeededRandom } from '../../simulation/core/random.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import { isLong } from '../long-form.ts';
 import { openDocker } from '../prerequisites/docker.ts';
 import { ContainerCluster, chaosDirectory } from './compose/cluster.ts';

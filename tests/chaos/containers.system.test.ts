@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { connect } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { InstanceOutput } from '../../protocol/services/service-views.ts';
+import type { InstanceOutput } from '#protocol/services/service-views.ts';
 import { pause, requestJson } from '../cluster/harness.ts';
 import { openDocker } from '../prerequisites/docker.ts';
 import { openSession } from '../zookeeper/session.ts';

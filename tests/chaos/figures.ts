@@ -2,7 +2,7 @@
  * `npm run chaos -- --figures`: measures the start and failover times, and compares
  * their medians with the targets.
  */
-import { median } from '../../bench/load/histogram.ts';
+import { median } from '#bench/load/histogram.ts';
 import { ContainerCluster } from './compose/cluster.ts';
 import { measureUp } from './compose/up.ts';
 import { readFaults } from './faults/table.ts';

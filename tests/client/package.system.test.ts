@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
+import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');

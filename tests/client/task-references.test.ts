@@ -1,9 +1,9 @@
 /** Task numbers in requests, and the names of retried arrays, on a virtual cluster. */
 import { beforeEach, expect, test } from 'vitest';
-import { FakeCluster } from '../../cli/testing/fake-cluster.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { masterEndpointList } from '../../protocol/nats/endpoints.ts';
-import { CLUSTER } from '../../simulation/nodes/node.ts';
+import { FakeCluster } from '#cli/testing/fake-cluster.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { masterEndpointList } from '#protocol/nats/endpoints.ts';
+import { CLUSTER } from '#simulation/nodes/node.ts';
 import { VirtualCluster } from '../mesos/virtual-cluster.ts';
 
 let cluster: VirtualCluster;

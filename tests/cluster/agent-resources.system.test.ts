@@ -11,11 +11,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { commandsDirectory } from '../../cli/slurm/command.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { isGone, readStat } from '../../runtime/agent/linux/proc.ts';
-import { cleanUpTasks } from '../../supervisor/children/task-cleanup.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { commandsDirectory } from '#cli/slurm/command.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { isGone, readStat } from '#runtime/agent/linux/proc.ts';
+import { cleanUpTasks } from '#supervisor/children/task-cleanup.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { requestJson, startCluster, type TestCluster } from './harness.ts';
 
 vi.setConfig({ testTimeout: 120_000 });

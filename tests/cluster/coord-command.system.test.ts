@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { findOrphans, stopOrphans } from '../../supervisor/children/orphans.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import type { CoordStatus } from '../../supervisor/coords/members.ts';
-import { isAlive, signalProcess } from '../../supervisor/core/process-identity.ts';
+import { findOrphans, stopOrphans } from '#supervisor/children/orphans.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import type { CoordStatus } from '#supervisor/coords/members.ts';
+import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 import { pause } from './harness.ts';
 

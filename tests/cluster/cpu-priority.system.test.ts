@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { AutogroupQueue } from '../../runtime/agent/processes/autogroups.ts';
+import { AutogroupQueue } from '#runtime/agent/processes/autogroups.ts';
 import { requestJson, startCluster } from './harness.ts';
 
 const ownNice = getPriority();

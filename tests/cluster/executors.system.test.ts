@@ -4,9 +4,9 @@ import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { TaskInfoInput } from '../../actors/framework/sdk/scheduler.ts';
-import { NOTHING } from '../../protocol/resources/resources.ts';
-import { taskInfo } from '../../runtime/framework.ts';
+import type { TaskInfoInput } from '#actors/framework/sdk/scheduler.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
+import { taskInfo } from '#runtime/framework.ts';
 import { requestJson, startCluster, type TestCluster } from './harness.ts';
 import { subscribeTestFramework } from './test-framework.ts';
 

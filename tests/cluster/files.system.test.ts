@@ -10,8 +10,8 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { listSandboxes } from '../../runtime/agent/sandbox/layout.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { listSandboxes } from '#runtime/agent/sandbox/layout.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
 const MIB = 1024 * 1024;

@@ -18,8 +18,8 @@ import { findPackageJSON } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { subjectTable } from '../../protocol/nats/subject-table.ts';
-import { type TaskRequestName, taskRequests } from '../../protocol/tasks/task-api.ts';
+import { subjectTable } from '#protocol/nats/subject-table.ts';
+import { type TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');

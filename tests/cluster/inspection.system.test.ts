@@ -1,12 +1,12 @@
 /** Observes the statecharts of real processes over NATS while the leading master is killed. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { InspectionEvent } from '../../protocol/cluster/inspection-api.ts';
-import { statePath } from '../../protocol/cluster/state-path.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { InspectionListener, PROCESS_SILENT } from '../../runtime/inspection/listener.ts';
-import { connectTransport } from '../../runtime/nats/nats.ts';
+import type { InspectionEvent } from '#protocol/cluster/inspection-api.ts';
+import { statePath } from '#protocol/cluster/state-path.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { InspectionListener, PROCESS_SILENT } from '#runtime/inspection/listener.ts';
+import { connectTransport } from '#runtime/nats/nats.ts';
 import { pause, requestJson, startCluster, type TestCluster } from './harness.ts';
 
 let cluster: TestCluster;

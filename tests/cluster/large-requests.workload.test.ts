@@ -1,7 +1,7 @@
 /** Requests that touch 100,000 tasks must not cost a real master its session (decision 86). */
 import { expect, onTestFinished, test } from 'vitest';
-import { deriveTaskId } from '../../actors/framework/tasks/model/identity.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
+import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { requestJson, startCluster } from './harness.ts';
 
 const TASKS = 100_000;

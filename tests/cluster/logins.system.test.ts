@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { connect } from 'nats';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { subscribe } from '../../runtime/framework.ts';
+import { subscribe } from '#runtime/framework.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 import { ensurePythonModule } from '../support/python.ts';
 import { getData, reconfig } from '../zookeeper/wire/requests.ts';

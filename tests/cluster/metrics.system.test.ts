@@ -7,7 +7,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { version } from '../../runtime/process/version.ts';
+import { version } from '#runtime/process/version.ts';
 import { alerts, listMetricNames, panelQueries } from '../operations/monitoring.ts';
 import { createAuthority, type Keys, storePassword } from '../support/certificates.ts';
 import { reservePort } from '../support/nats-server.ts';

@@ -1,7 +1,7 @@
 /** Publishes equal task requests without a reply subject, and counts the tasks that they create. */
 import type { NatsConnection } from 'nats';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { pause, RETRY_TIMEOUT_MS, requestJson } from './harness.ts';
 
 const PUBLISH_INTERVAL_MS = 100;

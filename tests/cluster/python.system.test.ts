@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { taskRequests } from '../../protocol/tasks/task-api.ts';
-import { taskStates } from '../../protocol/tasks/task-states.ts';
-import { releaseVersion } from '../../runtime/process/version.ts';
+import { taskRequests } from '#protocol/tasks/task-api.ts';
+import { taskStates } from '#protocol/tasks/task-states.ts';
+import { releaseVersion } from '#runtime/process/version.ts';
 import { ensurePythonModule, findPython } from '../support/python.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 

@@ -10,8 +10,8 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Seal } from '../../actors/shared/auth/seal.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { Seal } from '#actors/shared/auth/seal.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { pause, requestJson, startCluster, type TestCluster } from './harness.ts';
 
 const entry = resolve(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');

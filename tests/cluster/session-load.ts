@@ -3,11 +3,11 @@
  * repeatedly creates a child znode and reads it back. A request is retried after a connection loss;
  * any other failure is recorded.
  */
-import { type CoordSession, connect } from '../../actors/client/session/async.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { connectTransport } from '../../runtime/nats/nats.ts';
+import { type CoordSession, connect } from '#actors/client/session/async.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { connectTransport } from '#runtime/nats/nats.ts';
 import type { Address } from '../zookeeper/wire/connection.ts';
 import { create, getChildren, getData, sync } from '../zookeeper/wire/requests.ts';
 import { pause, type TestCluster } from './harness.ts';

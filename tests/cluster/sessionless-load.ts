@@ -2,14 +2,14 @@
  * A load of sessionless znode requests over NATS, from several sequential workers. The queue group
  * chooses the coord for each request. Nothing is retried, so every failure is recorded.
  */
-import { type Outcome, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
-import { encode } from '../../protocol/core/codec.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import type { ZnodeRequestName } from '../../protocol/znodes/znode-api.ts';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { connectTransport } from '../../runtime/nats/nats.ts';
+import { type Outcome, RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { connectTransport } from '#runtime/nats/nats.ts';
 import type { TestCluster } from './harness.ts';
 
 /** Longer than a coord's own request timeout, so that its error reply arrives first. */

@@ -17,7 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { pause, requestJson, startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');

@@ -1,6 +1,6 @@
 /** A framework for one test, on a cluster whose single agent may be killed at any time. */
 import { expect, onTestFinished } from 'vitest';
-import { type Offer, subscribe, type TaskStatus } from '../../runtime/framework.ts';
+import { type Offer, subscribe, type TaskStatus } from '#runtime/framework.ts';
 import type { TestCluster } from './harness.ts';
 
 export type TestFramework = Awaited<ReturnType<typeof subscribeTestFramework>>;

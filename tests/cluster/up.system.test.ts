@@ -9,10 +9,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, RequestStrategy } from 'nats';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
-import { findOrphans, stopOrphans } from '../../supervisor/children/orphans.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { isAlive, signalProcess } from '../../supervisor/core/process-identity.ts';
+import { inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { findOrphans, stopOrphans } from '#supervisor/children/orphans.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 import { pause, requestJson } from './harness.ts';
 

@@ -1,13 +1,13 @@
 /** Tests the masters' web UI and the standalone inspector on one real cluster, in a real browser. */
 import type { Browser, Page } from 'puppeteer-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { systemClock } from '../../runtime/basics/clock.ts';
-import { createLogger } from '../../runtime/basics/log.ts';
-import { systemRandom } from '../../runtime/basics/random.ts';
-import { connectTransport } from '../../runtime/nats/nats.ts';
-import { type InspectionServer, serveInspection } from '../../web/server/inspector-server.ts';
-import { openClusterPage } from '../../web/testing/cluster-page.ts';
-import { load } from '../../web/testing/page.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { connectTransport } from '#runtime/nats/nats.ts';
+import { type InspectionServer, serveInspection } from '#web/server/inspector-server.ts';
+import { openClusterPage } from '#web/testing/cluster-page.ts';
+import { load } from '#web/testing/page.ts';
 import { launchBrowser } from '../support/browser.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 import { longMasterSessionEnv, requestJson, startCluster, type TestCluster } from './harness.ts';

@@ -3,13 +3,7 @@
  * runs the environment until a condition holds, and fails if it never does.
  */
 import { beforeAll, describe, expect, it } from 'vitest';
-import type {
-  Http,
-  HttpAddress,
-  HttpReply,
-  HttpRequest,
-  HttpStream,
-} from '../../actors/ports/actor.ts';
+import type { Http, HttpAddress, HttpReply, HttpRequest, HttpStream } from '#actors/ports/actor.ts';
 
 export interface ClientRequest {
   readonly method: string;

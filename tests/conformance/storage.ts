@@ -3,7 +3,7 @@
  * `settle` runs the storage until all pending operations have completed.
  */
 import { describe, expect, it } from 'vitest';
-import type { Storage, StorageFailure } from '../../actors/ports/actor.ts';
+import type { Storage, StorageFailure } from '#actors/ports/actor.ts';
 
 export interface StorageUnderTest {
   readonly storage: Storage;

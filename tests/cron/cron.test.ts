@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { Calendar } from '../../actors/framework/tasks/cron/calendar.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { Calendar } from '#actors/framework/tasks/cron/calendar.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { formatRuns, type Period, periods } from './cases.ts';
 
 const recording: Record<string, Record<string, string>> = JSON.parse(

@@ -1,23 +1,23 @@
 /** A minimal agent for executor tests, which runs real processes. */
 
 import { join } from 'node:path';
-import type { Launched, ProcessBackedExecutor } from '../../actors/agent/executors/contract.ts';
-import { processExecutor } from '../../actors/agent/executors/process.ts';
-import { parseTask } from '../../actors/agent/launch/launch-spec.ts';
-import type { Handle } from '../../actors/agent/model/attempt.ts';
-import type { AssignedTask } from '../../actors/agent/model/task.ts';
-import { type TaskDescription, taskInfo } from '../../actors/framework/sdk/task-info.ts';
-import type { ExecExit, ExecSpec } from '../../actors/ports/exec.ts';
-import type { ProcessEnd } from '../../actors/ports/processes.ts';
-import { Seal } from '../../actors/shared/auth/seal.ts';
-import { silentLog } from '../../actors/testing/silent-log.ts';
-import type { AttemptId } from '../../protocol/core/ids.ts';
-import { NOTHING } from '../../protocol/resources/resources.ts';
-import { CgroupManager } from '../../runtime/agent/cgroups/cgroup-manager.ts';
+import type { Launched, ProcessBackedExecutor } from '#actors/agent/executors/contract.ts';
+import { processExecutor } from '#actors/agent/executors/process.ts';
+import { parseTask } from '#actors/agent/launch/launch-spec.ts';
+import type { Handle } from '#actors/agent/model/attempt.ts';
+import type { AssignedTask } from '#actors/agent/model/task.ts';
+import { type TaskDescription, taskInfo } from '#actors/framework/sdk/task-info.ts';
+import type { ExecExit, ExecSpec } from '#actors/ports/exec.ts';
+import type { ProcessEnd } from '#actors/ports/processes.ts';
+import { Seal } from '#actors/shared/auth/seal.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
+import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
 import {
   type ContainerOptions,
   ContainerProcesses,
-} from '../../runtime/agent/containers/container-processes.ts';
+} from '#runtime/agent/containers/container-processes.ts';
 
 const seal = new Seal('system:secret');
 export const RESOURCES = { ...NOTHING, cpus: 1, mem: 128 };

@@ -1,7 +1,7 @@
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import type { ProcessIdentity } from '../../actors/ports/processes.ts';
+import type { ProcessIdentity } from '#actors/ports/processes.ts';
 import { BUSYBOX } from '../prerequisites/docker.ts';
 import { RESOURCES, type TaskOverrides, TestAgent } from './agent.ts';
 import { testCommands, testIsolation, testRecovery } from './commands.ts';

@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { Engine } from '../../runtime/agent/containers/docker/engine.ts';
-import { which } from '../../supervisor/core/programs.ts';
+import { Engine } from '#runtime/agent/containers/docker/engine.ts';
+import { which } from '#supervisor/core/programs.ts';
 import { BUSYBOX } from '../prerequisites/docker.ts';
 
 export const IMAGE = 'busybox:test';

@@ -11,8 +11,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, vi } from 'vitest';
-import type { AssignedTask } from '../../actors/agent/model/task.ts';
-import { isGone, readAllStats, readEnvironment } from '../../runtime/agent/linux/proc.ts';
+import type { AssignedTask } from '#actors/agent/model/task.ts';
+import { isGone, readAllStats, readEnvironment } from '#runtime/agent/linux/proc.ts';
 import { createTask, type Running, type TaskOverrides, TestAgent } from './agent.ts';
 import type { TestEngine } from './engine.ts';
 

@@ -5,11 +5,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { parseTask } from '../../actors/agent/launch/launch-spec.ts';
-import type { AssignedTask } from '../../actors/agent/model/task.ts';
-import { Seal } from '../../actors/shared/auth/seal.ts';
-import type { AttemptId } from '../../protocol/core/ids.ts';
-import { fromJson } from '../../protocol/mesos/codec/json-reader.ts';
+import { parseTask } from '#actors/agent/launch/launch-spec.ts';
+import type { AssignedTask } from '#actors/agent/model/task.ts';
+import { Seal } from '#actors/shared/auth/seal.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { fromJson } from '#protocol/mesos/codec/json-reader.ts';
 import { IMAGE, type TestEngine } from './engine.ts';
 import { type ExecutorFixture, eventually, WAIT } from './fixture.ts';
 

@@ -1,7 +1,7 @@
 /** Launches the same command through each kind of executor, as a framework would. */
 import { join } from 'node:path';
-import { NOTHING } from '../../protocol/resources/resources.ts';
-import { type Framework, type Offer, taskInfo } from '../../runtime/framework.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
+import { type Framework, type Offer, taskInfo } from '#runtime/framework.ts';
 import type { TaskOverrides } from './agent.ts';
 import { IMAGE } from './engine.ts';
 

@@ -1,7 +1,7 @@
 /** Idle priority for containers, which the engine puts into cgroups. */
 import { existsSync, globSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { read } from '../../runtime/agent/cgroups/files.ts';
+import { read } from '#runtime/agent/cgroups/files.ts';
 import { listCpuCgroups } from '../limits/private-cgroup.ts';
 import { type ExecutorFixture, eventually, findTaskProcesses, WAIT } from './fixture.ts';
 

@@ -3,7 +3,7 @@ import { globSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { ServiceStatus } from '../../protocol/services/service-views.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { requestJson, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { IMAGE, TestEngine } from './engine.ts';
 import { eventually, findProcessesWith } from './fixture.ts';

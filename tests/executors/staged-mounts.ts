@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { chownSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ContainerInventory } from '../../runtime/agent/containers/docker/inventory.ts';
+import { ContainerInventory } from '#runtime/agent/containers/docker/inventory.ts';
 import type { TestEngine } from './engine.ts';
 import { type ExecutorFixture, NOBODY } from './fixture.ts';
 

@@ -2,8 +2,8 @@
 import { chmodSync, existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { withVolumes } from '../../actors/agent/volumes/task-volumes.ts';
-import { openVolumeDirectories } from '../../runtime/agent/host/volume-directories.ts';
+import { withVolumes } from '#actors/agent/volumes/task-volumes.ts';
+import { openVolumeDirectories } from '#runtime/agent/host/volume-directories.ts';
 import { ExecutorFixture, eventually, WAIT } from './fixture.ts';
 
 describe('a process', () => {

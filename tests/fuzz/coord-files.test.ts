@@ -8,10 +8,10 @@ import {
   bootstrapIdentity,
   encodeBootstrap,
   IDENTITY_FILE,
-} from '../../actors/coord/log/identity.ts';
-import { encodeRecords, scanRecords } from '../../actors/coord/log/records.ts';
-import { segmentName } from '../../actors/coord/log/segments.ts';
-import { SnapshotWriter, snapshotName } from '../../actors/coord/log/snapshots.ts';
+} from '#actors/coord/log/identity.ts';
+import { encodeRecords, scanRecords } from '#actors/coord/log/records.ts';
+import { segmentName } from '#actors/coord/log/segments.ts';
+import { SnapshotWriter, snapshotName } from '#actors/coord/log/snapshots.ts';
 import {
   accept,
   ballot,
@@ -21,10 +21,10 @@ import {
   openLog,
   promise,
   slot,
-} from '../../actors/coord/testing/open-log.ts';
-import { encodeEntry } from '../../actors/coord/znodes/codec/entry-codec.ts';
-import { encodeOperation } from '../../actors/coord/znodes/codec/operation-codec.ts';
-import { toImage, znodeStates } from '../../actors/coord/znodes/state-machine.ts';
+} from '#actors/coord/testing/open-log.ts';
+import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
+import { encodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
+import { toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
 import {
   create,
   Driver,
@@ -33,10 +33,10 @@ import {
   START_MS,
   set,
   setAcl,
-} from '../../actors/coord/znodes/testing/driver.ts';
-import { FakeClock } from '../../actors/testing/fake-clock.ts';
-import { FakeStorage } from '../../actors/testing/fake-storage.ts';
-import { readBackup, writeBackup } from '../../supervisor/backup/backup-file.ts';
+} from '#actors/coord/znodes/testing/driver.ts';
+import { FakeClock } from '#actors/testing/fake-clock.ts';
+import { FakeStorage } from '#actors/testing/fake-storage.ts';
+import { readBackup, writeBackup } from '#supervisor/backup/backup-file.ts';
 import { createScratchDirectory, fuzz, type Target } from './fuzzer.ts';
 
 const { directory, write } = createScratchDirectory();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { MesozooError } from '../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { fuzzTarget } from './fuzzer.ts';
 
 function refuse(): never {

@@ -6,7 +6,7 @@ import { getHeapStatistics } from 'node:v8';
 import { createContext, Script } from 'node:vm';
 import fc from 'fast-check';
 import { afterAll, test } from 'vitest';
-import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import { isLong } from '../long-form.ts';
 import { mutated } from './mutations.ts';
 

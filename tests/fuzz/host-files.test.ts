@@ -1,19 +1,19 @@
 /** The small records of agents and commands, and the files of the kernel and the host. */
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { findLocalClusterUrl } from '../../cli/core/config/local-cluster.ts';
-import { JOB_DIRECTORY_VARIABLE, JOB_INFO_FILE } from '../../cli/slurm/prologue.ts';
-import { readLimits } from '../../cli/slurm/resource-limits.ts';
-import { deriveToken, readCurrentJob } from '../../cli/slurm/steps/current-job.ts';
-import { Cgroup } from '../../runtime/agent/cgroups/cgroup.ts';
-import { CgroupManager } from '../../runtime/agent/cgroups/cgroup-manager.ts';
-import { parseHierarchies } from '../../runtime/agent/cgroups/mounts.ts';
-import { ContainerCheckpoint } from '../../runtime/agent/containers/docker/checkpoint.ts';
-import { readMembers } from '../../runtime/agent/containers/docker/members.ts';
-import { readShutdownReport } from '../../runtime/agent/host/shutdown-report.ts';
-import { ArtifactStore } from '../../runtime/agent/task-files/artifact-store.ts';
-import { DEFAULT_DATA_DIRECTORY } from '../../supervisor/core/paths.ts';
-import { listAccounts } from '../../supervisor/logins/accounts.ts';
+import { findLocalClusterUrl } from '#cli/core/config/local-cluster.ts';
+import { JOB_DIRECTORY_VARIABLE, JOB_INFO_FILE } from '#cli/slurm/prologue.ts';
+import { readLimits } from '#cli/slurm/resource-limits.ts';
+import { deriveToken, readCurrentJob } from '#cli/slurm/steps/current-job.ts';
+import { Cgroup } from '#runtime/agent/cgroups/cgroup.ts';
+import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
+import { parseHierarchies } from '#runtime/agent/cgroups/mounts.ts';
+import { ContainerCheckpoint } from '#runtime/agent/containers/docker/checkpoint.ts';
+import { readMembers } from '#runtime/agent/containers/docker/members.ts';
+import { readShutdownReport } from '#runtime/agent/host/shutdown-report.ts';
+import { ArtifactStore } from '#runtime/agent/task-files/artifact-store.ts';
+import { DEFAULT_DATA_DIRECTORY } from '#supervisor/core/paths.ts';
+import { listAccounts } from '#supervisor/logins/accounts.ts';
 import { createScratchDirectory, fuzz } from './fuzzer.ts';
 
 const { directory, write } = createScratchDirectory();

@@ -3,35 +3,35 @@
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import dns from 'dns-packet';
-import { launchMessage } from '../../actors/agent/testing/world.ts';
-import { DigestMd5Server, digestMd5 } from '../../actors/coord/api/zookeeper/sasl/digest-md5.ts';
-import { parseServerLine } from '../../actors/coord/membership/server-lines.ts';
-import { MemoryHistory } from '../../actors/framework/tasks/history/memory-store.ts';
-import { HistoryReplica } from '../../actors/framework/tasks/history/replica.ts';
-import { SecretReplica } from '../../actors/master/auth/secrets/replica.ts';
-import { parseBasicLogin } from '../../actors/shared/http/passwords.ts';
-import { VirtualWorld } from '../../actors/testing/virtual-world.ts';
-import { encodeReply } from '../../cli/slurm/pmi/codec.ts';
-import { PmiServer } from '../../cli/slurm/pmi/server.ts';
-import { splitMasterMessage, toBatch } from '../../protocol/agents/batches.ts';
-import { readMasterMessage } from '../../protocol/agents/messages.ts';
-import { decode, encode, pack } from '../../protocol/core/codec.ts';
-import type { MasterId } from '../../protocol/core/ids.ts';
+import { launchMessage } from '#actors/agent/testing/world.ts';
+import { DigestMd5Server, digestMd5 } from '#actors/coord/api/zookeeper/sasl/digest-md5.ts';
+import { parseServerLine } from '#actors/coord/membership/server-lines.ts';
+import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
+import { HistoryReplica } from '#actors/framework/tasks/history/replica.ts';
+import { SecretReplica } from '#actors/master/auth/secrets/replica.ts';
+import { parseBasicLogin } from '#actors/shared/http/passwords.ts';
+import { VirtualWorld } from '#actors/testing/virtual-world.ts';
+import { encodeReply } from '#cli/slurm/pmi/codec.ts';
+import { PmiServer } from '#cli/slurm/pmi/server.ts';
+import { splitMasterMessage, toBatch } from '#protocol/agents/batches.ts';
+import { readMasterMessage } from '#protocol/agents/messages.ts';
+import { decode, encode, pack } from '#protocol/core/codec.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
 import {
   decodeMessage,
   encodeMessage,
   JSON_TYPE,
   type MediaType,
   PROTOBUF_TYPE,
-} from '../../protocol/mesos/codec/codec.ts';
-import { RecordReader, toRecord } from '../../protocol/mesos/codec/recordio.ts';
-import { DnsZone } from '../../runtime/proxy/dns-zone.ts';
-import { ProtocolDetector } from '../../runtime/proxy/observers/detector.ts';
-import type { Observer } from '../../runtime/proxy/observers/observer.ts';
-import { buildEntry } from '../../runtime/proxy/testing/fixture.ts';
-import { parseWatchRequest } from '../../web/server/inspector/event-hub.ts';
-import { Relay, type RelayDeps } from '../../web/server/relay.ts';
-import { RequestClient } from '../../web/server/request-client.ts';
+} from '#protocol/mesos/codec/codec.ts';
+import { RecordReader, toRecord } from '#protocol/mesos/codec/recordio.ts';
+import { DnsZone } from '#runtime/proxy/dns-zone.ts';
+import { ProtocolDetector } from '#runtime/proxy/observers/detector.ts';
+import type { Observer } from '#runtime/proxy/observers/observer.ts';
+import { buildEntry } from '#runtime/proxy/testing/fixture.ts';
+import { parseWatchRequest } from '#web/server/inspector/event-hub.ts';
+import { Relay, type RelayDeps } from '#web/server/relay.ts';
+import { RequestClient } from '#web/server/request-client.ts';
 import { fuzz, type Target } from './fuzzer.ts';
 
 const errors = ['BAD_REQUEST'] as const;

@@ -1,6 +1,6 @@
 /** Changes a valid input a little, so that most of it still parses. */
 import fc from 'fast-check';
-import { decodeUtf8, detectFormat, pack, unpack } from '../../protocol/core/codec.ts';
+import { decodeUtf8, detectFormat, pack, unpack } from '#protocol/core/codec.ts';
 import { mutate } from '../mesos/mutation.ts';
 
 /** `at` is an offset in `bytes`. `choice` is a random number for all other decisions. */

@@ -2,11 +2,11 @@
 import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { getLoginSocketAddress } from '../../runtime/auth/local-auth.ts';
-import { openHttp } from '../../runtime/net/http/http.ts';
-import { fetchText, host, listen, startProxy } from '../../runtime/proxy/testing/fixture.ts';
-import { createMultiplexer } from '../../supervisor/install/multiplexer.ts';
-import { startLoginServer } from '../../supervisor/logins/login-server.ts';
+import { getLoginSocketAddress } from '#runtime/auth/local-auth.ts';
+import { openHttp } from '#runtime/net/http/http.ts';
+import { fetchText, host, listen, startProxy } from '#runtime/proxy/testing/fixture.ts';
+import { createMultiplexer } from '#supervisor/install/multiplexer.ts';
+import { startLoginServer } from '#supervisor/logins/login-server.ts';
 import { isListening, reservePort } from '../support/nats-server.ts';
 import { fuzzTarget } from './fuzzer.ts';
 

@@ -1,17 +1,17 @@
 /** The supervisor's files in the data directory, and its registry of hosts. */
 import { generateKeyPairSync } from 'node:crypto';
-import { Seal } from '../../actors/shared/auth/seal.ts';
-import { followKeyring } from '../../runtime/auth/secrets-file.ts';
-import { readSchedule } from '../../supervisor/backup/schedule.ts';
-import { readCrashReason } from '../../supervisor/children/log-file.ts';
-import { createClusterRecord, DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { installSecret } from '../../supervisor/config/keyring.ts';
-import { buildHostStatus } from '../../supervisor/hosts/join/client.ts';
-import { loadOrCreateKey, readAgentOnlyEnv } from '../../supervisor/hosts/model/enrollment.ts';
-import { createEmptyRegistry, parseRegistry } from '../../supervisor/hosts/registry/store.ts';
-import { readCachedUsers } from '../../supervisor/logins/login-manager.ts';
-import { NatsConfiguration } from '../../supervisor/nats/configuration.ts';
-import { openServerLogins } from '../../supervisor/nats/server-logins.ts';
+import { Seal } from '#actors/shared/auth/seal.ts';
+import { followKeyring } from '#runtime/auth/secrets-file.ts';
+import { readSchedule } from '#supervisor/backup/schedule.ts';
+import { readCrashReason } from '#supervisor/children/log-file.ts';
+import { createClusterRecord, DataDirectory } from '#supervisor/config/data-directory.ts';
+import { installSecret } from '#supervisor/config/keyring.ts';
+import { buildHostStatus } from '#supervisor/hosts/join/client.ts';
+import { loadOrCreateKey, readAgentOnlyEnv } from '#supervisor/hosts/model/enrollment.ts';
+import { createEmptyRegistry, parseRegistry } from '#supervisor/hosts/registry/store.ts';
+import { readCachedUsers } from '#supervisor/logins/login-manager.ts';
+import { NatsConfiguration } from '#supervisor/nats/configuration.ts';
+import { openServerLogins } from '#supervisor/nats/server-logins.ts';
 import { createScratchDirectory, fuzz } from './fuzzer.ts';
 
 const { directory, write } = createScratchDirectory();

@@ -1,13 +1,13 @@
 /** A tree with every kind of system record, and a master that recovers from a damaged copy of it. */
 import assert from 'node:assert/strict';
-import { web } from '../../actors/framework/services/testing/service-cluster.ts';
-import { MemoryHistory } from '../../actors/framework/tasks/history/memory-store.ts';
-import { deriveTaskId } from '../../actors/framework/tasks/model/identity.ts';
-import { TestFramework } from '../../actors/framework/testing/test-framework.ts';
-import type { FakeAgent } from '../../actors/master/testing/fake-agent.ts';
-import { SmallCluster } from '../../actors/master/testing/small-cluster.ts';
-import { LOCAL_USER } from '../../protocol/auth/owners.ts';
-import { encode } from '../../protocol/core/codec.ts';
+import { web } from '#actors/framework/services/testing/service-cluster.ts';
+import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
+import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
+import { TestFramework } from '#actors/framework/testing/test-framework.ts';
+import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
+import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { encode } from '#protocol/core/codec.ts';
 
 export type Znodes = ReadonlyMap<string, Uint8Array>;
 

@@ -2,29 +2,26 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { parse as parseYaml } from 'yaml';
-import {
-  mapPrincipal,
-  parseNameRules,
-} from '../../actors/coord/api/zookeeper/config/kerberos-name.ts';
-import type { KerberosSettings } from '../../actors/coord/api/zookeeper/config/settings.ts';
-import { parseZooCfg } from '../../actors/coord/api/zookeeper/config/zoo-cfg.ts';
-import { parseJaas } from '../../actors/coord/api/zookeeper/sasl/jaas.ts';
-import { Calendar } from '../../actors/framework/tasks/cron/calendar.ts';
-import { parseQuery } from '../../actors/framework/tasks/search/query.ts';
-import { parseConfig } from '../../cli/core/config/config-schema.ts';
-import type { Platform } from '../../cli/core/context.ts';
-import { ServiceFile } from '../../cli/services/file/service-file.ts';
-import type { SlurmContext } from '../../cli/slurm/command.ts';
-import { sbatch } from '../../cli/slurm/commands/sbatch.ts';
-import { Options } from '../../cli/slurm/getopt.ts';
-import { formatReport, parseReport } from '../../cli/slurm/records/report.ts';
-import { MultiProgram } from '../../cli/slurm/steps/multi-prog.ts';
-import { parseJob } from '../../cli/tasks/jobs/job.ts';
-import { formatJoinToken, parseJoinToken } from '../../protocol/cluster/join-token.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
-import { readCredentials } from '../../runtime/auth/credentials.ts';
-import { buildTlsServerOptions } from '../../runtime/net/tls/server-options.ts';
-import { formatSubjectName } from '../../runtime/net/tls/subject-name.ts';
+import { mapPrincipal, parseNameRules } from '#actors/coord/api/zookeeper/config/kerberos-name.ts';
+import type { KerberosSettings } from '#actors/coord/api/zookeeper/config/settings.ts';
+import { parseZooCfg } from '#actors/coord/api/zookeeper/config/zoo-cfg.ts';
+import { parseJaas } from '#actors/coord/api/zookeeper/sasl/jaas.ts';
+import { Calendar } from '#actors/framework/tasks/cron/calendar.ts';
+import { parseQuery } from '#actors/framework/tasks/search/query.ts';
+import { parseConfig } from '#cli/core/config/config-schema.ts';
+import type { Platform } from '#cli/core/context.ts';
+import { ServiceFile } from '#cli/services/file/service-file.ts';
+import type { SlurmContext } from '#cli/slurm/command.ts';
+import { sbatch } from '#cli/slurm/commands/sbatch.ts';
+import { Options } from '#cli/slurm/getopt.ts';
+import { formatReport, parseReport } from '#cli/slurm/records/report.ts';
+import { MultiProgram } from '#cli/slurm/steps/multi-prog.ts';
+import { parseJob } from '#cli/tasks/jobs/job.ts';
+import { formatJoinToken, parseJoinToken } from '#protocol/cluster/join-token.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { readCredentials } from '#runtime/auth/credentials.ts';
+import { buildTlsServerOptions } from '#runtime/net/tls/server-options.ts';
+import { formatSubjectName } from '#runtime/net/tls/subject-name.ts';
 import { createAuthority, createPkcs12TrustStore, storePassword } from '../support/certificates.ts';
 import { createScratchDirectory, fuzz, type Target } from './fuzzer.ts';
 

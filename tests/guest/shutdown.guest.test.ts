@@ -3,9 +3,9 @@
  * that one reboot tries two ways of starting it. The cases run in order, with the same clusters.
  */
 import { expect, test } from 'vitest';
-import type { AgentView } from '../../protocol/cluster/cluster-api.ts';
-import type { ScheduleView } from '../../protocol/tasks/cron-api.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
+import type { AgentView } from '#protocol/cluster/cluster-api.ts';
+import type { ScheduleView } from '#protocol/tasks/cron-api.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { type Account, useGuest } from './harness/guest.ts';
 
 const guest = useGuest();

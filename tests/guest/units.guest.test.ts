@@ -3,8 +3,8 @@
  * task `survivor` must outlive all of them.
  */
 import { expect, test } from 'vitest';
-import type { AgentEntry } from '../../protocol/cluster/agent-api.ts';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { useGuest } from './harness/guest.ts';
 
 const guest = useGuest();

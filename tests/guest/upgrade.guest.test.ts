@@ -1,7 +1,7 @@
 /** Upgrades the real release 1.1.0 while it runs in the unit that it has written. */
 import { expect, onTestFailed, test } from 'vitest';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { releaseVersion } from '../../runtime/process/version.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { releaseVersion } from '#runtime/process/version.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '../operations/releases/build.ts';
 import { packCheckout } from '../operations/upgrade/release.ts';
 import { useGuest } from './harness/guest.ts';

@@ -18,8 +18,8 @@ import {
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from 'vitest';
-import type { HostReplies } from '../../protocol/cluster/host-api.ts';
-import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
+import type { HostReplies } from '#protocol/cluster/host-api.ts';
+import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { isLong } from '../long-form.ts';
 import { ensureLatestNats } from './latest-nats.ts';
 import { findLibfaketime, natsPrograms } from './nats-programs.ts';

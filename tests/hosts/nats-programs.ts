@@ -1,7 +1,7 @@
 /** Locates the programs that hosts in network namespaces run. */
 import { execFileSync } from 'node:child_process';
 import { globSync } from 'node:fs';
-import { which } from '../../supervisor/core/programs.ts';
+import { which } from '#supervisor/core/programs.ts';
 import { latestNats } from './latest-nats.ts';
 
 export interface NatsProgram {

@@ -5,8 +5,8 @@
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readCertificate } from '../../runtime/net/tls/renewal.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { readCertificate } from '#runtime/net/tls/renewal.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { ensureLatestNats } from './latest-nats.ts';
 import { natsPrograms } from './nats-programs.ts';
 import { type Host, Network } from './network.ts';

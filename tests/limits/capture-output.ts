@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { sendSignal } from '../../runtime/agent/linux/signals.ts';
+import { sendSignal } from '#runtime/agent/linux/signals.ts';
 
 /**
  * Returns stdout and stderr. Uses a new session, because user-mode-linux signals its whole process

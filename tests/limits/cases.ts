@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isGone, readStat } from '../../runtime/agent/linux/proc.ts';
+import { isGone, readStat } from '#runtime/agent/linux/proc.ts';
 import { AWAIT_GO, ProcessFixture, until } from './process-fixture.ts';
 
 export type Cases = Readonly<Record<string, (fixture: ProcessFixture) => Promise<void>>>;

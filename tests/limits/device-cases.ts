@@ -1,8 +1,8 @@
 /** Test cases for an agent with `limits.devices`. /dev/zero and /dev/full stand in for two GPUs. */
 import assert from 'node:assert/strict';
 import { readdirSync, readlinkSync } from 'node:fs';
-import type { CgroupRequest } from '../../runtime/agent/cgroups/cgroup-manager.ts';
-import { readStat } from '../../runtime/agent/linux/proc.ts';
+import type { CgroupRequest } from '#runtime/agent/cgroups/cgroup-manager.ts';
+import { readStat } from '#runtime/agent/linux/proc.ts';
 import type { Cases } from './cases.ts';
 import { AWAIT_GO } from './process-fixture.ts';
 

@@ -1,8 +1,8 @@
 /** Tests idle priority under this host's kernel. */
 import { existsSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { read } from '../../runtime/agent/cgroups/files.ts';
-import { listAllowedCpus } from '../../runtime/agent/host/host-load.ts';
+import { read } from '#runtime/agent/cgroups/files.ts';
+import { listAllowedCpus } from '#runtime/agent/host/host-load.ts';
 import { listCpuCgroups, PrivateCgroup } from './private-cgroup.ts';
 import { AWAIT_GO, ProcessFixture, until } from './process-fixture.ts';
 

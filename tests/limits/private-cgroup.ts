@@ -4,8 +4,8 @@
  */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { listCgroupTree, remove } from '../../runtime/agent/cgroups/files.ts';
-import { readOwnHierarchies } from '../../runtime/agent/cgroups/mounts.ts';
+import { listCgroupTree, remove } from '#runtime/agent/cgroups/files.ts';
+import { readOwnHierarchies } from '#runtime/agent/cgroups/mounts.ts';
 import { until } from './process-fixture.ts';
 
 export class PrivateCgroup {

@@ -6,11 +6,11 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '../../actors/ports/processes.ts';
-import { silentLog } from '../../actors/testing/silent-log.ts';
-import { CgroupManager, type CgroupOptions } from '../../runtime/agent/cgroups/cgroup-manager.ts';
-import { LinuxProcesses } from '../../runtime/agent/processes/processes.ts';
-import { getWorkDirectory } from '../../runtime/agent/sandbox/layout.ts';
+import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import { CgroupManager, type CgroupOptions } from '#runtime/agent/cgroups/cgroup-manager.ts';
+import { LinuxProcesses } from '#runtime/agent/processes/processes.ts';
+import { getWorkDirectory } from '#runtime/agent/sandbox/layout.ts';
 
 /** A shell line that waits for the file `go`, and does not outlive its fixture. */
 export const AWAIT_GO = 'until [ -e go ] || [ ! -e stdout ]; do sleep 0.05; done';

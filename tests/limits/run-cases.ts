@@ -2,7 +2,7 @@
  * `node run-cases.ts [PATTERN]`, for another account or kernel: prints the agent's capabilities and
  * runs the cases that they allow. Stops at the first failure.
  */
-import { formatCapabilities, toAttributes } from '../../actors/agent/model/capabilities.ts';
+import { formatCapabilities, toAttributes } from '#actors/agent/model/capabilities.ts';
 import { cleanupCases, limitCases } from './cases.ts';
 import { deviceCases } from './device-cases.ts';
 import { ProcessFixture } from './process-fixture.ts';

@@ -1,7 +1,7 @@
 /** A real agent, whose revocable task shares one cpu with a busy owner. */
 import { expect, it, onTestFinished } from 'vitest';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { listAllowedCpus } from '../../runtime/agent/host/host-load.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { listAllowedCpus } from '#runtime/agent/host/host-load.ts';
 import { requestJson, startCluster } from '../cluster/harness.ts';
 import { PrivateCgroup } from './private-cgroup.ts';
 

@@ -2,7 +2,7 @@
  * An HTTP request and the part of its response received so far, for both simulated and real
  * connections.
  */
-import { RecordReader } from '../../protocol/mesos/codec/recordio.ts';
+import { RecordReader } from '#protocol/mesos/codec/recordio.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: third-party clients see untyped JSON
 export type Json = any;

@@ -4,27 +4,27 @@
  * actor is rethrown by the method that advances time.
  */
 
-import { AgentActor } from '../../actors/agent/agent.ts';
-import type { AgentOptions } from '../../actors/agent/model/options.ts';
-import type { AgentPorts } from '../../actors/agent/model/ports.ts';
-import { NO_INJECTED_BUGS } from '../../actors/core/injected-bugs.ts';
-import { bundledTasks } from '../../actors/framework/tasks/tasks-framework.ts';
-import { MasterActor, type MasterOptions } from '../../actors/master/master.ts';
-import { decode, encode } from '../../protocol/core/codec.ts';
-import type { MasterId } from '../../protocol/core/ids.ts';
-import { inboxPrefixes } from '../../protocol/nats/subjects.ts';
-import { getSystemStats } from '../../runtime/process/system-stats.ts';
-import { Lifetime } from '../../simulation/core/lifetime.ts';
-import { SimulatedConnection } from '../../simulation/network/connection.ts';
-import type { HttpConnection } from '../../simulation/network/http.ts';
-import { type CoordNode, makeCoordNode } from '../../simulation/nodes/coord.ts';
-import { CLUSTER, SYSTEM_DIGEST } from '../../simulation/nodes/node.ts';
-import { LogOracle } from '../../simulation/oracles/log-oracle.ts';
-import { HostProcesses } from '../../simulation/processes/processes.ts';
-import { SimulatedDisk } from '../../simulation/world/disk.ts';
-import { SimulatedProcess } from '../../simulation/world/process.ts';
-import { World } from '../../simulation/world/world.ts';
-import { getHttpPort } from '../../supervisor/config/http-ports.ts';
+import { AgentActor } from '#actors/agent/agent.ts';
+import type { AgentOptions } from '#actors/agent/model/options.ts';
+import type { AgentPorts } from '#actors/agent/model/ports.ts';
+import { NO_INJECTED_BUGS } from '#actors/core/injected-bugs.ts';
+import { bundledTasks } from '#actors/framework/tasks/tasks-framework.ts';
+import { MasterActor, type MasterOptions } from '#actors/master/master.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
+import { inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { getSystemStats } from '#runtime/process/system-stats.ts';
+import { Lifetime } from '#simulation/core/lifetime.ts';
+import { SimulatedConnection } from '#simulation/network/connection.ts';
+import type { HttpConnection } from '#simulation/network/http.ts';
+import { type CoordNode, makeCoordNode } from '#simulation/nodes/coord.ts';
+import { CLUSTER, SYSTEM_DIGEST } from '#simulation/nodes/node.ts';
+import { LogOracle } from '#simulation/oracles/log-oracle.ts';
+import { HostProcesses } from '#simulation/processes/processes.ts';
+import { SimulatedDisk } from '#simulation/world/disk.ts';
+import { SimulatedProcess } from '#simulation/world/process.ts';
+import { World } from '#simulation/world/world.ts';
+import { getHttpPort } from '#supervisor/config/http-ports.ts';
 import { type Json, normalizeRequest, type Request, TestResponse } from './http-response.ts';
 
 export interface VirtualOptions {

@@ -5,11 +5,11 @@ import { promisify } from 'node:util';
 import { connect } from 'nats';
 import zookeeper from 'node-zookeeper-client';
 import { expect, onTestFinished, test } from 'vitest';
-import { readBackup } from '../../supervisor/backup/backup-file.ts';
-import { ports } from '../../supervisor/cluster/cluster.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { isAlive, signalProcess } from '../../supervisor/core/process-identity.ts';
-import { readEnrollment } from '../../supervisor/hosts/model/enrollment.ts';
+import { readBackup } from '#supervisor/backup/backup-file.ts';
+import { ports } from '#supervisor/cluster/cluster.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
+import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { requestJson } from '../cluster/harness.ts';
 import { openShell } from './shell.ts';
 

@@ -2,9 +2,9 @@ import { readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { LOG_BYTES_MAX } from '../../runtime/basics/log-file.ts';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
-import { isAlive, signalProcess } from '../../supervisor/core/process-identity.ts';
+import { LOG_BYTES_MAX } from '#runtime/basics/log-file.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
 import { openShell } from './shell.ts';
 
 const UP = 'mesozoo up --detach --no-example --coords 1 --masters 1 --log-level debug';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { DataDirectory } from '../../supervisor/config/data-directory.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { openShell } from './shell.ts';
 
 test('the troubleshooting guide runs as written, and no bundle has a secret', async () => {

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseEnv, promisify } from 'node:util';
-import { which } from '../../supervisor/core/programs.ts';
+import { which } from '#supervisor/core/programs.ts';
 
 export const BUSYBOX = '/bin/busybox';
 const LOG_CHARACTERS_SHOWN = 2000;

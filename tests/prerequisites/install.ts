@@ -3,7 +3,7 @@
  * system packages only as root or when the user has allowed sudo.
  */
 import { globSync } from 'node:fs';
-import { which } from '../../supervisor/core/programs.ts';
+import { which } from '#supervisor/core/programs.ts';
 import { addUnpackedProgramsToPath, installPackages, UNPACKED_ROOT, unpack } from './debian.ts';
 import { type Evidence, type PrerequisiteName, prerequisites } from './table.ts';
 

@@ -3,7 +3,7 @@
  * and nats-server. `npm test` needs none of it. install.ts has the rule for installing.
  */
 import { join } from 'node:path';
-import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
+import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { ensurePythonTools } from '../cluster/slurm/python-tools.ts';
 import { ensureLatestNats } from '../hosts/latest-nats.ts';
 import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients/install.ts';

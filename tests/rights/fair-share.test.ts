@@ -1,7 +1,7 @@
 /** Fair share between authenticated users, in a virtual cluster with one agent of two cpus. */
 import { expect, test } from 'vitest';
-import { formatExplanation } from '../../protocol/tasks/text/format-explanation.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
+import { formatExplanation } from '#protocol/tasks/text/format-explanation.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { MultiUserCluster } from './multi-user-cluster.ts';
 
 const resources = { cpus: 1, mem: 16 };

@@ -3,7 +3,7 @@
  * callers.
  */
 import { describe, expect, test } from 'vitest';
-import { getDescriptor } from '../../protocol/mesos/codec/descriptors.ts';
+import { getDescriptor } from '#protocol/mesos/codec/descriptors.ts';
 import type { Json, Request } from '../mesos/http-response.ts';
 import { machines, reserved, schedule, volume } from '../mesos/operator/calls.ts';
 import { group, launch, task } from '../mesos/scheduler/frameworks.ts';

@@ -1,6 +1,6 @@
 /** A virtual cluster with several users, and the objects that one of them has created. */
 import { expect } from 'vitest';
-import { CLUSTER } from '../../simulation/nodes/node.ts';
+import { CLUSTER } from '#simulation/nodes/node.ts';
 import type { Json, Request, TestResponse } from '../mesos/http-response.ts';
 import { HttpFramework } from '../mesos/scheduler/frameworks.ts';
 import { VirtualCluster, type VirtualOptions } from '../mesos/virtual-cluster.ts';

@@ -1,9 +1,9 @@
 /** Checks every NATS endpoint of the master against unauthorized and unknown users. */
 
 import { describe, expect, test, vi } from 'vitest';
-import { type EndpointName, masterEndpoints } from '../../protocol/nats/endpoints.ts';
-import { SimulatedConnection } from '../../simulation/network/connection.ts';
-import { CLUSTER } from '../../simulation/nodes/node.ts';
+import { type EndpointName, masterEndpoints } from '#protocol/nats/endpoints.ts';
+import { SimulatedConnection } from '#simulation/network/connection.ts';
+import { CLUSTER } from '#simulation/nodes/node.ts';
 import {
   createObjectsOfAda,
   createServiceOfAda,

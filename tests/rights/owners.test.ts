@@ -1,9 +1,9 @@
 /** The effects of ownership other than request authorization. */
 import { expect, test } from 'vitest';
-import { decode } from '../../protocol/core/codec.ts';
-import type { TaskId } from '../../protocol/core/ids.ts';
-import { treePaths } from '../../protocol/znodes/paths.ts';
-import { CLUSTER } from '../../simulation/nodes/node.ts';
+import { decode } from '#protocol/core/codec.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { CLUSTER } from '#simulation/nodes/node.ts';
 import type { Json } from '../mesos/http-response.ts';
 import { failOver, launch, scalars, task } from '../mesos/scheduler/frameworks.ts';
 import { VirtualCluster } from '../mesos/virtual-cluster.ts';

@@ -1,7 +1,7 @@
 /** What services reveal, and to whom. nats.test.ts has the rule of each endpoint. */
 import { expect, test } from 'vitest';
-import { SUPER } from '../../actors/coord/testing/reconfiguring.ts';
-import type { AuditEntry } from '../../protocol/auth/user-api.ts';
+import { SUPER } from '#actors/coord/testing/reconfiguring.ts';
+import type { AuditEntry } from '#protocol/auth/user-api.ts';
 import { createServiceOfAda, MultiUserCluster, SECRET } from './multi-user-cluster.ts';
 
 const PASSWORD = 'correct-horse';

@@ -1,10 +1,10 @@
 /** `mesozoo service` and `mesozoo config` against the real actors of a virtual cluster. */
 import { beforeEach, expect, test } from 'vitest';
-import { FakeCluster } from '../../cli/testing/fake-cluster.ts';
-import { MesozooError } from '../../protocol/core/errors.ts';
-import { masterEndpointList } from '../../protocol/nats/endpoints.ts';
-import type { ServiceStatus } from '../../protocol/services/service-views.ts';
-import { CLUSTER } from '../../simulation/nodes/node.ts';
+import { FakeCluster } from '#cli/testing/fake-cluster.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { masterEndpointList } from '#protocol/nats/endpoints.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { CLUSTER } from '#simulation/nodes/node.ts';
 import { VirtualCluster } from '../mesos/virtual-cluster.ts';
 
 const web = {

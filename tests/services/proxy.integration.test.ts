@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { isGone, readStat } from '../../runtime/agent/linux/proc.ts';
+import { isGone, readStat } from '#runtime/agent/linux/proc.ts';
 import { pause, requestJson, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { reservePort, reservePortRange } from '../support/nats-server.ts';
 

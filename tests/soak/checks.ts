@@ -1,5 +1,5 @@
 /** Compares what clients and tasks have recorded with what the cluster reports. Each check yields its violations. */
-import { isFinal, type TaskState } from '../../protocol/tasks/task-states.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import { type History, type Workload, workloads } from './journal.ts';
 
 export interface ClusterState {

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
-import { createRecipes, openSession } from '../../runtime/framework.ts';
-import { connectCluster } from '../../runtime/nats/client-connection.ts';
+import { createRecipes, openSession } from '#runtime/framework.ts';
+import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { placeOrder } from '../services/stack/example.ts';
 import { Journal, type Workload } from './journal.ts';
 

@@ -10,9 +10,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ServiceSummary } from '../../protocol/services/service-views.ts';
-import { buildArchives, getArchivesDirectory } from '../../supervisor/install/archives.ts';
-import { ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
+import type { ServiceSummary } from '#protocol/services/service-views.ts';
+import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
+import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
 import { type Host, Network } from '../hosts/network.ts';
 import { SERVICES } from '../services/stack/example.ts';
 import type { ClusterState } from './checks.ts';

@@ -2,11 +2,11 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { recordKinds, scanRecords } from '../../actors/coord/log/records.ts';
-import { segmentNumber } from '../../actors/coord/log/segments.ts';
-import type { TaskState } from '../../protocol/tasks/task-states.ts';
-import { releaseVersion } from '../../runtime/process/version.ts';
-import type { SeededRandom } from '../../simulation/core/random.ts';
+import { recordKinds, scanRecords } from '#actors/coord/log/records.ts';
+import { segmentNumber } from '#actors/coord/log/segments.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import { releaseVersion } from '#runtime/process/version.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import type { Host } from '../hosts/network.ts';
 import { buildRelease } from '../operations/upgrade/release.ts';
 import { checkAcknowledged } from './checks.ts';

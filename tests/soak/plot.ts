@@ -1,5 +1,5 @@
 /** Plots the samples as an SVG: a row for each kind of process, a column for each measure, and a line for each host. */
-import { roundedUp } from '../../bench/coord/timeline/chart.ts';
+import { roundedUp } from '#bench/coord/timeline/chart.ts';
 import type { History } from './journal.ts';
 
 const CELL = { width: 320, height: 120 };

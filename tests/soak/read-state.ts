@@ -1,8 +1,8 @@
 /** `read-state.ts ZOOKEEPER_PORT`: prints the `ClusterState` as this host's servers report it. */
 import { promisify } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
-import type { TaskView } from '../../protocol/tasks/task-views.ts';
-import { connectCluster } from '../../runtime/nats/client-connection.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { connectCluster } from '#runtime/nats/client-connection.ts';
 import type { ClusterState } from './checks.ts';
 
 const TIMEOUT_MS = 30_000;

@@ -1,7 +1,7 @@
 /** Writes report.md and soak.svg from the journal of a run, which may still be in progress. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { median } from '../../bench/load/histogram.ts';
+import { median } from '#bench/load/histogram.ts';
 import { type Entries, type Entry, type History, PROBED_HOST, workloads } from './journal.ts';
 import { plot } from './plot.ts';
 

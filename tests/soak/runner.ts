@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { isFinal } from '../../protocol/tasks/task-states.ts';
-import { version } from '../../runtime/process/version.ts';
-import { SeededRandom } from '../../simulation/core/random.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import { version } from '#runtime/process/version.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import type { Host } from '../hosts/network.ts';
 import {
   type ClusterState,

@@ -1,7 +1,7 @@
 /** Finds and launches a headless browser. */
 import { existsSync } from 'node:fs';
 import puppeteer, { type Browser } from 'puppeteer-core';
-import { which } from '../../supervisor/core/programs.ts';
+import { which } from '#supervisor/core/programs.ts';
 
 /** Chromium without its user interface, which the full browser draws even when it is headless. */
 const HEADLESS_SHELL = 'chromium-headless-shell';

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { which } from '../../supervisor/core/programs.ts';
+import { which } from '#supervisor/core/programs.ts';
 
 const CACHE = join(import.meta.dirname, '../../node_modules/.cache/conda');
 const versions = { nomad: '1.11.3', traefik: '3.7.1', mpirun: '5.0.11', kubectl: '1.34.3' };

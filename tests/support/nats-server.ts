@@ -7,9 +7,9 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer, type Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { ports } from '../../supervisor/cluster/cluster.ts';
-import { BLOCKED_PORTS } from '../../supervisor/config/http-ports.ts';
-import { buildNatsServerCommand, ensureNatsServer } from '../../supervisor/nats/nats-server.ts';
+import { ports } from '#supervisor/cluster/cluster.ts';
+import { BLOCKED_PORTS } from '#supervisor/config/http-ports.ts';
+import { buildNatsServerCommand, ensureNatsServer } from '#supervisor/nats/nats-server.ts';
 
 const OFFSET_STEP = 10;
 const MAX_OFFSET = 10_000;

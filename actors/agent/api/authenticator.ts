@@ -4,11 +4,11 @@
  * the last reply is used for up to a minute.
  */
 
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { AgentLoginReply } from '../../../protocol/auth/user-api.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { AgentLoginReply } from '#protocol/auth/user-api.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import { RequestMultiplexer } from '../../client/request-multiplexer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import { hasGrant } from '../../shared/auth/caller.ts';

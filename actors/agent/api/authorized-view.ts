@@ -5,8 +5,8 @@
  * and reads files with the owner's account.
  */
 
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { ContainerId } from '../../../protocol/tasks/spec/container-info.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
 import type { AttemptRecord } from '../attempts/attempt-history.ts';
 import { toSessionUser } from '../exec/exec-sessions.ts';
 import type { AgentContext, HttpCaller, ServerContext } from './context/context.ts';

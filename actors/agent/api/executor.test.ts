@@ -3,16 +3,16 @@
  * effects of the calls.
  */
 import { expect, test, vi } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { EXECUTOR_PATH, executorInfo } from '../../../protocol/frameworks/executor-api.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { EXECUTOR_PATH, executorInfo } from '#protocol/frameworks/executor-api.ts';
 import {
   decodeMessage,
   encodeMessage,
   JSON_TYPE,
   type MediaType,
   PROTOBUF_TYPE,
-} from '../../../protocol/mesos/codec/codec.ts';
-import type { Mesos } from '../../../protocol/mesos/messages.ts';
+} from '#protocol/mesos/codec/codec.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { Http, HttpReply, TcpEnds } from '../../ports/actor.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
 import { AgentWorld, launchMessage } from '../testing/world.ts';

@@ -3,12 +3,12 @@
  *
  * There is no HEARTBEAT event. Mesos sends its first after half an hour, and some executors exit on it.
  */
-import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { toValidationError } from '../../../protocol/core/validation.ts';
-import { EXECUTOR_PATH, executorCall } from '../../../protocol/frameworks/executor-api.ts';
-import { JSON_TYPE, type MediaType } from '../../../protocol/mesos/codec/codec.ts';
-import type { Mesos } from '../../../protocol/mesos/messages.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
+import { EXECUTOR_PATH, executorCall } from '#protocol/frameworks/executor-api.ts';
+import { JSON_TYPE, type MediaType } from '#protocol/mesos/codec/codec.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { HttpReply, HttpRequest, HttpResponse } from '../../ports/actor.ts';
 import { expecting, negotiateMediaType, readCall } from '../../shared/http/calls.ts';
 import { openRecords } from '../../shared/http/record-stream.ts';

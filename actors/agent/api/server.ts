@@ -2,7 +2,7 @@
  * The agent's HTTP server: the executor API, Mesos' operator API and endpoints, and task file
  * transfers.
  */
-import { FILES_PATH } from '../../../protocol/tasks/spec/task-files.ts';
+import { FILES_PATH } from '#protocol/tasks/spec/task-files.ts';
 import type { Probes } from '../../shared/http/probes.ts';
 import { statusResponse } from '../../shared/http/responses.ts';
 import type { Route } from '../../shared/http/routes.ts';

@@ -3,10 +3,10 @@
  * In memory only.
  */
 
-import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { StatusUpdate } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { Attempt } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';

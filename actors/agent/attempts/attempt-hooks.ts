@@ -4,10 +4,10 @@
  * an empty set.
  */
 
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
-import { readKeyring } from '../../../protocol/auth/keyring.ts';
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
-import { toMesos, toMesosAttributes } from '../../../protocol/resources/mesos-resources.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
+import { readKeyring } from '#protocol/auth/keyring.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
+import { toMesos, toMesosAttributes } from '#protocol/resources/mesos-resources.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { VolumeDirectories } from '../../ports/volume-directories.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { addResources, contains, NOTHING } from '../../../protocol/resources/resources.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { addResources, contains, NOTHING } from '#protocol/resources/resources.ts';
 import type { InjectedBug } from '../../core/injected-bugs.ts';
 import { AgentWorld, launchMessage, total } from '../testing/world.ts';
 

@@ -4,12 +4,12 @@
  * The chart's actions are implemented here and, if they involve the process, in attempt-runner.ts.
  */
 
-import { attemptMachine } from '../../../machines/agent/attempt.ts';
-import type { AttemptReport, MasterMessages } from '../../../protocol/agents/messages.ts';
-import { assert } from '../../../protocol/core/errors.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
+import { attemptMachine } from '#machines/agent/attempt.ts';
+import type { AttemptReport, MasterMessages } from '#protocol/agents/messages.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
@@ -17,8 +17,8 @@ import {
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../protocol/resources/resources.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+} from '#protocol/resources/resources.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';

@@ -4,9 +4,9 @@
  * attempt's statechart.
  */
 
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import { assert } from '../../../protocol/core/errors.ts';
-import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Clock, TcpEnds } from '../../ports/actor.ts';
 import {
   type ExecHandlers,

@@ -3,8 +3,8 @@
  * cancelled.
  */
 import { expect, it } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 it('an attempt abandoned in the queue never starts, and hanging launches do not block the others for long', () => {

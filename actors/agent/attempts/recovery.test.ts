@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const id = (text: string) => text as AttemptId;

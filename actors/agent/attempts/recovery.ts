@@ -3,8 +3,8 @@
  * checkpoint, reattaches to the processes that still run, and reports its attempts to the master
  * when it registers.
  */
-import type { AttemptReport } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AttemptReport } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { type CheckpointedAttempt, hasEnded, pickStopping } from '../checkpoint/records.ts';
 import { type Attempt, isRevocable } from '../model/attempt.ts';
 import { lostBeforeReport } from '../model/launch-rejections.ts';

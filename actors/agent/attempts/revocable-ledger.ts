@@ -3,16 +3,16 @@
  * the cpus of ordinary attempts, but nothing else: an ordinary launch that needs their memory, disk,
  * GPUs or ports evicts them, and waits until they have exited.
  */
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import type { Attempt } from '../model/attempt.ts';
 import { revoked } from '../model/revocation.ts';
 import type { Verdict } from '../model/status.ts';

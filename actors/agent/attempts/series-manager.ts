@@ -2,8 +2,8 @@
  * Runs the attempts of each series one after another (decision 66). The master holds one allocation
  * for a series until all its attempts have ended, so only one of them has resources at a time.
  */
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import { type Attempt, isLive } from '../model/attempt.ts';
 import { insufficientResources } from '../model/launch-rejections.ts';

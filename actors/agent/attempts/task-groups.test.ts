@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { AgentWorld, launchMessage, type TaskOverrides, total } from '../testing/world.ts';
 
 const group = ['a.1', 'b.1', 'c.1'] as AttemptId[];

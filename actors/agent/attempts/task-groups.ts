@@ -5,7 +5,7 @@
  *
  * All state is derived from the attempts, so groups need no recovery of their own.
  */
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { CustomExecutors } from '../executors/custom/custom-executors.ts';
 import { type Attempt, getKillGraceMs, isLive } from '../model/attempt.ts';
 import type { Verdict } from '../model/status.ts';

@@ -3,7 +3,7 @@
  * their launch arrived. A launch for one of them is rejected. Only the newest are kept,
  * more in memory than on disk.
  */
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { Journal } from '../checkpoint/journal.ts';
 import type { JournalRecord } from '../checkpoint/records.ts';
 

@@ -4,7 +4,7 @@
  * tail, which no valid record follows.
  */
 import { crc32 } from 'node:zlib';
-import { assert } from '../../../protocol/core/errors.ts';
+import { assert } from '#protocol/core/errors.ts';
 
 /** "mzA1" */
 const MAGIC = 0x6d7a4131;

@@ -6,20 +6,13 @@
  * could accept messages from a deposed master, so nothing that ran under the old id is trusted.
  */
 
-import { newAgentId, parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
-import {
-  anyText,
-  check,
-  integer,
-  optional,
-  record,
-  unpackChecked,
-} from '../../../protocol/core/checks.ts';
-import { assertClusterVersion } from '../../../protocol/core/cluster-version.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { assertFormat, previousFormatVersions } from '../../../protocol/core/formats.ts';
-import type { AgentId, Epoch } from '../../../protocol/core/ids.ts';
+import { newAgentId, parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import { anyText, check, integer, optional, record, unpackChecked } from '#protocol/core/checks.ts';
+import { assertClusterVersion } from '#protocol/core/cluster-version.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { assertFormat, previousFormatVersions } from '#protocol/core/formats.ts';
+import type { AgentId, Epoch } from '#protocol/core/ids.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import { frame, readFrames } from './frames.ts';
 import { throwOnFailure } from './journal.ts';

@@ -3,8 +3,8 @@
  * written with one sync (group commit), and the file is compacted when most of it is obsolete. A
  * caller that needs durability passes a callback.
  */
-import { findDifference } from '../../../protocol/agents/batches.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { findDifference } from '#protocol/agents/batches.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Logger, Storage, StorageFailure } from '../../ports/actor.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { frame, readFrames } from './frames.ts';

@@ -3,19 +3,12 @@
  * of one attempt are in chronological order.
  */
 
-import { applyDifference } from '../../../protocol/agents/batches.ts';
-import type { LaunchDifference, StatusUpdate } from '../../../protocol/agents/messages.ts';
-import {
-  anyText,
-  check,
-  isMap,
-  list,
-  record,
-  unpackChecked,
-} from '../../../protocol/core/checks.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import { applyDifference } from '#protocol/agents/batches.ts';
+import type { LaunchDifference, StatusUpdate } from '#protocol/agents/messages.ts';
+import { anyText, check, isMap, list, record, unpackChecked } from '#protocol/core/checks.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { Allowance, Amendment, StartRecord } from '../model/attempt.ts';
 import type { Stopping } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';

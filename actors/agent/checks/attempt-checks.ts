@@ -4,14 +4,14 @@
  * recovery needs only the last one.
  */
 
-import { type HealthContext, healthMachine } from '../../../machines/agent/health.ts';
+import { type HealthContext, healthMachine } from '#machines/agent/health.ts';
 import {
   type CheckResults,
   HEALTH_REASON,
   hasPassed,
   READINESS_REASON,
-} from '../../../protocol/tasks/check-results.ts';
-import type { HealthCheckInfo } from '../../../protocol/tasks/spec/health.ts';
+} from '#protocol/tasks/check-results.ts';
+import type { HealthCheckInfo } from '#protocol/tasks/spec/health.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Timer } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';

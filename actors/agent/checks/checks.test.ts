@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { HEALTH_REASON, READINESS_REASON } from '../../../protocol/tasks/check-results.ts';
+import { HEALTH_REASON, READINESS_REASON } from '#protocol/tasks/check-results.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const http = { type: 'HTTP', http: { port: 8080 } };

@@ -1,7 +1,7 @@
 /** Runs one check periodically, never two at a time, and enforces its timeout. */
 
-import { type CheckStatus, hasPassed } from '../../../protocol/tasks/check-results.ts';
-import type { HealthCheckInfo } from '../../../protocol/tasks/spec/health.ts';
+import { type CheckStatus, hasPassed } from '#protocol/tasks/check-results.ts';
+import type { HealthCheckInfo } from '#protocol/tasks/spec/health.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { ProbeResult, ProbeTarget } from '../../ports/exec.ts';
 import type { LaunchFailure, Processes } from '../../ports/processes.ts';

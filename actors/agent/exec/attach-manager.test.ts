@@ -3,9 +3,9 @@ import {
   ATTACH_TIMEOUT_MS,
   type AttachedAgentMessage,
   type AttachedClientMessage,
-} from '../../../protocol/agents/attachment.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+} from '#protocol/agents/attachment.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const id = 'a.1' as AttemptId;

@@ -10,8 +10,8 @@ import {
   type ChannelMessage,
   INPUT_CHANNEL,
   type InputState,
-} from '../../../protocol/agents/attachment.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+} from '#protocol/agents/attachment.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { Timer } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
 import { ByteChannel } from '../../shared/byte-channel.ts';

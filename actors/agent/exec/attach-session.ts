@@ -12,12 +12,12 @@ import {
   type ChannelMessage,
   readFromClient,
   type TerminalSize,
-} from '../../../protocol/agents/attachment.ts';
-import type { SessionUser } from '../../../protocol/auth/user-api.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { isInbox, type Subjects } from '../../../protocol/nats/subjects.ts';
+} from '#protocol/agents/attachment.ts';
+import type { SessionUser } from '#protocol/auth/user-api.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { isInbox, type Subjects } from '#protocol/nats/subjects.ts';
 import type { Ports, Subscription, Timer } from '../../ports/actor.ts';
 import { ByteChannel, type ByteChannelOptions } from '../../shared/byte-channel.ts';
 import type { Console } from './console.ts';

@@ -2,10 +2,10 @@
  * The console of an attempt's own command. Its terminal output is in a file, so each reader goes at
  * its own pace and blocks no other.
  */
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import { NULL_PIPE } from '../../ports/exec.ts';
 import type { Pipe, Processes } from '../../ports/processes.ts';

@@ -2,8 +2,8 @@
  * The console of an exec command. Its output is not stored: it flows at the pace of the slowest
  * reader, and is discarded if there is none.
  */
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { type ExecExit, type ExecProcess, type ExecSpec, NULL_PIPE } from '../../ports/exec.ts';
 import type { Attempt } from '../model/attempt.ts';
 import { Console, type Reader } from './console.ts';

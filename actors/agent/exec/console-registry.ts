@@ -2,11 +2,11 @@
  * The agent's consoles by container id: those of attempts, and those of nested containers. A nested
  * container is an exec command with a name (decision 44).
  */
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { ContainerId } from '../../../protocol/tasks/spec/container-info.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
 import { deriveContainerId } from '../../shared/scheduler/container-status.ts';
 import type { AttemptHistory, AttemptRecord } from '../attempts/attempt-history.ts';
 import { AttemptConsole, type AttemptConsoleDeps } from './attempt-console.ts';

@@ -3,8 +3,8 @@
  * one at a time can write. HTTP connections are reliable, so unlike attach-session.ts this needs no
  * channels.
  */
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Pipe } from '../../ports/processes.ts';
 import type { Status } from '../model/status.ts';
 

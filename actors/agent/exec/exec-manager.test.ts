@@ -1,11 +1,8 @@
 import { expect, it } from 'vitest';
-import {
-  type AttachedClientMessage,
-  CHANNEL_WINDOW_BYTES,
-} from '../../../protocol/agents/attachment.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { type AttachedClientMessage, CHANNEL_WINDOW_BYTES } from '#protocol/agents/attachment.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const heartbeat = {

@@ -3,9 +3,9 @@
  * output is either buffered and returned at the exit, or streamed to a client (streamed-exec.ts).
  */
 
-import type { AgentMessages, MasterMessages } from '../../../protocol/agents/messages.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec } from '../../ports/exec.ts';
 import type { Attempt } from '../model/attempt.ts';
 import { toSessionUser } from './exec-sessions.ts';

@@ -4,10 +4,10 @@
  * lost the permission. Sessions stay open while no leader responds.
  */
 
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { AgentLoginReply, SessionUser } from '../../../protocol/auth/user-api.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { AgentLoginReply, SessionUser } from '#protocol/auth/user-api.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import { RequestMultiplexer } from '../../client/request-multiplexer.ts';
 import type { Ports, Timer } from '../../ports/actor.ts';
 import { hasGrant } from '../../shared/auth/caller.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { AttemptId, TaskId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { buildLatestAttemptId } from '../../../protocol/frameworks/latest-attempt.ts';
-import type { OutputChunk } from '../../../protocol/tasks/task-views.ts';
+import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { buildLatestAttemptId } from '#protocol/frameworks/latest-attempt.ts';
+import type { OutputChunk } from '#protocol/tasks/task-views.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const id = 'a.1' as AttemptId;

@@ -3,13 +3,13 @@
  * publishes new output in chunks of limited size at a limited rate.
  */
 
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { countCompleteUtf8Bytes, encode, toJsonData } from '../../../protocol/core/codec.ts';
-import type { AttemptId, TaskId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
-import type { OutputName } from '../../../protocol/tasks/spec/process-settings.ts';
-import type { OutputChunk } from '../../../protocol/tasks/task-views.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { countCompleteUtf8Bytes, encode, toJsonData } from '#protocol/core/codec.ts';
+import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
+import type { OutputChunk } from '#protocol/tasks/task-views.ts';
 import type { Clock, Timer, Transport } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
 import type { OutputRotation } from '../../ports/task-files.ts';

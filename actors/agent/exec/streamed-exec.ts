@@ -2,9 +2,9 @@
  * An exec command with its one attached client. The command starts at the client's first heartbeat,
  * and is killed when the session ends.
  */
-import { INPUT_CHANNEL, OUTPUT_CHANNELS } from '../../../protocol/agents/attachment.ts';
-import type { SessionUser } from '../../../protocol/auth/user-api.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { INPUT_CHANNEL, OUTPUT_CHANNELS } from '#protocol/agents/attachment.ts';
+import type { SessionUser } from '#protocol/auth/user-api.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { type ExecExit, type ExecProcess, type ExecSpec, NULL_PIPE } from '../../ports/exec.ts';
 import type { ByteChannel } from '../../shared/byte-channel.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';

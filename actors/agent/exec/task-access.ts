@@ -1,8 +1,8 @@
 /**
  * Wires the components through which users read from and interact with attempts, over NATS or HTTP.
  */
-import { findAttempt } from '../../../protocol/frameworks/latest-attempt.ts';
-import type { Subjects } from '../../../protocol/nats/subjects.ts';
+import { findAttempt } from '#protocol/frameworks/latest-attempt.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
 import { AttemptHistory } from '../attempts/attempt-history.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import type { AgentPorts } from '../model/ports.ts';

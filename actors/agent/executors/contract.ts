@@ -4,10 +4,10 @@
  * would lose.
  */
 
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import type { ExecutorName, StatusUpdate } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { ExecutorName, StatusUpdate } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { TcpEnds } from '../../ports/actor.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec, ProbeTarget } from '../../ports/exec.ts';
 import type { LaunchFailure, ProcessEnd, ProcessUsage, StopTarget } from '../../ports/processes.ts';

@@ -1,6 +1,6 @@
 /** Runs an attempt as a process in its own session. Its sandbox is named after the attempt id. */
 
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { toExecLaunchSpec } from '../../ports/exec.ts';
 import {
   NOT_EXECUTED,

@@ -3,8 +3,8 @@
  * owner's.
  */
 
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
-import { type Account, canRunAs, isRoot } from '../../../protocol/auth/accounts.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
+import { type Account, canRunAs, isRoot } from '#protocol/auth/accounts.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
-import { taskInfo as schema } from '../../../protocol/tasks/spec/task-info.ts';
-import { submitRequest } from '../../../protocol/tasks/task-request.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
+import { taskInfo as schema } from '#protocol/tasks/spec/task-info.ts';
+import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { toCgroupLimits } from './cgroup-limits.ts';
 
 it.each([

@@ -1,7 +1,7 @@
 /** Derives the cgroup limits of a task from its resources and limits. */
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
-import { PROCESSES_MAX, UNLIMITED } from '../../../protocol/tasks/spec/task-limits.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
+import { PROCESSES_MAX, UNLIMITED } from '#protocol/tasks/spec/task-limits.ts';
 import type { CgroupLimits } from '../../ports/processes.ts';
 
 /** More than programs need, but few enough that a fork bomb leaves pids for others. */

@@ -2,11 +2,8 @@
  * Translates a container's `volumes` and its Docker `volume` parameters into mounts and Docker
  * volumes.
  */
-import type {
-  ContainerInfo,
-  ContainerVolume,
-} from '../../../protocol/tasks/spec/container-info.ts';
-import { getParameterValues } from '../../../protocol/tasks/spec/docker-parameters.ts';
+import type { ContainerInfo, ContainerVolume } from '#protocol/tasks/spec/container-info.ts';
+import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
 import type { EngineVolume, Mount } from '../../ports/containers.ts';
 
 /** With `createsHostPaths`, missing host paths are created, as Mesos does for the type DOCKER. */

@@ -1,6 +1,6 @@
 /** Tests the translation of a framework's `container`. tests/executors/ runs real containers. */
 import { expect, test } from 'vitest';
-import { taskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import { taskInfo } from '#protocol/tasks/spec/task-info.ts';
 import { validateContainer, withContainer } from './container.ts';
 
 const plain = { sandbox: 'a.1', argv: ['as-a-process'], env: {} };

@@ -3,10 +3,10 @@
  * run through the process executor, because a process represents each (runtime/agent/containers/).
  */
 
-import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { getImage } from '../../../protocol/tasks/spec/container-info.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { StatusUpdate } from '#protocol/agents/messages.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import { getImage } from '#protocol/tasks/spec/container-info.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { ImageSpec, Mount, PublishedPort } from '../../ports/containers.ts';
 import type { ProbeTarget } from '../../ports/exec.ts';
 import type { LaunchSpec, ProcessIdentity } from '../../ports/processes.ts';

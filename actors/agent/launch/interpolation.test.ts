@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
-import { toContainerInfo } from '../../../protocol/tasks/spec/container-request.ts';
-import { taskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
+import { toContainerInfo } from '#protocol/tasks/spec/container-request.ts';
+import { taskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { Random } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import type { AssignedTask } from '../model/task.ts';

@@ -2,19 +2,19 @@
  * Fills in the references `${{ … }}` of a service's task just before a process starts. The result is
  * never stored, so the values of secrets reach neither the journal nor the master.
  */
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { formatHostPort } from '../../../protocol/services/catalog.ts';
-import { findScript, renderScript } from '../../../protocol/services/interpolation/shell.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import { formatHostPort } from '#protocol/services/catalog.ts';
+import { findScript, renderScript } from '#protocol/services/interpolation/shell.ts';
 import {
   listPlaceholders,
   type Placeholder,
   parseText,
   toLinkName,
-} from '../../../protocol/services/interpolation/syntax.ts';
-import { findPortIndex } from '../../../protocol/services/references.ts';
-import { getImage } from '../../../protocol/tasks/spec/container-info.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
-import { SECRET_NAMES_VARIABLE } from '../../../protocol/tasks/spec/task-secrets.ts';
+} from '#protocol/services/interpolation/syntax.ts';
+import { findPortIndex } from '#protocol/services/references.ts';
+import { getImage } from '#protocol/tasks/spec/container-info.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
+import { SECRET_NAMES_VARIABLE } from '#protocol/tasks/spec/task-secrets.ts';
 import type { ExecSpec } from '../../ports/exec.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { Seal, TaskPayload } from '../../shared/auth/seal.ts';

@@ -9,18 +9,14 @@ import {
   findDifference,
   type Launch,
   OWN_COMMAND_FIELDS,
-} from '../../../protocol/agents/batches.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { getImage } from '../../../protocol/tasks/spec/container-info.ts';
-import { pickProcessSettings } from '../../../protocol/tasks/spec/process-settings.ts';
-import {
-  NOT_INHERITABLE,
-  type TaskInfo,
-  taskInfo,
-} from '../../../protocol/tasks/spec/task-info.ts';
-import { fromMesosRlimits } from '../../../protocol/tasks/spec/task-limits.ts';
-import { SECRET_NAMES_VARIABLE } from '../../../protocol/tasks/spec/task-secrets.ts';
+} from '#protocol/agents/batches.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import { getImage } from '#protocol/tasks/spec/container-info.ts';
+import { pickProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
+import { NOT_INHERITABLE, type TaskInfo, taskInfo } from '#protocol/tasks/spec/task-info.ts';
+import { fromMesosRlimits } from '#protocol/tasks/spec/task-limits.ts';
+import { SECRET_NAMES_VARIABLE } from '#protocol/tasks/spec/task-secrets.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { Seal, TaskPayload } from '../../shared/auth/seal.ts';
 import { getInstance, getKillGraceMs } from '../model/attempt.ts';

@@ -2,9 +2,9 @@
  * The prelude: shell lines that the task's process runs before it execs the command. They run with
  * the task's account, directory and umask, and a hanging file system blocks only this task.
  */
-import { quoteShellWord } from '../../../protocol/core/shell-quote.ts';
-import { finishPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
-import type { OutputFiles } from '../../../protocol/tasks/spec/task-info.ts';
+import { quoteShellWord } from '#protocol/core/shell-quote.ts';
+import { finishPattern } from '#protocol/tasks/spec/file-patterns.ts';
+import type { OutputFiles } from '#protocol/tasks/spec/task-info.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { Inputs } from '../../ports/task-files.ts';
 import type { AssignedVolume } from '../model/task.ts';

@@ -3,14 +3,14 @@
  * as in an update. Whatever no master takes care of, this class takes through the same steps with
  * what the host knows: wait for dependents, leave the proxy, drain, and signal.
  */
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { formatConnectionWait, type StopSettings } from '../../../protocol/services/catalog.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { formatConnectionWait, type StopSettings } from '#protocol/services/catalog.ts';
 import {
   FOREIGN_DEPENDENTS_MS,
   findDependents,
   SHUTDOWN_LEASE_MS,
   SHUTDOWN_SKEW_MS,
-} from '../../../protocol/services/stop-policy.ts';
+} from '#protocol/services/stop-policy.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { HostShutdown, StoppingInstance } from '../../ports/host-shutdown.ts';

@@ -3,9 +3,9 @@
  * 97). A new leader announces itself, and an unregistered agent polls for it. The leader maintains
  * the agent's znode, and relays the permitted events of a joined host (actors/master/relay/).
  */
-import { readLeaderAnnouncement } from '../../../protocol/agents/messages.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { createSubjects, isInbox } from '../../../protocol/nats/subjects.ts';
+import { readLeaderAnnouncement } from '#protocol/agents/messages.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { createSubjects, isInbox } from '#protocol/nats/subjects.ts';
 import type { Delivery, Ports, Subscription, Timer, Transport } from '../../ports/actor.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import type { AgentOptions, AgentTiming } from '../model/options.ts';

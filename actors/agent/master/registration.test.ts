@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { pack } from '../../../protocol/core/codec.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { readIdentity } from '../checkpoint/identity.ts';
 import { AgentWorld, launchMessage, master, total } from '../testing/world.ts';

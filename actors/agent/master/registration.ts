@@ -4,8 +4,8 @@
  * checkpointed, messages with an older one are rejected, even after a restart.
  */
 
-import { agentMachine } from '../../../machines/agent/agent.ts';
-import { sendInParts } from '../../../protocol/agents/batches.ts';
+import { agentMachine } from '#machines/agent/agent.ts';
+import { sendInParts } from '#protocol/agents/batches.ts';
 import type {
   AgentInfo,
   AgentMessageBody,
@@ -14,16 +14,16 @@ import type {
   MasterMessage,
   MasterMessages,
   StatusUpdate,
-} from '../../../protocol/agents/messages.ts';
+} from '#protocol/agents/messages.ts';
 import {
   FIRST_CLUSTER_VERSION,
   isFeatureEnabled,
   isOlderMinorRelease,
-} from '../../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { formatVersions, previousFormatVersions } from '../../../protocol/core/formats.ts';
-import type { AgentId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
+} from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import type { AgentId, Epoch, MasterId } from '#protocol/core/ids.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger, Random, Storage, Timer } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';

@@ -2,7 +2,7 @@
  * The operations on attempts that checks, volumes and custom executors call. The attempt manager
  * and the attempt runner (../attempts/) own these components and implement the interfaces.
  */
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { TcpEnds } from '../../ports/actor.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec, ProbeTarget } from '../../ports/exec.ts';
 import type { ProcessUsage } from '../../ports/processes.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { toTerminalStatus } from './attempt.ts';
 
 const limitation = {

@@ -1,12 +1,12 @@
 /** The in-memory record of one attempt. Its statechart (`lifecycle`) alone holds its state. */
 
-import type { attemptMachine } from '../../../machines/agent/attempt.ts';
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
-import { formatForcedKill } from '../../../protocol/services/stop-policy.ts';
-import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
-import { formatExitCode, withMemoryKill } from '../../../protocol/tasks/text/format-result.ts';
+import type { attemptMachine } from '#machines/agent/attempt.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { NOTHING, type Resources } from '#protocol/resources/resources.ts';
+import { formatForcedKill } from '#protocol/services/stop-policy.ts';
+import { getTaskGraceMs } from '#protocol/tasks/spec/task-info.ts';
+import { formatExitCode, withMemoryKill } from '#protocol/tasks/text/format-result.ts';
 import type { Lifecycle } from '../../core/lifecycle.ts';
 import type { ProcessEnd } from '../../ports/processes.ts';
 import type { Moment } from './run-time.ts';

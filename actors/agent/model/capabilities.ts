@@ -2,7 +2,7 @@
  * The capabilities that an agent has detected on its host. It logs them at startup and publishes
  * them as attributes.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 export interface Capability {
   /** The attribute name, for example `limits.mem` or `docker`. */

@@ -1,5 +1,5 @@
 /** The terminal statuses of attempts that never ran. */
-import { type Resources, scalarNames } from '../../../protocol/resources/resources.ts';
+import { type Resources, scalarNames } from '#protocol/resources/resources.ts';
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { Attempt } from './attempt.ts';
 import type { Status } from './status.ts';

@@ -1,9 +1,9 @@
 /** The options and timing parameters of an agent. */
 
-import type { Account } from '../../../protocol/auth/accounts.ts';
-import type { SecretSource } from '../../../protocol/auth/keyring.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import type { ProxyMetrics } from '../../../protocol/services/catalog.ts';
+import type { Account } from '#protocol/auth/accounts.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import type { ProxyMetrics } from '#protocol/services/catalog.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { HostShutdown } from '../../ports/host-shutdown.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';

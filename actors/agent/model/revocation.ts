@@ -1,6 +1,6 @@
 /** The terminal statuses of revocable attempts that did not have their chance to finish. */
-import type { Revocation } from '../../../protocol/agents/revocation.ts';
-import { getImage } from '../../../protocol/tasks/spec/container-info.ts';
+import type { Revocation } from '#protocol/agents/revocation.ts';
+import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { ProcessEnd } from '../../ports/processes.ts';
 import type { Status, Verdict } from './status.ts';
 import type { AssignedTask } from './task.ts';

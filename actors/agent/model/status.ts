@@ -1,5 +1,5 @@
 /** The status of an attempt, and the reasons for which the agent stops one. */
-import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
+import type { StatusUpdate } from '#protocol/agents/messages.ts';
 
 /** A status update before the status update manager has numbered it. */
 export type Status = Omit<StatusUpdate, 'attemptId' | 'number' | 'atMs'> & {

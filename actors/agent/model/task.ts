@@ -1,8 +1,8 @@
 /** A task as the master assigned it to this agent, with the volumes and GPUs that the agent added. */
-import type { ExecutorName, Membership, Origin } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import type { ExecutorProgram } from '../../../protocol/frameworks/executor-api.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { ExecutorName, Membership, Origin } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { ExecutorProgram } from '#protocol/frameworks/executor-api.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { AssignedGpus } from './gpus.ts';
 
 /** Checkpointed in the journal until the attempt's terminal update is acknowledged. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import { AgentWorld, launchMessage, total } from '../testing/world.ts';
 
 const all = [0, 1].map((index) => ({ id: `GPU-${index}`, index, deviceNode: `nvidia${index}` }));

@@ -4,15 +4,15 @@
  * conflicts is rejected, and the master stops offering the busy resources until they are free
  * again.
  */
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
   isNothing,
   NOTHING,
   type Resources,
-} from '../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import { GPU_PROBE_TIMEOUT_MS, type HostUsage } from '../../ports/host-usage.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';

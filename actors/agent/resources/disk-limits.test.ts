@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import type { Logger } from '../../ports/actor.ts';
 import { AgentWorld } from '../testing/world.ts';
 import { SandboxGarbageCollector } from './sandbox-gc.ts';

@@ -2,9 +2,9 @@
  * Estimates the cpus that the agent can lend, and watches over the attempts that borrow them
  * (decision 109).
  */
-import type { AgentMessages } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { getImage } from '../../../protocol/tasks/spec/container-info.ts';
+import type { AgentMessages } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Lending } from '../../ports/lending.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { NOTHING, type StandardResources } from '../../../protocol/resources/resources.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { NOTHING, type StandardResources } from '#protocol/resources/resources.ts';
 import type { Lending } from '../../ports/lending.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import type { AgentOptions } from '../model/options.ts';

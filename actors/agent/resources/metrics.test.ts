@@ -1,7 +1,7 @@
 /** Tests the agent's Prometheus metrics. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { parsePrometheus } from '../../../tests/support/prometheus.ts';
+import { parsePrometheus } from '#tests/support/prometheus.ts';
 import { formatPrometheus } from '../../shared/prometheus.ts';
 import { AgentWorld } from '../testing/world.ts';
 

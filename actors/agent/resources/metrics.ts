@@ -1,6 +1,6 @@
 /** The agent's Prometheus metrics. docs/reference/metrics.md lists their names. */
-import { inUnits, toQuantities } from '../../../protocol/resources/quantities.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
+import { inUnits, toQuantities } from '#protocol/resources/quantities.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import { type MetricFamily, type SingleMetric, toMetricFamily } from '../../shared/prometheus.ts';
 
 export interface AgentMetricsInput {

@@ -2,8 +2,8 @@
  * Samples the actual usage of attempts: CPU as the rate between two samples, and current memory.
  */
 
-import type { AgentMessages } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AgentMessages } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { type Attempt, isRevocable } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';

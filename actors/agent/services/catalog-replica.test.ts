@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { AgentMessages, MasterMessages } from '../../../protocol/agents/messages.ts';
-import type { Epoch } from '../../../protocol/core/ids.ts';
+import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
+import type { Epoch } from '#protocol/core/ids.ts';
 import { type Catalog, EMPTY_REPORT, type ProxyStatus } from '../../ports/service-proxy.ts';
 import { CatalogReplica } from './catalog-replica.ts';
 

@@ -1,5 +1,5 @@
 /** The agent's copy of the service catalog. It confirms a revision once the proxy routes by it. */
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
 import {
   type CatalogVersion,
   EMPTY_CATALOG,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
 import type { Processes } from '../../ports/processes.ts';
 import type { Attempt } from '../model/attempt.ts';
 import { FileReplacer } from './file-replacer.ts';

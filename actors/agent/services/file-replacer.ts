@@ -1,6 +1,6 @@
 /** Replaces the configuration files of running service instances. */
 
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
 import type { Processes } from '../../ports/processes.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import { translateVolumes } from '../launch/container-volumes.ts';

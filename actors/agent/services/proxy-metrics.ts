@@ -1,5 +1,5 @@
 /** The Prometheus metrics of the host's service proxy. docs/guides/service-proxy.md lists them. */
-import type { ProxyMetrics } from '../../../protocol/services/catalog.ts';
+import type { ProxyMetrics } from '#protocol/services/catalog.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 
 export function buildProxyMetrics(services: readonly ProxyMetrics[]): MetricFamily[] {

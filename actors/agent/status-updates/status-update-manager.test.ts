@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { InjectedBug } from '../../core/injected-bugs.ts';
 import { AgentWorld } from '../testing/world.ts';
 

@@ -9,9 +9,9 @@
  * recovery reports as lost in that case (decision 66).
  */
 
-import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { StatusUpdate } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { Journal } from '../checkpoint/journal.ts';

@@ -1,6 +1,6 @@
 /** A fake exec command that the test controls. */
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { ExecExit, ExecHandlers, ExecProcess } from '../../ports/exec.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 

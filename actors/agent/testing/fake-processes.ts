@@ -1,8 +1,8 @@
 /** A fake Processes port whose processes the test controls. */
 
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import type { OutputName } from '../../../protocol/tasks/spec/process-settings.ts';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { ExecHandlers, ProbeResult, ProbeTarget } from '../../ports/exec.ts';
 import type { Lending } from '../../ports/lending.ts';
 import type {

@@ -1,18 +1,18 @@
 /** A test harness: an agent on fake ports, with a minimal well-behaved master. */
 
-import { splitAgentMessage } from '../../../protocol/agents/batches.ts';
+import { splitAgentMessage } from '#protocol/agents/batches.ts';
 import type {
   AgentMessage,
   AgentMessages,
   ExecutorName,
   MasterMessageBody,
   StatusUpdate,
-} from '../../../protocol/agents/messages.ts';
-import { decode, pack, unpack } from '../../../protocol/core/codec.ts';
-import type { AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+} from '#protocol/agents/messages.ts';
+import { decode, pack, unpack } from '#protocol/core/codec.ts';
+import type { AttemptId, Epoch, MasterId } from '#protocol/core/ids.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import { Host } from '../../core/host.ts';
 import { FakeStorage } from '../../testing/fake-storage.ts';
 import { type VirtualTransport, VirtualWorld } from '../../testing/virtual-world.ts';

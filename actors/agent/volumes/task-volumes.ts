@@ -1,8 +1,8 @@
 /** Resolves a task's volumes to host directories and to the paths at which the task sees them. */
 
 import { createHash } from 'node:crypto';
-import type { LaunchVolume, Membership } from '../../../protocol/agents/messages.ts';
-import { type ContainerVolume, getImage } from '../../../protocol/tasks/spec/container-info.ts';
+import type { LaunchVolume, Membership } from '#protocol/agents/messages.ts';
+import { type ContainerVolume, getImage } from '#protocol/tasks/spec/container-info.ts';
 import { withVariables } from '../launch/launch-spec.ts';
 import type { AssignedTask, AssignedVolume } from '../model/task.ts';
 

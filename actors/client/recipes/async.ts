@@ -3,8 +3,8 @@
  * MesozooError, or with the reason of the abort signal that was passed in.
  */
 import type { z } from 'zod';
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Zxid } from '../../../protocol/core/ids.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { ElectionOptions, Result } from '../contract.ts';
 import type { CoordSession } from '../session/async.ts';

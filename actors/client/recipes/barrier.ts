@@ -5,7 +5,7 @@
  * member creates an ephemeral znode under the path, and a `ready` znode signals that all have
  * entered.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   createEphemeral,
   deleteNode,

@@ -4,7 +4,7 @@
  * fresh read. Each znode costs two watches. While the quorum is unreachable, and until a new
  * session has reloaded it, the cache keeps its last contents.
  */
-import type { StatBody } from '../../../protocol/znodes/znode-api.ts';
+import type { StatBody } from '#protocol/znodes/znode-api.ts';
 import type { CoordClient, FollowResult, Result } from '../contract.ts';
 
 export interface CachedNode {

@@ -17,10 +17,10 @@ import {
   contenderEffects,
   contenderMachine,
   initialContender,
-} from '../../../machines/quorum/contender.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Zxid } from '../../../protocol/core/ids.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+} from '#machines/quorum/contender.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { ChartRunner } from '../../core/chart-runner.ts';
 import { SharedChart } from '../../core/shared-chart.ts';
 import type { Timer } from '../../ports/actor.ts';

@@ -3,8 +3,8 @@
  * on its version. Each update is applied exactly once, unless its reply is lost together with the
  * session; that case is reported as an indefinite error.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { parentPath } from '../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
 import type { Result } from '../contract.ts';
 import { ensurePath, type RecipeDeps, requestWithRetry, toBytes, toText } from './common.ts';
 

@@ -3,7 +3,7 @@
  * Candidates' names consist only of the prefix and the sequence number, so that other clients can
  * find the leader. `watchLeader` observes the election without taking part.
  */
-import type { Zxid } from '../../../protocol/core/ids.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
 import type { CoordClient, ElectionOptions, Leader, LeaderWatch } from '../contract.ts';
 import { Contender } from './contender.ts';
 import type { ContenderFactory } from './lock.ts';

@@ -2,7 +2,7 @@
  * Group membership (Curator's GroupMember): each member has an ephemeral child znode, named after
  * it, with data that all clients can read.
  */
-import { baseName } from '../../../protocol/znodes/paths.ts';
+import { baseName } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
 import { type CachedNode, CachedTree } from './cached-tree.ts';
 import type { RecipeDeps } from './common.ts';

@@ -4,7 +4,7 @@
  * so delivery is at most once: the entry is lost if its consumer dies afterwards. For work that
  * must not be lost, use a lock or submit a task.
  */
-import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
 import type { Result } from '../contract.ts';
 import {
   ensurePath,

@@ -4,8 +4,8 @@
  * framework register instances in the same place and format.
  */
 import { z } from 'zod';
-import { encodeInstance, SERVICES_PATH } from '../../../protocol/services/instance-znode.ts';
-import { baseName } from '../../../protocol/znodes/paths.ts';
+import { encodeInstance, SERVICES_PATH } from '#protocol/services/instance-znode.ts';
+import { baseName } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
 import { type RecipeDeps, toText } from './common.ts';
 import { watchChildren } from './group.ts';

@@ -4,8 +4,8 @@
  * last valid value stays in effect.
  */
 import { z } from 'zod';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { parentPath } from '../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
 import type { Result } from '../contract.ts';
 import { ensurePath, type RecipeDeps, toBytes, toText } from './common.ts';
 

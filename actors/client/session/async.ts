@@ -2,13 +2,9 @@
  * Promise-based wrapper around SessionClient. For requests without a session, see
  * request-client.ts. Under `actors/`, only wrappers like this one may use promises.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type {
-  ZnodeReplies,
-  ZnodeRequest,
-  ZnodeRequestName,
-} from '../../../protocol/znodes/znode-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { CoordClient, CoordClientOptions } from '../contract.ts';
 import { SessionClient } from './session-client.ts';

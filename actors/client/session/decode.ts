@@ -4,9 +4,9 @@
  */
 
 import { z } from 'zod';
-import { decode } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { SessionEvent, SessionReplies } from '../../../protocol/znodes/znode-api.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionEvent, SessionReplies } from '#protocol/znodes/znode-api.ts';
 import type { Outcome } from '../request-multiplexer.ts';
 
 const nonNegativeInt = z.int().min(0);

@@ -6,8 +6,8 @@
  * (actors/coord/sessions/expiry.ts). The subscriptions end with the connection, so the session of a
  * killed process is not extended.
  */
-import type { SessionId } from '../../../protocol/core/ids.ts';
-import type { Subjects } from '../../../protocol/nats/subjects.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
 import { LocalHealth } from '../../core/local-health.ts';
 import { sessionExtension } from '../../core/session-margins.ts';
 import type { Ports, Subscription } from '../../ports/actor.ts';

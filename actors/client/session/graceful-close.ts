@@ -2,7 +2,7 @@
  * Closes a session gracefully: waits for pending writes, then asks any coord to close the session, and retries until one
  * does. If that takes too long, the session is left to expire.
  */
-import { pack } from '../../../protocol/core/codec.ts';
+import { pack } from '#protocol/core/codec.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { RequestMultiplexer } from '../request-multiplexer.ts';
 import type { OwnerConnection } from './owner-connection.ts';

@@ -3,14 +3,14 @@
  * the session, pings the owner, and attaches the session to another coord when the owner fails.
  * Only the quorum can declare a session expired, so the client keeps trying until it does.
  */
-import type { SessionState } from '../../../machines/quorum/session.ts';
-import { readKeyring } from '../../../protocol/auth/keyring.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId, SessionId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Subjects } from '../../../protocol/nats/subjects.ts';
-import type { SessionReplies } from '../../../protocol/znodes/znode-api.ts';
+import type { SessionState } from '#machines/quorum/session.ts';
+import { readKeyring } from '#protocol/auth/keyring.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, SessionId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
+import type { SessionReplies } from '#protocol/znodes/znode-api.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Logger, Ports } from '../../ports/actor.ts';
 import type { ClientTiming, CoordClientOptions } from '../contract.ts';

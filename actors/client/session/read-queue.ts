@@ -5,9 +5,9 @@
  */
 
 import Denque from 'denque';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { ZnodeRequestName } from '../../../protocol/znodes/znode-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Call, Outcome } from '../request-multiplexer.ts';
 import type { NodeEvent } from '../watches/watch-table.ts';
 import {

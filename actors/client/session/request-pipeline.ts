@@ -2,10 +2,10 @@
  * The pending requests and the watches of a session. Routes requests to the write queue or the read queue, limits how
  * many may be pending, and delivers their results in order with watch events.
  */
-import { pack } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { ZnodeRequest, ZnodeRequestName } from '../../../protocol/znodes/znode-api.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Logger, Ports } from '../../ports/actor.ts';
 import type { RequestMultiplexer } from '../request-multiplexer.ts';
 import { CallbackQueue } from '../watches/callback-queue.ts';

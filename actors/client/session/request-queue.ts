@@ -2,8 +2,8 @@
  * What the read queue and the write queue share: their view of the session, and the classification
  * of errors.
  */
-import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
-import type { ZnodeRequestName } from '../../../protocol/znodes/znode-api.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Logger } from '../../ports/actor.ts';
 import type { Result } from '../contract.ts';
 import type { RequestMultiplexer } from '../request-multiplexer.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { SessionState } from '../../../machines/quorum/session.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Fate } from '../../../simulation/network/server.ts';
+import type { SessionState } from '#machines/quorum/session.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Fate } from '#simulation/network/server.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
 import type { CoordClientOptions, Result } from '../contract.ts';
 import { FakeCoord } from '../testing/fake-coord.ts';

@@ -13,16 +13,16 @@ import {
   type SessionState,
   sessionEffects,
   sessionMachine,
-} from '../../../machines/quorum/session.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId, SessionId } from '../../../protocol/core/ids.ts';
-import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
+} from '#machines/quorum/session.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, SessionId } from '#protocol/core/ids.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import type {
   SessionEvent,
   ZnodeReplies,
   ZnodeRequest,
   ZnodeRequestName,
-} from '../../../protocol/znodes/znode-api.ts';
+} from '#protocol/znodes/znode-api.ts';
 import { ChartRunner } from '../../core/chart-runner.ts';
 import { SharedChart } from '../../core/shared-chart.ts';
 import type { Delivery, Logger, Ports, Subscription } from '../../ports/actor.ts';

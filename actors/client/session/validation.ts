@@ -4,16 +4,16 @@
  * API, and the ACL checks of the tree.
  */
 import type { z } from 'zod';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { validateAcl } from '../../../protocol/znodes/acl.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { validatePath } from '../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { validateAcl } from '#protocol/znodes/acl.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { validatePath } from '#protocol/znodes/paths.ts';
 import {
   type ZnodeRequest,
   type ZnodeRequestName,
   znodeRequests,
-} from '../../../protocol/znodes/znode-api.ts';
+} from '#protocol/znodes/znode-api.ts';
 
 export const writeNames: ReadonlySet<ZnodeRequestName> = new Set([
   'create',

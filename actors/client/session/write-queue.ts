@@ -11,9 +11,9 @@
  */
 
 import Denque from 'denque';
-import { assert, type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { ZnodeRequestName } from '../../../protocol/znodes/znode-api.ts';
+import { assert, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Call, Outcome } from '../request-multiplexer.ts';
 import {
   backoffMs,

@@ -5,15 +5,15 @@
  */
 
 import type { z } from 'zod';
-import type { Metrics } from '../../../protocol/cluster/cluster-api.ts';
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AgentId, Epoch, FrameworkId } from '../../../protocol/core/ids.ts';
-import type { FrameworkInfo } from '../../../protocol/frameworks/framework-api.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import type { NamedVolumes } from '../../../protocol/resources/volumes.ts';
-import type { TaskState } from '../../../protocol/tasks/task-states.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import type { multiOperation } from '../../../protocol/znodes/znode-api.ts';
+import type { Metrics } from '#protocol/cluster/cluster-api.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId, Epoch, FrameworkId } from '#protocol/core/ids.ts';
+import type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import type { NamedVolumes } from '#protocol/resources/volumes.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import type { multiOperation } from '#protocol/znodes/znode-api.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Ports } from '../../ports/actor.ts';

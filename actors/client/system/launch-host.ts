@@ -2,12 +2,12 @@
  * How the bundled framework runs attempts through the master's kernel. Calls in both directions are
  * synchronous, so a task and its launches change together and share one record (decision 99).
  */
-import type { Revocation } from '../../../protocol/agents/revocation.ts';
-import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
-import type { ResourcesRequest, TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
+import type { Revocation } from '#protocol/agents/revocation.ts';
+import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
+import type { ResourcesRequest, TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 
 /** A dry run's request has these too. */
 export interface LendingFields {

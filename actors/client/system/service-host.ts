@@ -1,11 +1,11 @@
 /** What the leading master provides to services, beyond running their tasks. */
 
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
-import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
-import type { ResourcesRequest } from '../../../protocol/frameworks/framework-api.ts';
-import type { Constraint } from '../../../protocol/resources/constraints.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import type { CatalogEntry, ProxyReport } from '../../../protocol/services/catalog.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 
 /** An agent that accepts tasks. */

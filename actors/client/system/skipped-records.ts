@@ -4,8 +4,8 @@
  * of the system secret. The leader runs without these records, leaves them in the tree for repair,
  * and reports them in its log and in `mesozoo status` (decision 86).
  */
-import type { AttemptId, TaskId } from '../../../protocol/core/ids.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Logger } from '../../ports/actor.ts';
 import type { Write, WriteGroup } from './bundled-framework.ts';
 

@@ -3,10 +3,10 @@
  * errors and expire sessions. Session semantics match the real quorum: a session has one owner at a
  * time, only the next write number is applied, and a duplicate gets the cached reply.
  */
-import { decode, pack } from '../../../protocol/core/codec.ts';
-import { type ErrorCode, errorCatalogue } from '../../../protocol/core/errors.ts';
-import { parentPath } from '../../../protocol/znodes/paths.ts';
-import type { SessionEvent, StatBody } from '../../../protocol/znodes/znode-api.ts';
+import { decode, pack } from '#protocol/core/codec.ts';
+import { type ErrorCode, errorCatalogue } from '#protocol/core/errors.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
+import type { SessionEvent, StatBody } from '#protocol/znodes/znode-api.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import type { VirtualTransport, VirtualWorld } from '../../testing/virtual-world.ts';
 

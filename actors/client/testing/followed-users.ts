@@ -1,8 +1,8 @@
 /** A fake client whose tree contains only users, for tests of code that calls `followUsers`. */
 
-import type { UserRecord } from '../../../protocol/auth/user-api.ts';
-import { encode } from '../../../protocol/core/codec.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { UserRecord } from '#protocol/auth/user-api.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { CoordClient, FollowResult, Result } from '../contract.ts';
 
 export function createUser(account: string, overrides: Partial<UserRecord> = {}): UserRecord {

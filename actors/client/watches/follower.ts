@@ -2,8 +2,8 @@
  * Implements `CoordClient.follow` for one znode. Reads it with a watch, reads it again after each
  * event, owner change or missed event, and reports the result if it has changed.
  */
-import type { ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
-import type { StatBody } from '../../../protocol/znodes/znode-api.ts';
+import type { ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { StatBody } from '#protocol/znodes/znode-api.ts';
 import type { FollowResult, Result } from '../contract.ts';
 import type { NodeEvent } from './watch-table.ts';
 import { fires, type WatchKind } from './watch-table.ts';

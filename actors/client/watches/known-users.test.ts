@@ -1,8 +1,8 @@
 /** Runs against three real coords, in virtual time. */
 import { expect, test } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
-import { SimulatedProcess } from '../../../simulation/world/process.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { SimulatedProcess } from '#simulation/world/process.ts';
 import { CLUSTER, Cluster, SYSTEM_DIGEST } from '../../coord/testing/cluster.ts';
 import type { Actor } from '../../ports/actor.ts';
 import { SessionClient } from '../session/session-client.ts';

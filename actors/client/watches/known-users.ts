@@ -3,9 +3,9 @@
  * master.
  */
 
-import { type UserRecord, userRecord } from '../../../protocol/auth/user-api.ts';
-import { decode } from '../../../protocol/core/codec.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { type UserRecord, userRecord } from '#protocol/auth/user-api.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
 
 /** Keyed by name. Includes removed users. */

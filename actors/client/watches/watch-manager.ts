@@ -2,7 +2,7 @@
  * Manages the watches and followers of one session. Fires events in order, and resynchronizes after
  * a change of owner or a lost event.
  */
-import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
 import type { CoordClient, Result } from '../contract.ts';
 import type { CallbackQueue } from './callback-queue.ts';
 import type { Follower } from './follower.ts';

@@ -3,7 +3,7 @@
  * owner and to detect missed events by comparing Stats (ZooKeeper's SetWatches, implemented with
  * ordinary reads).
  */
-import type { SessionEvent, StatBody } from '../../../protocol/znodes/znode-api.ts';
+import type { SessionEvent, StatBody } from '#protocol/znodes/znode-api.ts';
 import type { Result } from '../contract.ts';
 
 export type NodeEvent = Extract<SessionEvent, { path: string }>;

@@ -2,8 +2,8 @@
  * The interface between a coord and its client APIs: NATS (nats/) and ZooKeeper's protocol over TCP
  * (zookeeper/).
  */
-import type { SessionId, Zxid } from '../../../protocol/core/ids.ts';
-import type { Identity, TreeEvent } from '../../../protocol/znodes/operations.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
+import type { Identity, TreeEvent } from '#protocol/znodes/operations.ts';
 import type { Applied, WatchTable } from '../znodes/model/contract.ts';
 import { costsUs, type Steps } from '../znodes/model/steps.ts';
 

@@ -1,8 +1,8 @@
 /** Client identities for ACL checks, and ZooKeeper's digest authentication scheme. */
 
-import { isRetired, readKeyring, type SecretSource } from '../../../protocol/auth/keyring.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { type AclEntry, type Identity, permissions } from '../../../protocol/znodes/operations.ts';
+import { isRetired, readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { type AclEntry, type Identity, permissions } from '#protocol/znodes/operations.ts';
 import { digestId } from '../../client/system-acl.ts';
 
 export type Auth = readonly { readonly scheme: 'digest'; readonly auth: string }[];

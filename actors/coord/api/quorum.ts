@@ -1,6 +1,6 @@
 /** The replicated state machine, as the client APIs use it. */
-import type { MemberId, SessionId } from '../../../protocol/core/ids.ts';
-import type { Identity, Operation, WriteOperation } from '../../../protocol/znodes/operations.ts';
+import type { MemberId, SessionId } from '#protocol/core/ids.ts';
+import type { Identity, Operation, WriteOperation } from '#protocol/znodes/operations.ts';
 import type { ReconfigArguments, ReconfigDone } from '../membership/membership.ts';
 import type { OperationDone } from '../replication/forwarding.ts';
 import type { WorkScheduler } from '../timing/work-scheduler.ts';

@@ -5,7 +5,7 @@
  * Hand-written because every operation passes through here: only the resulting strings and views
  * are allocated.
  */
-import { assert, MesozooError } from '../../../protocol/core/errors.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
 import { ByteView, type StringInterner } from './byte-view.ts';
 
 const TWO_TO_31 = 0x8000_0000;

@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { formatVersions, previousFormatVersions } from '../../../protocol/core/formats.ts';
-import { type MemberId, makeBallot } from '../../../protocol/core/ids.ts';
+import { formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import { type MemberId, makeBallot } from '#protocol/core/ids.ts';
 import {
   decodeQuorumMessage,
   encodeQuorumMessage,

@@ -6,13 +6,9 @@
  * The type number is the position in the table, so new rows go at its end.
  */
 
-import { assert } from '../../../protocol/core/errors.ts';
-import {
-  assertFormat,
-  formatVersions,
-  previousFormatVersions,
-} from '../../../protocol/core/formats.ts';
-import type { Ballot, DiskId, MemberId, SessionId, Slot } from '../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import { assertFormat, formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import type { Ballot, DiskId, MemberId, SessionId, Slot } from '#protocol/core/ids.ts';
 import type { ByteView } from './byte-view.ts';
 import { ByteReader, ByteWriter, decodeError } from './bytes.ts';
 

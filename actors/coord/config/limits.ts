@@ -1,5 +1,5 @@
 /** Sizes and thresholds of a coord, with their defaults. */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { SNAPSHOT_CHUNK_BYTES } from '../log/snapshots.ts';
 
 export interface CoordLimits {

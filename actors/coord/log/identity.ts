@@ -16,12 +16,12 @@ import {
   optional,
   record,
   refine,
-} from '../../../protocol/core/checks.ts';
-import { assertClusterVersion } from '../../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { assertFormat, previousFormatVersions } from '../../../protocol/core/formats.ts';
-import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../protocol/znodes/operations.ts';
+} from '#protocol/core/checks.ts';
+import { assertClusterVersion } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { assertFormat, previousFormatVersions } from '#protocol/core/formats.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import type { SaveCallback, Storage } from '../../ports/actor.ts';
 
 export const IDENTITY_FILE = 'identity';

@@ -1,6 +1,6 @@
 /** Log index: the location on disk of each slot's last accept record. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Slot } from '../../../protocol/core/ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Slot } from '#protocol/core/ids.ts';
 import type { Storage } from '../../ports/actor.ts';
 import type { Value } from '../paxos/model/contract.ts';
 import { recordAt } from './records.ts';

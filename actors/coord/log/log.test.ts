@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isLong } from '../../../tests/long-form.ts';
+import { isLong } from '#tests/long-form.ts';
 import { FakeStorage } from '../../testing/fake-storage.ts';
 import type { LogRecord } from '../paxos/model/contract.ts';
 import {

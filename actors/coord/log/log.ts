@@ -4,13 +4,10 @@
  * share the next sync.
  */
 
-import {
-  FIRST_CLUSTER_VERSION,
-  isOlderMinorRelease,
-} from '../../../protocol/core/cluster-version.ts';
-import { assert, MesozooError } from '../../../protocol/core/errors.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
-import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
+import { FIRST_CLUSTER_VERSION, isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
+import type { Ballot, Slot } from '#protocol/core/ids.ts';
 import type { Storage, StorageFailure } from '../../ports/actor.ts';
 import type { LogRecord, Value } from '../paxos/model/contract.ts';
 import { type Identity, type LogExtent, saveIdentity } from './identity.ts';

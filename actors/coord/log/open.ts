@@ -6,10 +6,10 @@
  * disk id. It does not vote until it has fetched what it lost and a configuration entry has
  * readmitted it.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Ballot, MemberId, Slot } from '../../../protocol/core/ids.ts';
-import { NO_BALLOT, NO_SLOT } from '../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../protocol/znodes/operations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Ballot, MemberId, Slot } from '#protocol/core/ids.ts';
+import { NO_BALLOT, NO_SLOT } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import type { Recovered } from '../paxos/model/contract.ts';

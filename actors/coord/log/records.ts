@@ -7,8 +7,8 @@
  * copied: a record is written as two pieces and read as a view.
  */
 import { crc32 } from 'node:zlib';
-import { type Check, unpackChecked } from '../../../protocol/core/checks.ts';
-import { assert, MesozooError } from '../../../protocol/core/errors.ts';
+import { type Check, unpackChecked } from '#protocol/core/checks.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
 
 export const recordKinds = {
   // log segments

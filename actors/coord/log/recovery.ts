@@ -6,8 +6,8 @@
  * offset in the last sync marker. Anything else that is unreadable had been synced, so the member
  * has lost promises or accepted values.
  */
-import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
-import { NO_BALLOT, NO_SLOT } from '../../../protocol/core/ids.ts';
+import type { Ballot, Slot } from '#protocol/core/ids.ts';
+import { NO_BALLOT, NO_SLOT } from '#protocol/core/ids.ts';
 import type { Storage } from '../../ports/actor.ts';
 import type { Value } from '../paxos/model/contract.ts';
 import type { LogExtent } from './identity.ts';

@@ -2,7 +2,7 @@
  * Restores the state from a snapshot file one chunk at a time, so that the caller can do other work
  * in between.
  */
-import type { Slot } from '../../../protocol/core/ids.ts';
+import type { Slot } from '#protocol/core/ids.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Storage } from '../../ports/actor.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';

@@ -7,9 +7,9 @@
  * therefore corruption and not a torn tail.
  */
 
-import { anyText, integer, tuple } from '../../../protocol/core/checks.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import type { Ballot, DiskId, Slot } from '../../../protocol/core/ids.ts';
+import { anyText, integer, tuple } from '#protocol/core/checks.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { Ballot, DiskId, Slot } from '#protocol/core/ids.ts';
 import type { LogRecord, Value } from '../paxos/model/contract.ts';
 import { isConfiguration } from './identity.ts';
 import { type DiskRecord, NO_PAYLOAD, recordKinds, unpackPayload } from './records.ts';

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { pack } from '../../../protocol/core/codec.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
 import { FakeClock } from '../../testing/fake-clock.ts';
 import { FakeStorage } from '../../testing/fake-storage.ts';
 import { silentLog } from '../../testing/silent-log.ts';

@@ -5,11 +5,11 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { anyText, integer, tuple } from '../../../protocol/core/checks.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { assertFormat, formatVersions } from '../../../protocol/core/formats.ts';
-import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
+import { anyText, integer, tuple } from '#protocol/core/checks.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
+import type { Ballot, Slot } from '#protocol/core/ids.ts';
 import type {
   AtomicFileWriter,
   Clock,

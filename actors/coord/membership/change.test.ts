@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { DiskId, MemberId } from '../../../protocol/core/ids.ts';
-import type { QuorumMember } from '../../../protocol/znodes/operations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { DiskId, MemberId } from '#protocol/core/ids.ts';
+import type { QuorumMember } from '#protocol/znodes/operations.ts';
 import { applyMembershipChange, type Servers, withAddresses } from './change.ts';
 
 const member = (id: number, address = `h${id}:2888:3888;h${id}:2181`): QuorumMember => ({

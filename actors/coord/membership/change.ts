@@ -1,11 +1,7 @@
 /** Computes the membership that results from a reconfig request. Pure functions. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { DiskId, MemberId } from '../../../protocol/core/ids.ts';
-import type {
-  Configuration,
-  QuorumMember,
-  QuorumObserver,
-} from '../../../protocol/znodes/operations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { DiskId, MemberId } from '#protocol/core/ids.ts';
+import type { Configuration, QuorumMember, QuorumObserver } from '#protocol/znodes/operations.ts';
 import { sameServers } from '../paxos/model/quorum.ts';
 import type { ReconfigRequest } from '../peers/peer-messages.ts';
 import { parseServerId, parseServerLine, type ServerLine } from './server-lines.ts';

@@ -1,7 +1,7 @@
 /** Reconfiguration of a whole quorum under virtual time, while clients write and members crash. */
 import { describe, expect, it } from 'vitest';
-import type { MemberId } from '../../../protocol/core/ids.ts';
-import { CONFIG_PATH } from '../../../protocol/znodes/paths.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import type { ReconfigRequest } from '../peers/peer-messages.ts';
 import { type Client, Cluster, errorCode, subjects } from '../testing/cluster.ts';
 import {

@@ -6,9 +6,9 @@
  * majority of the new members has stored the log up to that entry. Removed members can then be
  * stopped safely.
  */
-import { type ErrorCode, errorCatalogue, MesozooError } from '../../../protocol/core/errors.ts';
-import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
-import type { Configuration, Identity, QuorumMember } from '../../../protocol/znodes/operations.ts';
+import { type ErrorCode, errorCatalogue, MesozooError } from '#protocol/core/errors.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import type { Configuration, Identity, QuorumMember } from '#protocol/znodes/operations.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Paxos } from '../paxos/model/contract.ts';
 import { sameServers } from '../paxos/model/quorum.ts';

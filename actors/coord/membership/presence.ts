@@ -1,6 +1,6 @@
 /** Presence table: the latest announcement of each member and prospective member. Not persisted. */
-import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
-import type { QuorumMember } from '../../../protocol/znodes/operations.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import type { QuorumMember } from '#protocol/znodes/operations.ts';
 import { majoritySize } from '../paxos/model/quorum.ts';
 import type { Announcement } from '../peers/peer-messages.ts';
 

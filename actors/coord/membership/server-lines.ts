@@ -2,8 +2,8 @@
  * Parses ZooKeeper's server syntax: `server.4=HOST:2888:3888:participant;HOST:2181`, or with
  * `:observer`.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
 
 export interface ServerLine {
   readonly id: MemberId;

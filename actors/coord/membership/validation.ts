@@ -1,12 +1,12 @@
 /** The leader's validation of a reconfig request. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   type Configuration,
   type Identity,
   permissions,
   type QuorumMember,
-} from '../../../protocol/znodes/operations.ts';
-import { CONFIG_PATH } from '../../../protocol/znodes/paths.ts';
+} from '#protocol/znodes/operations.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 import type { ReconfigRequest } from '../peers/peer-messages.ts';
 import { allows, internAcl } from '../znodes/model/acl.ts';

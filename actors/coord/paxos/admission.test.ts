@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type DiskId, type MemberId, makeBallot, type Slot } from '../../../protocol/core/ids.ts';
+import { type DiskId, type MemberId, makeBallot, type Slot } from '#protocol/core/ids.ts';
 import type { LogRecord } from './model/contract.ts';
 import { TestMember } from './testing/test-member.ts';
 

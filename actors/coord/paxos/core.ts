@@ -3,9 +3,9 @@
  * handler in roles/. A write passes through proposer, acceptor and learner; an election through
  * pre-vote, prepare, acceptor and proposer.
  */
-import { assert } from '../../../protocol/core/errors.ts';
-import type { Ballot, Slot } from '../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../protocol/znodes/operations.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { Ballot, Slot } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import { checkInvariants } from './invariants.ts';
 import type {
   ConfirmationPurpose,

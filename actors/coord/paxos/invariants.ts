@@ -3,8 +3,8 @@
  * InvariantError.
  */
 
-import { assert } from '../../../protocol/core/errors.ts';
-import { ballotMember } from '../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import { ballotMember } from '#protocol/core/ids.ts';
 import { ALLOWANCE_TIMEOUTS_MAX } from './model/contract.ts';
 import { valueBytes } from './model/log-view.ts';
 import type { Context } from './model/state.ts';

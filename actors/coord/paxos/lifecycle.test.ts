@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { MemberId } from '../../../protocol/core/ids.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
 import { CoordinatorChartValue, runCoordinatorChart } from './lifecycle.ts';
 
 const clock = {

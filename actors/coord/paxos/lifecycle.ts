@@ -3,9 +3,9 @@
  * can be copied.
  */
 import { getNextSnapshot } from 'xstate';
-import { coordinatorMachine } from '../../../machines/quorum/coordinator.ts';
-import { InvariantError } from '../../../protocol/core/errors.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
+import { coordinatorMachine } from '#machines/quorum/coordinator.ts';
+import { InvariantError } from '#protocol/core/errors.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';

@@ -5,7 +5,7 @@
  * must be decided everywhere. The seed in the test's name reproduces a run.
  */
 import { describe, expect, test } from 'vitest';
-import type { DiskId, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { InjectedBug, InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Value } from './model/contract.ts';
 import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from './model/messages.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { Cluster, subjects } from '../testing/cluster.ts';
 import { DigestChecker, SLOTS_BETWEEN_DIGESTS } from './digest-check.ts';

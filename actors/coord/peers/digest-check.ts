@@ -5,8 +5,8 @@
  * changed one of them. A member whose digest differs from that of a majority stops, so that it
  * neither serves nor replicates its tree.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Logger } from '../../ports/actor.ts';
 import type { DigestReport } from './peer-messages.ts';
 

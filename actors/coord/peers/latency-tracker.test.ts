@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Ballot, DiskId, MemberId } from '../../../protocol/core/ids.ts';
+import type { Ballot, DiskId, MemberId } from '#protocol/core/ids.ts';
 import { LatencyTracker } from './latency-tracker.ts';
 
 const ballot = 257 as Ballot;

@@ -6,8 +6,8 @@
  * measures, and another leader would be no better. So each probe goes to all members at once, and a
  * delay that affects all replies counts against none.
  */
-import type { Ballot, MemberId } from '../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../protocol/znodes/operations.ts';
+import type { Ballot, MemberId } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import { reachedByMajority } from '../paxos/model/quorum.ts';
 
 /**

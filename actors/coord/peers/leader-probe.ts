@@ -3,7 +3,7 @@
  * at once, and the election need not wait for the full timeout, which exists for slow leaders. This
  * only speeds up detection: the pre-vote and a majority decide as usual.
  */
-import type { Ballot, MemberId } from '../../../protocol/core/ids.ts';
+import type { Ballot, MemberId } from '#protocol/core/ids.ts';
 import type { Delivery, Subscription, Transport } from '../../ports/actor.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 

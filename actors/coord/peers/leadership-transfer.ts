@@ -4,7 +4,7 @@
  * on shutdown, and stays out of elections for a while. This only triggers an election earlier;
  * safety rests on Paxos alone.
  */
-import type { Ballot, MemberId } from '../../../protocol/core/ids.ts';
+import type { Ballot, MemberId } from '#protocol/core/ids.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import type { Paxos, PaxosStatus } from '../paxos/model/contract.ts';
 import { reachedByMajority } from '../paxos/model/quorum.ts';

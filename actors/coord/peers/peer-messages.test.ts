@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Ballot, MemberId } from '../../../protocol/core/ids.ts';
+import type { Ballot, MemberId } from '#protocol/core/ids.ts';
 import { encodeQuorumMessage } from '../paxos/model/messages.ts';
 import { encodeFrames } from '../znodes/codec/operation-frames.ts';
 import {

@@ -2,7 +2,7 @@
  * Messages between coords other than those of Paxos: forwarded operations, session reports, read
  * index requests, membership and snapshot transfer. They use the same subjects as Paxos.
  */
-import type { Identity } from '../../../protocol/znodes/operations.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
 import { decodeError } from '../codec/bytes.ts';
 import {
   ballot,

@@ -1,6 +1,6 @@
 /** Peer transport: encodes messages and publishes them on the other members' subjects. */
-import type { MemberId } from '../../../protocol/core/ids.ts';
-import type { Subjects } from '../../../protocol/nats/subjects.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Transport } from '../../ports/actor.ts';
 import {
   encodePeerMessage,

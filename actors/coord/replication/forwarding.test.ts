@@ -1,13 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type {
-  Ballot,
-  MemberId,
-  SessionId,
-  SessionIncarnation,
-} from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Operation } from '../../../protocol/znodes/operations.ts';
+import type { Ballot, MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Operation } from '#protocol/znodes/operations.ts';
 import { valueBytes } from '../paxos/model/log-view.ts';
 import type { Forward } from '../peers/peer-messages.ts';
 import {

@@ -7,10 +7,10 @@
  * session's writes reach the log in order, and a leader change can at most duplicate operations,
  * which the state machine detects by their numbers and tags.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Ballot, MemberId, SessionId, Zxid } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Operation, OperationResult } from '../../../protocol/znodes/operations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Ballot, MemberId, SessionId, Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Operation, OperationResult } from '#protocol/znodes/operations.ts';
 import type { Forward, Resend } from '../peers/peer-messages.ts';
 import { encodeTagged } from '../znodes/codec/operation-codec.ts';
 import { encodeFrames } from '../znodes/codec/operation-frames.ts';

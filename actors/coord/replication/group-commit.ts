@@ -6,8 +6,8 @@
  * it gets its reply, would fragment into small slots that wait for each other's syncs, so the
  * leader lingers briefly until most of them have written again.
  */
-import { assert } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { assert } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { CoordLimits } from '../config/limits.ts';
 import type { CoordTiming } from '../config/timing.ts';

@@ -1,5 +1,5 @@
 /** The leader's side of forwarding (forwarding.ts). */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Forward } from '../peers/peer-messages.ts';
 import {

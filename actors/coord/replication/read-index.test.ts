@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import type { Slot } from '../../../protocol/core/ids.ts';
+import type { Slot } from '#protocol/core/ids.ts';
 import type { Paxos } from '../paxos/model/contract.ts';
 import { ReadIndex } from './read-index.ts';
 

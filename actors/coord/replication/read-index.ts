@@ -3,8 +3,8 @@
  * a majority and returns a slot; the read is served once that slot is applied. Followers ask the
  * leader. All reads of one turn share a request. The leader's side is in paxos/roles/heartbeat.ts.
  */
-import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { ConfirmationPurpose, Paxos } from '../paxos/model/contract.ts';
 
 export interface ReadIndexDeps {

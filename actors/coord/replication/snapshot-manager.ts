@@ -2,7 +2,7 @@
  * Snapshot manager: decides when to take a snapshot, compacts the log, fetches a snapshot when this
  * member lags too far, and serves snapshots to peers.
  */
-import type { MemberId, Slot, Zxid } from '../../../protocol/core/ids.ts';
+import type { MemberId, Slot, Zxid } from '#protocol/core/ids.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock, Logger, Storage } from '../../ports/actor.ts';
 import type { CoordLimits } from '../config/limits.ts';

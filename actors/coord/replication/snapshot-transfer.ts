@@ -7,9 +7,9 @@
  * only after it has been restored successfully.
  */
 
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
-import { NO_SLOT } from '../../../protocol/core/ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
+import { NO_SLOT } from '#protocol/core/ids.ts';
 import type { Clock, Logger, Storage, Timer } from '../../ports/actor.ts';
 import { stopOnFailure } from '../log/log.ts';
 import type { RestoredState } from '../log/restore.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { defaultTiming } from '../config/timing.ts';
 import { isPeerMessage } from '../peers/peer-messages.ts';
 import {

@@ -7,10 +7,10 @@
  * records, applies decided slots (applier.ts) and finally replies to clients.
  */
 
-import { assert } from '../../../protocol/core/errors.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
-import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
-import type { Operation } from '../../../protocol/znodes/operations.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import type { Operation } from '#protocol/znodes/operations.ts';
 import type { Actor, Delivery, Subscription } from '../../ports/actor.ts';
 import { setLatestProtocol } from '../codec/message-table.ts';
 import { type CoordLimits, defaultLimits } from '../config/limits.ts';

@@ -3,9 +3,9 @@
  * snapshots, and the readiness of the client APIs.
  */
 
-import type { SecretSource } from '../../../protocol/auth/keyring.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { Readiness } from '../api/client-api.ts';
 import { ANONYMOUS, superIdentity } from '../api/identities.ts';

@@ -1,8 +1,8 @@
 /** Writes that need a raised `jute.maxbuffer`, and are replicated in parts. */
 import { expect, test } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
-import { multi } from '../../../tests/zookeeper/wire/multi.ts';
-import { create, exists, setData } from '../../../tests/zookeeper/wire/requests.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { multi } from '#tests/zookeeper/wire/multi.ts';
+import { create, exists, setData } from '#tests/zookeeper/wire/requests.ts';
 import { Cluster, SYSTEM_DIGEST, subjects } from '../testing/cluster.ts';
 import { ZooKeeperClient } from '../testing/zookeeper-client.ts';
 import { encodeOperation } from '../znodes/codec/operation-codec.ts';

@@ -1,7 +1,7 @@
 /**
  * Tracks role and leader changes in the Paxos core, and resets the components that depend on them.
  */
-import type { Ballot } from '../../../protocol/core/ids.ts';
+import type { Ballot } from '#protocol/core/ids.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 import type { Components } from './components.ts';
 import type { CoordPorts } from './options.ts';

@@ -1,7 +1,7 @@
 /** Requests whose work grows with the data are spread over turns, and still look atomic. */
 import { beforeAll, expect, test } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
-import { multi, multiRead } from '../../../tests/zookeeper/wire/multi.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { multi, multiRead } from '#tests/zookeeper/wire/multi.ts';
 import {
   addWatch,
   check,
@@ -16,7 +16,7 @@ import {
   setWatches,
   sync,
   watchModes,
-} from '../../../tests/zookeeper/wire/requests.ts';
+} from '#tests/zookeeper/wire/requests.ts';
 import { JuteWriter } from '../api/zookeeper/wire/jute.ts';
 import { Cluster, subjects } from '../testing/cluster.ts';
 import { ZooKeeperClient } from '../testing/zookeeper-client.ts';

@@ -1,10 +1,10 @@
 /** The reply to `mz.quorum.state`. */
 
-import type { CoordReport } from '../../../protocol/cluster/health.ts';
-import { decode, detectFormat, encode } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
-import { isInbox } from '../../../protocol/nats/subjects.ts';
+import type { CoordReport } from '#protocol/cluster/health.ts';
+import { decode, detectFormat, encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
+import { isInbox } from '#protocol/nats/subjects.ts';
 import type { Delivery, Transport } from '../../ports/actor.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';

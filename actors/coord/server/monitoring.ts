@@ -1,5 +1,5 @@
 /** A coord's health and consensus metrics. Both use only what it already knows, so an idle quorum stays quiescent. */
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Probes } from '../../shared/http/probes.ts';
 import { createGauge, type SingleMetric } from '../../shared/prometheus.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';

@@ -1,7 +1,7 @@
 /** Ports and options of a coord. Timeouts and limits are in ../config/. */
 
-import type { SecretSource } from '../../../protocol/auth/keyring.ts';
-import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../../ports/actor.ts';
 import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';

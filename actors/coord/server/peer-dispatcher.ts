@@ -1,6 +1,6 @@
 /** Decodes messages from peers and dispatches each to the component that handles it. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
 import { decodeQuorumMessage, type QuorumMessage } from '../paxos/model/messages.ts';
 import {
   decodePeerMessage,

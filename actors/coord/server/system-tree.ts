@@ -1,14 +1,14 @@
 /** The znodes that mesozoo itself needs. The leader creates those that are missing. */
 
-import type { SecretSource } from '../../../protocol/auth/keyring.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
 import {
   CLUSTER_VERSION_PATTERN,
   decodeClusterVersion,
   FIRST_CLUSTER_VERSION,
   LATEST_CLUSTER_VERSION,
-} from '../../../protocol/core/cluster-version.ts';
-import type { ZnodeOperation } from '../../../protocol/znodes/operations.ts';
-import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
+} from '#protocol/core/cluster-version.ts';
+import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
+import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
 import { systemAcl } from '../../client/system-acl.ts';
 import { superIdentity } from '../api/identities.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';

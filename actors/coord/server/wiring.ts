@@ -1,8 +1,8 @@
 /** Wiring: constructs the components of a coord and connects them. */
 
-import { isFeatureEnabled, refuseFeature } from '../../../protocol/core/cluster-version.ts';
-import type { Subjects } from '../../../protocol/nats/subjects.ts';
-import type { Operation } from '../../../protocol/znodes/operations.ts';
+import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
+import type { Operation } from '#protocol/znodes/operations.ts';
 import { expiryGraceMs, urgentReportAfterMs } from '../../core/session-margins.ts';
 import { toMetricFamily } from '../../shared/prometheus.ts';
 import { NatsApi } from '../api/nats/nats-api.ts';

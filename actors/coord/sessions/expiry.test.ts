@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { MemberId, SessionId, SessionIncarnation } from '../../../protocol/core/ids.ts';
+import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import type { SessionView } from '../znodes/model/contract.ts';
 import { SessionExpiry } from './expiry.ts';
 

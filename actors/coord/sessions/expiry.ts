@@ -9,8 +9,8 @@
  * extension, and takes that back if the probe shows that the client has not asked for it
  * (extension-probe.ts). Expiring late is always safe.
  */
-import type { SessionId, SessionIncarnation } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { sessionExtension } from '../../core/session-margins.ts';
 import type { SessionView, ZnodeState } from '../znodes/model/contract.ts';
 

@@ -3,8 +3,8 @@
  * (actors/client/session/extension.ts). The client never replies; NATS answers "no responders" if
  * it has not asked for that step, or is no longer connected.
  */
-import type { SessionId } from '../../../protocol/core/ids.ts';
-import type { Subjects } from '../../../protocol/nats/subjects.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Subscription, Transport } from '../../ports/actor.ts';
 
 const NO_RESPONDERS = 503;

@@ -1,7 +1,7 @@
 /** A session that a leader has confirmed is not ended by an expiry that was proposed earlier. */
 import { expect, test } from 'vitest';
-import type { SessionId } from '../../../protocol/core/ids.ts';
-import { GOOD_DISK } from '../../../simulation/world/disk.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import { GOOD_DISK } from '#simulation/world/disk.ts';
 import { decodeQuorumMessage } from '../paxos/model/messages.ts';
 import {
   decodePeerMessage,

@@ -2,14 +2,14 @@
  * A member's own session, used for writes of clients that have no session. Each restart opens a new
  * incarnation, which fences the operations of the previous process.
  */
-import { assert, MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId, SessionId, SessionIncarnation } from '../../../protocol/core/ids.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import type {
   Identity,
   Operation,
   OperationResult,
   WriteOperation,
-} from '../../../protocol/znodes/operations.ts';
+} from '#protocol/znodes/operations.ts';
 import type { Logger } from '../../ports/actor.ts';
 import type { OperationDone } from '../replication/forwarding.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';

@@ -4,7 +4,7 @@
  * That gives the client a longer lease than an immediate reply would, so it can ping rarely
  * (actors/client/session/timing.ts).
  */
-import type { SessionId } from '../../../protocol/core/ids.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
 import type { SessionReporter } from './session-reporter.ts';
 
 /** With more reports in flight, quiescence saves nothing. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Ballot, SessionId } from '../../../protocol/core/ids.ts';
+import type { Ballot, SessionId } from '#protocol/core/ids.ts';
 import { SessionReporter } from './session-reporter.ts';
 
 const one = '0000000000000001' as SessionId;

@@ -7,7 +7,7 @@
  * its timeout after the reported activity. A lock holder may rely on that. Activity that only this
  * member has seen guarantees nothing, because the member may be partitioned.
  */
-import { type Ballot, NO_BALLOT, type SessionId } from '../../../protocol/core/ids.ts';
+import { type Ballot, NO_BALLOT, type SessionId } from '#protocol/core/ids.ts';
 import type { Clock } from '../../ports/actor.ts';
 
 export interface SessionReport {

@@ -1,7 +1,7 @@
 /** Sessions and traffic while the disks of all members are slow, as when they share a busy one. */
 import { expect, test } from 'vitest';
-import { GOOD_DISK } from '../../../simulation/world/disk.ts';
-import { create, exists, sync } from '../../../tests/zookeeper/wire/requests.ts';
+import { GOOD_DISK } from '#simulation/world/disk.ts';
+import { create, exists, sync } from '#tests/zookeeper/wire/requests.ts';
 import { Cluster, subjects } from '../testing/cluster.ts';
 import { ZooKeeperClient } from '../testing/zookeeper-client.ts';
 

@@ -1,17 +1,17 @@
 /** Test cluster: quorum members and raw NATS clients in one process, under virtual time. */
 
-import type { SecretSource } from '../../../protocol/auth/keyring.ts';
-import { decode, encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
-import { createSubjects, inboxPrefixes } from '../../../protocol/nats/subjects.ts';
-import { Lifetime } from '../../../simulation/core/lifetime.ts';
-import { SimulatedConnection } from '../../../simulation/network/connection.ts';
-import { PLAIN_NETWORK } from '../../../simulation/network/settings.ts';
-import { simulatedGateway } from '../../../simulation/nodes/coord.ts';
-import { LogOracle } from '../../../simulation/oracles/log-oracle.ts';
-import { SimulatedDisk } from '../../../simulation/world/disk.ts';
-import { isDiskFailure, SimulatedProcess } from '../../../simulation/world/process.ts';
-import { World } from '../../../simulation/world/world.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import { createSubjects, inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { Lifetime } from '#simulation/core/lifetime.ts';
+import { SimulatedConnection } from '#simulation/network/connection.ts';
+import { PLAIN_NETWORK } from '#simulation/network/settings.ts';
+import { simulatedGateway } from '#simulation/nodes/coord.ts';
+import { LogOracle } from '#simulation/oracles/log-oracle.ts';
+import { SimulatedDisk } from '#simulation/world/disk.ts';
+import { isDiskFailure, SimulatedProcess } from '#simulation/world/process.ts';
+import { World } from '#simulation/world/world.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';

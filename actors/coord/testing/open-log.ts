@@ -1,5 +1,5 @@
 /** Test helpers that open a member's log on in-memory storage and build log records. */
-import type { Ballot, MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { Ballot, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Random } from '../../ports/actor.ts';
 import type { FakeStorage } from '../../testing/fake-storage.ts';
 import { silentLog } from '../../testing/silent-log.ts';

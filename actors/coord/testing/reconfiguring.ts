@@ -1,5 +1,5 @@
 /** Test helpers that reconfigure a quorum under virtual time, as a client's request would. */
-import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import { encodePeerMessage, type ReconfigRequest } from '../peers/peer-messages.ts';
 import { type Client, type Cluster, subjects } from './cluster.ts';
 

@@ -1,7 +1,7 @@
 /** A ZooKeeper client of the test cluster, which pipelines requests and does not ping. */
-import { Lifetime } from '../../../simulation/core/lifetime.ts';
-import { JuteReader } from '../../../tests/zookeeper/wire/jute.ts';
-import type { Request } from '../../../tests/zookeeper/wire/requests.ts';
+import { Lifetime } from '#simulation/core/lifetime.ts';
+import { JuteReader } from '#tests/zookeeper/wire/jute.ts';
+import type { Request } from '#tests/zookeeper/wire/requests.ts';
 import type { TcpConnection } from '../../ports/actor.ts';
 import { connectRequest, header, request } from '../api/zookeeper/testing/frames.ts';
 import { specialXids } from '../api/zookeeper/wire/opcodes.ts';

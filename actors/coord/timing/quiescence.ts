@@ -12,8 +12,8 @@ import {
   type QuiescenceContext,
   quiescenceMachine,
   type Round,
-} from '../../../machines/quorum/quiescence.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
+} from '#machines/quorum/quiescence.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';

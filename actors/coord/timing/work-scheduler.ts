@@ -6,7 +6,7 @@
  * and while a long write is unfinished no read is served.
  */
 import Denque from 'denque';
-import { assert } from '../../../protocol/core/errors.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { Steps } from '../znodes/model/steps.ts';
 

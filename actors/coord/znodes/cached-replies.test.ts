@@ -1,6 +1,6 @@
 /** Which sessions have their replies cached for duplicate writes. */
 import { expect, test } from 'vitest';
-import type { MemberId, SessionIncarnation, Zxid } from '../../../protocol/core/ids.ts';
+import type { MemberId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
 import { Session, SessionStore } from './sessions/sessions.ts';
 import { create, Driver, testPassword, testSessionId } from './testing/driver.ts';
 

@@ -3,8 +3,8 @@
  * skip -1.
  */
 import { expect, test } from 'vitest';
-import type { SessionId, SessionIncarnation, Zxid } from '../../../protocol/core/ids.ts';
-import type { OperationResult, ZnodeOperation } from '../../../protocol/znodes/operations.ts';
+import type { SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
+import type { OperationResult, ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { openAcl } from './model/acl.ts';
 import { NO_DATA } from './model/data.ts';
 import { writeZnode } from './operations/writes.ts';

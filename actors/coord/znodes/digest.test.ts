@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { permissions } from '../../../protocol/znodes/operations.ts';
+import { permissions } from '#protocol/znodes/operations.ts';
 import { DIGEST_FORMAT } from './digest.ts';
 import { create, Driver, remove, set, setAcl } from './testing/driver.ts';
 

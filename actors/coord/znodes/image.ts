@@ -1,6 +1,6 @@
 /** The replicated state as plain parts, for tools that read or build it while no coord serves it. */
-import type { Slot, Zxid } from '../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../protocol/znodes/operations.ts';
+import type { Slot, Zxid } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import { NO_EVENTS } from './operations/context.ts';
 import { removeNode } from './operations/writes.ts';
 import type { Session, SessionStore } from './sessions/sessions.ts';

@@ -1,8 +1,8 @@
 /** The state machine against a naive model, over random sequences of operations. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { MemberId, SessionIncarnation, Slot } from '../../../protocol/core/ids.ts';
-import type { Operation, ZnodeOperation } from '../../../protocol/znodes/operations.ts';
+import type { MemberId, SessionIncarnation, Slot } from '#protocol/core/ids.ts';
+import type { Operation, ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { encodeEntry } from './codec/entry-codec.ts';
 import { encodeOperation } from './codec/operation-codec.ts';
 import type { Applied, SnapshotReader, ZnodeState } from './model/contract.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { MemberId, SessionId, Zxid } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { MemberId, SessionId, Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { HashSum } from './model/hash.ts';
 import { changeSession } from './operations/session-operations.ts';
 import { SessionStore } from './sessions/sessions.ts';

@@ -4,9 +4,9 @@
  * An operation is decoded (codec/), checked against its session for duplicates and gaps, and
  * executed (operations/). It leaves a cached reply and events for the watches (sessions/).
  */
-import { assert, InvariantError } from '../../../protocol/core/errors.ts';
-import type { SessionId, Slot, Zxid } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { assert, InvariantError } from '#protocol/core/errors.ts';
+import type { SessionId, Slot, Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   type AclEntry,
   type Configuration,
@@ -14,7 +14,7 @@ import {
   permissions,
   type Stat,
   type TreeEvent,
-} from '../../../protocol/znodes/operations.ts';
+} from '#protocol/znodes/operations.ts';
 import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import type { StringInterner } from '../codec/byte-view.ts';
 import { ByteReader } from '../codec/bytes.ts';

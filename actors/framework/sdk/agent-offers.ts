@@ -1,12 +1,12 @@
 /** Groups offers by agent, so that a framework can allocate its tasks' resources from their sum. */
-import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
-import { fromMesos, omitRevocable } from '../../../protocol/resources/mesos-resources.ts';
+import type { Offer } from '#protocol/frameworks/framework-events.ts';
+import { fromMesos, omitRevocable } from '#protocol/resources/mesos-resources.ts';
 import {
   type ResourceRequest,
   type Resources,
   subtractResources,
   takeRequested,
-} from '../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 
 /** All offers of one agent. They must be accepted together. */
 export class AgentOffers {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Offer, TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { FakeMaster } from '../testing/fake-master.ts';
 import { byAgent } from './agent-offers.ts';

@@ -12,22 +12,18 @@
  * ```
  */
 import type { z } from 'zod';
-import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   type CallReply,
   type Filters,
   type frameworkInfo,
   getFrameworkRoles,
-} from '../../../protocol/frameworks/framework-api.ts';
-import type {
-  ExecutorMessage,
-  Offer,
-  TaskStatus,
-} from '../../../protocol/frameworks/framework-events.ts';
-import type { FrameworkInfoInput } from '../../../protocol/frameworks/framework-info.ts';
-import type { OfferConstraints } from '../../../protocol/frameworks/offer-constraints.ts';
-import { normalizeRole } from '../../../protocol/resources/role-names.ts';
+} from '#protocol/frameworks/framework-api.ts';
+import type { ExecutorMessage, Offer, TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { FrameworkInfoInput } from '#protocol/frameworks/framework-info.ts';
+import type { OfferConstraints } from '#protocol/frameworks/offer-constraints.ts';
+import { normalizeRole } from '#protocol/resources/role-names.ts';
 import type { Ports } from '../../ports/actor.ts';
 import { NatsLink } from './nats-link.ts';
 import {

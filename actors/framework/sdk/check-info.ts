@@ -2,13 +2,9 @@
  * Converts the health and readiness checks of a task request to Mesos' `HealthCheck` and
  * `CheckInfo`.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import {
-  type CheckRequests,
-  NEVER_KILLED,
-  parsePortIndex,
-} from '../../../protocol/tasks/spec/health.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import { type CheckRequests, NEVER_KILLED, parsePortIndex } from '#protocol/tasks/spec/health.ts';
 import type { TaskInfoInput } from './scheduler.ts';
 
 /** One slow request can make a server miss a check with a shorter timeout, so it takes two of those. */

@@ -2,9 +2,9 @@
  * Decodes the events of one subscription and checks their sequence numbers, because NATS may lose
  * or duplicate messages. The master is trusted, so only the envelope is validated.
  */
-import { decode } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
 
 export type NumberedEvent = FrameworkEvent & { readonly sequence: number };
 export type SequenceCheck = 'next' | 'repeat' | 'gap';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { decode, encode } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
 import type { CallResult } from '../../shared/scheduler/scheduler-link.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { FakeMaster } from '../testing/fake-master.ts';

@@ -8,18 +8,15 @@
  * master rejects calls of earlier subscriptions.
  */
 
-import { subscriptionMachine } from '../../../machines/scheduling/subscription.ts';
-import { encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
-import {
-  type FrameworkInfoInput,
-  getFrameworkRoles,
-} from '../../../protocol/frameworks/framework-info.ts';
-import type { OfferConstraints } from '../../../protocol/frameworks/offer-constraints.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
-import { normalizeRole } from '../../../protocol/resources/role-names.ts';
+import { subscriptionMachine } from '#machines/scheduling/subscription.ts';
+import { encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
+import { type FrameworkInfoInput, getFrameworkRoles } from '#protocol/frameworks/framework-info.ts';
+import type { OfferConstraints } from '#protocol/frameworks/offer-constraints.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { type Call, type Outcome, RequestMultiplexer } from '../../client/request-multiplexer.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Delivery, Logger, Ports, Subscription, Timer } from '../../ports/actor.ts';

@@ -2,7 +2,7 @@
  * Tracks the pending calls of one subscription. Each is settled exactly once, with the master's
  * reply or an error.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Call, Outcome, RequestMultiplexer } from '../../client/request-multiplexer.ts';
 
 export type Settle = (

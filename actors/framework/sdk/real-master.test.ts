@@ -1,8 +1,8 @@
 /** Tests the SDK against real masters, over a fake quorum and fake agents. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { fromMesos, toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { countPorts, NOTHING } from '../../../protocol/resources/resources.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { fromMesos, toMesos } from '#protocol/resources/mesos-resources.ts';
+import { countPorts, NOTHING } from '#protocol/resources/resources.ts';
 import type { FakeAgent } from '../../master/testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from '../../master/testing/small-cluster.ts';
 import { TestFramework } from '../testing/test-framework.ts';

@@ -1,6 +1,6 @@
 /** Classifies failed scheduler calls: which errors cause a resubscription, and which end the subscription. */
 
-import type { ErrorCode } from '../../../protocol/core/errors.ts';
+import type { ErrorCode } from '#protocol/core/errors.ts';
 import type { CallBody } from '../../shared/scheduler/scheduler-link.ts';
 
 /**

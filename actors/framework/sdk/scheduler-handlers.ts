@@ -1,14 +1,14 @@
 /** The callbacks through which a framework receives the events of the scheduler API. */
 
-import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
 import type {
   ExecutorMessage,
   Failure,
   MasterInfo,
   Offer,
   TaskStatus,
-} from '../../../protocol/frameworks/framework-events.ts';
-import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
+} from '#protocol/frameworks/framework-events.ts';
+import type { OperationStatus } from '#protocol/frameworks/operation-api.ts';
 import type { CallBody } from '../../shared/scheduler/scheduler-link.ts';
 
 export interface Subscribed {

@@ -4,25 +4,25 @@
  */
 
 import type { z } from 'zod';
-import type { executorInfo } from '../../../protocol/frameworks/executor-api.ts';
+import type { executorInfo } from '#protocol/frameworks/executor-api.ts';
 import type {
   CallType,
   Filters,
   frameworkInfo,
   ResourcesRequest,
   taskInfo,
-} from '../../../protocol/frameworks/framework-api.ts';
+} from '#protocol/frameworks/framework-api.ts';
 import type {
   ExecutorMessage,
   FrameworkEvent,
   Offer,
   TaskStatus,
-} from '../../../protocol/frameworks/framework-events.ts';
-import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
-import type { MesosResource } from '../../../protocol/resources/mesos-resources.ts';
-import type { ExecInput } from '../../../protocol/tasks/exec-api.ts';
-import type { OutputName } from '../../../protocol/tasks/spec/process-settings.ts';
-import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+} from '#protocol/frameworks/framework-events.ts';
+import type { OperationStatus } from '#protocol/frameworks/operation-api.ts';
+import type { MesosResource } from '#protocol/resources/mesos-resources.ts';
+import type { ExecInput } from '#protocol/tasks/exec-api.ts';
+import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
+import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type {
   CallBody,
   CallBodyFor,

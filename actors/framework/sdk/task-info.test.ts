@@ -1,16 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { taskInfo as schema } from '../../../protocol/frameworks/framework-api.ts';
-import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
-import {
-  fromMesos,
-  toMesos,
-  toMesosAttributes,
-} from '../../../protocol/resources/mesos-resources.ts';
-import {
-  NOTHING,
-  type Resources,
-  type StandardResources,
-} from '../../../protocol/resources/resources.ts';
+import { taskInfo as schema } from '#protocol/frameworks/framework-api.ts';
+import type { Offer } from '#protocol/frameworks/framework-events.ts';
+import { fromMesos, toMesos, toMesosAttributes } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING, type Resources, type StandardResources } from '#protocol/resources/resources.ts';
 import { AgentOffers, byAgent } from './agent-offers.ts';
 import { taskInfo } from './task-info.ts';
 

@@ -1,15 +1,15 @@
 /** Builds a Mesos `TaskInfo` from a short description that uses the fields of a task request. */
 
-import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
-import { toMesos, withRevocableMark } from '../../../protocol/resources/mesos-resources.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import { toContainerInfo } from '../../../protocol/tasks/spec/container-request.ts';
-import type { ExecutionSettings } from '../../../protocol/tasks/spec/execution-settings.ts';
-import { pickProcessSettings } from '../../../protocol/tasks/spec/process-settings.ts';
-import type { DeclaredArtifacts, OutputFiles } from '../../../protocol/tasks/spec/task-info.ts';
-import { toMesosRlimits } from '../../../protocol/tasks/spec/task-limits.ts';
-import { toCommandUri } from '../../../protocol/tasks/spec/uris.ts';
-import type { ProcessLimits } from '../../../protocol/tasks/task-request.ts';
+import type { Offer } from '#protocol/frameworks/framework-events.ts';
+import { toMesos, withRevocableMark } from '#protocol/resources/mesos-resources.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import { toContainerInfo } from '#protocol/tasks/spec/container-request.ts';
+import type { ExecutionSettings } from '#protocol/tasks/spec/execution-settings.ts';
+import { pickProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
+import type { DeclaredArtifacts, OutputFiles } from '#protocol/tasks/spec/task-info.ts';
+import { toMesosRlimits } from '#protocol/tasks/spec/task-limits.ts';
+import { toCommandUri } from '#protocol/tasks/spec/uris.ts';
+import type { ProcessLimits } from '#protocol/tasks/task-request.ts';
 import { toMesosChecks } from './check-info.ts';
 import type { ExecutorInfoInput, TaskInfoInput } from './scheduler.ts';
 

@@ -1,6 +1,6 @@
 /** The last end of each index, on a real master. */
 import { beforeEach, expect, test } from 'vitest';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster } from './testing/service-cluster.ts';
 
 let world: ServiceCluster;

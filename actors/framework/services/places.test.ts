@@ -1,6 +1,6 @@
 /** Instances keep their resources between tasks, and go before batch work. Agents have 4 cpus each. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { policyNames } from '../../../protocol/cluster/role-api.ts';
+import { policyNames } from '#protocol/cluster/role-api.ts';
 import { BatchWork } from './testing/batch-work.ts';
 import { ServiceCluster, web } from './testing/service-cluster.ts';
 

@@ -5,7 +5,7 @@
  * A change's path: api/service-handlers.ts → rollout/deployments.ts → rollout/reconciler.ts, which
  * asks rollout/planner.ts for the next step, and publishes the ready instances (discovery/).
  */
-import { PER_AGENT } from '../../../protocol/services/service-spec.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type {
   KeptAllocation,
   ServiceListener,

@@ -1,6 +1,6 @@
 /** How a real master stops instances: grace periods, and the order on agents that shut down. */
 import { beforeEach, expect, test } from 'vitest';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { type FakeProcess, ServiceCluster } from './testing/service-cluster.ts';
 
 let world: ServiceCluster;

@@ -1,7 +1,7 @@
 /** A value in a service file means what it says, and writing a default changes nothing. */
 import { beforeEach, expect, test } from 'vitest';
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster, web } from './testing/service-cluster.ts';
 
 const RECORD = `${treePaths.serviceVersions}/web-1`;

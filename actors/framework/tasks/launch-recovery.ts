@@ -1,5 +1,5 @@
 /** Recovery after a failover: gives the master the launches that the tasks' records describe. */
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { LaunchHost, StoredLaunch } from '../../client/system/launch-host.ts';
 import { findProducers } from './files/files.ts';
 import type { AttemptController } from './lifecycle/attempts.ts';

@@ -1,9 +1,9 @@
 /** Recovery after a failover: reads all tasks from the tree, bucket by bucket. */
 
-import { assert } from '../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../protocol/core/ids.ts';
-import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
-import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import { internSubtrees } from '../../shared/interning.ts';

@@ -6,15 +6,12 @@
  * lifecycle/resource-requests.ts → the master's allocator → lifecycle/attempts.ts.
  */
 
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
-import type { FrameworkId } from '../../../protocol/core/ids.ts';
-import {
-  type FrameworkInfo,
-  REQUESTED_OFFERS,
-} from '../../../protocol/frameworks/framework-api.ts';
-import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
-import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { type FrameworkInfo, REQUESTED_OFFERS } from '#protocol/frameworks/framework-api.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import {
   type BundledDeps,
   type BundledFramework,

@@ -4,9 +4,9 @@
  * each task's state.
  */
 
-import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
-import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { fromMesos, toMesosAttributes } from '../../../protocol/resources/mesos-resources.ts';
+import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import type { Offer, TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { fromMesos, toMesosAttributes } from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
@@ -14,8 +14,8 @@ import {
   type Resources,
   type StandardResources,
   subtractResources,
-} from '../../../protocol/resources/resources.ts';
-import { isFinal, type TaskReason, type TaskState } from '../../../protocol/tasks/task-states.ts';
+} from '#protocol/resources/resources.ts';
+import { isFinal, type TaskReason, type TaskState } from '#protocol/tasks/task-states.ts';
 
 export interface FakeAgent {
   readonly id: string;

@@ -1,6 +1,6 @@
 /** The volatile state of one fake leader, which is lost when that leader is killed. */
-import type { PayloadFormat } from '../../../protocol/core/codec.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
+import type { PayloadFormat } from '#protocol/core/codec.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import type { VirtualTransport } from '../../testing/virtual-world.ts';
 
 export interface OpenOffer {

@@ -3,19 +3,19 @@
  * VirtualWorld. Killing a leader discards its subscriptions and offers; all other state is in the
  * FakeCluster.
  */
-import { decode, encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   type AcceptCall,
   type FrameworkCall,
   frameworkCall,
   taskInfo,
-} from '../../../protocol/frameworks/framework-api.ts';
-import type { FrameworkEvent, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
-import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { subtractResources } from '../../../protocol/resources/resources.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+} from '#protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent, TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import { subtractResources } from '#protocol/resources/resources.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import type { VirtualWorld } from '../../testing/virtual-world.ts';
 import { FakeCluster, type FakeTask } from './fake-cluster.ts';

@@ -1,8 +1,8 @@
 /** A passive framework for SDK tests. It records every event and launches nothing by itself. */
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { Offer, TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import type { VirtualTransport, VirtualWorld } from '../../testing/virtual-world.ts';
 import { NatsLink, type NatsLinkOptions } from '../sdk/nats-link.ts';
 import { Scheduler, type TaskInfoInput } from '../sdk/scheduler.ts';

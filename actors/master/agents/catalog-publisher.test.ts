@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
 import { EMPTY_REPORT } from '../../ports/service-proxy.ts';
 import type { Agent } from '../model/agent.ts';
 import { CatalogPublisher } from './catalog-publisher.ts';

@@ -4,10 +4,10 @@
  * service sends nothing.
  */
 
-import type { AgentMessages } from '../../../protocol/agents/messages.ts';
-import { isSupported } from '../../../protocol/core/formats.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { CatalogEntry, ProxyReport } from '../../../protocol/services/catalog.ts';
+import type { AgentMessages } from '#protocol/agents/messages.ts';
+import { isSupported } from '#protocol/core/formats.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
 import type { ServiceCatalog, ServiceListener } from '../../client/system/service-host.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { type Agent, isConnected } from '../model/agent.ts';

@@ -5,13 +5,13 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { pack } from '../../../protocol/core/codec.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
-import type { TaskId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { taskReasons } from '../../../protocol/tasks/task-states.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
-import { scaleRuns } from '../../../tests/long-form.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { taskReasons } from '#protocol/tasks/task-states.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster, subjects } from '../testing/small-cluster.ts';
 

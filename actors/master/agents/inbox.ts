@@ -1,15 +1,15 @@
 /** Decodes, validates and dispatches the messages that agents send to the leading master. */
 
-import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
-import { type SingleAgentMessage, splitAgentMessage } from '../../../protocol/agents/batches.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import { type SingleAgentMessage, splitAgentMessage } from '#protocol/agents/batches.ts';
 import {
   type AgentMessage,
   type AgentMessages,
   readAgentMessage,
-} from '../../../protocol/agents/messages.ts';
-import type { Handlers } from '../../../protocol/core/checks.ts';
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Epoch } from '../../../protocol/core/ids.ts';
+} from '#protocol/agents/messages.ts';
+import type { Handlers } from '#protocol/core/checks.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { Epoch } from '#protocol/core/ids.ts';
 import type { Delivery, Logger } from '../../ports/actor.ts';
 import type { AuditLog } from '../auth/audit-log.ts';
 import type { UserStore } from '../auth/user-store.ts';

@@ -1,8 +1,8 @@
 /** The pings and znodes of any number of agents (decision 97). */
 import { describe, expect, test } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
-import { decode } from '../../../protocol/core/codec.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { EndToEndCluster } from '../../testing/end-to-end-cluster.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 

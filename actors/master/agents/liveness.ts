@@ -4,11 +4,11 @@
  * retransmission of unanswered launch and kill messages.
  */
 
-import type { AgentMessages } from '../../../protocol/agents/messages.ts';
-import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { contains, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
-import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
+import type { AgentMessages } from '#protocol/agents/messages.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { contains, NOTHING, type Resources } from '#protocol/resources/resources.ts';
+import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import { LocalHealth } from '../../core/local-health.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';

@@ -15,11 +15,11 @@
  * retries rarely, but it is not added to the registry.
  */
 
-import type { AgentInfo, AttemptReport } from '../../../protocol/agents/messages.ts';
-import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { AgentInfo, AttemptReport } from '#protocol/agents/messages.ts';
+import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { SkippedRecords } from '../../client/system/skipped-records.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';

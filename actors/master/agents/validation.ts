@@ -4,10 +4,10 @@
  * sends, and that would end up in znodes, offers and status updates.
  */
 
-import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
-import type { AgentMessage, StatusUpdate } from '../../../protocol/agents/messages.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { statusDetails } from '../../../protocol/frameworks/executor-api.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import type { AgentMessage, StatusUpdate } from '#protocol/agents/messages.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { statusDetails } from '#protocol/frameworks/executor-api.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
 /**

@@ -4,9 +4,9 @@
  * only the system may read them, and the existing ones are restricted one by one. A marker znode
  * records completion, so the next leader repeats an interrupted migration.
  */
-import type { FrameworkId } from '../../../protocol/core/ids.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { type RecordReader, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import type { UserStore } from './user-store.ts';

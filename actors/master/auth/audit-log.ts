@@ -4,11 +4,11 @@
  * aggregated entry follows within a second.
  */
 import type { z } from 'zod';
-import type { AuditEntry, UserReplies, userRequests } from '../../../protocol/auth/user-api.ts';
-import { anyText, integer, list, record, requireValid } from '../../../protocol/core/checks.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { AuditEntry, UserReplies, userRequests } from '#protocol/auth/user-api.ts';
+import { anyText, integer, list, record, requireValid } from '#protocol/core/checks.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';

@@ -1,10 +1,10 @@
 /** Stores all grants, as one list in one znode. */
 
-import { EVERYBODY, type Grant, grantsRecord } from '../../../protocol/auth/user-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { EVERYBODY, type Grant, grantsRecord } from '#protocol/auth/user-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 

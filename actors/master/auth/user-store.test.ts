@@ -1,14 +1,9 @@
 /** Users, grants and the audit log, tested through the NATS API and across failovers. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import {
-  escapeToken,
-  originToken,
-  parseOrigin,
-  unescapeToken,
-} from '../../../protocol/auth/owners.ts';
-import type { AuditEntry, Grant, Permission } from '../../../protocol/auth/user-api.ts';
-import { encode } from '../../../protocol/core/codec.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { escapeToken, originToken, parseOrigin, unescapeToken } from '#protocol/auth/owners.ts';
+import type { AuditEntry, Grant, Permission } from '#protocol/auth/user-api.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { hasGrant } from '../../shared/auth/caller.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';

@@ -3,8 +3,8 @@
  * the NATS servers, the agents and the next leader.
  */
 import type { z } from 'zod';
-import type { SecretSource } from '../../../protocol/auth/keyring.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import {
   type AgentLoginReply,
   type agentLoginRequest,
@@ -16,11 +16,11 @@ import {
   type UserView,
   userRecord,
   type userRequests,
-} from '../../../protocol/auth/user-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+} from '#protocol/auth/user-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Random } from '../../ports/actor.ts';

@@ -2,11 +2,11 @@
  * The owner of the bundled framework's launches. It launches a placement in the turn that made it,
  * reports each status with a call, and has the framework store a launch in its task's record.
  */
-import { assert } from '../../../protocol/core/errors.ts';
-import type { AttemptId, RequestId, TaskId } from '../../../protocol/core/ids.ts';
-import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { getReservation } from '../../../protocol/resources/mesos-resources.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AttemptId, RequestId, TaskId } from '#protocol/core/ids.ts';
+import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { getReservation } from '#protocol/resources/mesos-resources.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
 import type {
   LaunchHost,

@@ -1,7 +1,7 @@
 /** A leader fails at each of its commits in turn, while a commit holds only one record. */
 import { afterEach, expect, test } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 

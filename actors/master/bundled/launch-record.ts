@@ -1,10 +1,10 @@
 /** The part of a launch that its task's record stores: what the task itself does not imply. */
-import { requireValid } from '../../../protocol/core/checks.ts';
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
-import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
-import { getReservation } from '../../../protocol/resources/mesos-resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
-import { storedLaunch } from '../../../protocol/znodes/stored-records.ts';
+import { requireValid } from '#protocol/core/checks.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
+import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import { getReservation } from '#protocol/resources/mesos-resources.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import { storedLaunch } from '#protocol/znodes/stored-records.ts';
 import type { StoredLaunch } from '../../client/system/launch-host.ts';
 import {
   type DecodedLaunch,

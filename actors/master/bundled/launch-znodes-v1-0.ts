@@ -6,10 +6,10 @@
  * statuses, because the task has applied them. A task that has launch records is newer than any
  * launch znode, so a failover between the two writes of a fold loses nothing.
  */
-import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { LaunchBacklog } from '../../client/system/launch-host.ts';
 import type { Kernel } from '../kernel/kernel.ts';

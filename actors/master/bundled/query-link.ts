@@ -1,6 +1,6 @@
 /** The bundled framework's link for the scheduler calls that change nothing. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FrameworkCall } from '../../../protocol/frameworks/framework-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FrameworkCall } from '#protocol/frameworks/framework-api.ts';
 import type { SchedulerLink } from '../../shared/scheduler/scheduler-link.ts';
 import type { CallHandler } from '../frameworks/calls/call-handler.ts';
 import type { Framework } from '../model/framework.ts';

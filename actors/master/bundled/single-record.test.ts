@@ -1,7 +1,7 @@
 /** A submitted task and its launches are one record, and release 1.0's two until finalization. */
 import { afterEach, describe, expect, test } from 'vitest';
-import type { TaskId } from '../../../protocol/core/ids.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 const LAUNCHES = '/mesozoo/frameworks/tasks/tasks/';

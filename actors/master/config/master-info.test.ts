@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { MasterId } from '../../../protocol/core/ids.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
 import { encodeMasterInfo, ipToNumber } from './master-info.ts';
 
 test.each([

@@ -1,8 +1,8 @@
 /** Options and timing parameters of a master, with their defaults. */
 
-import type { ExecutorName } from '../../../protocol/agents/messages.ts';
-import type { SecretSource } from '../../../protocol/auth/keyring.ts';
-import type { MasterId } from '../../../protocol/core/ids.ts';
+import type { ExecutorName } from '#protocol/agents/messages.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
 import type { SessionCredentials } from '../../client/contract.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';

@@ -3,9 +3,9 @@
  * removing it.
  */
 
-import { frameworkMachine } from '../../../machines/scheduling/framework.ts';
-import type { FrameworkId } from '../../../protocol/core/ids.ts';
-import { REQUESTED_OFFERS } from '../../../protocol/frameworks/framework-api.ts';
+import { frameworkMachine } from '#machines/scheduling/framework.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { REQUESTED_OFFERS } from '#protocol/frameworks/framework-api.ts';
 import type { Framework } from '../model/framework.ts';
 import { isAtOfferLimit, type OfferManager } from '../offers/offer-manager.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';

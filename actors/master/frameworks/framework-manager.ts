@@ -3,15 +3,15 @@
  * committed before it receives SUBSCRIBED.
  */
 
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { FrameworkView } from '../../../protocol/cluster/cluster-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FrameworkId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { FrameworkInfo } from '../../../protocol/frameworks/framework-api.ts';
-import type { FrameworkEvent, MasterInfo } from '../../../protocol/frameworks/framework-events.ts';
-import type { FrameworkDescription } from '../../../protocol/frameworks/framework-info.ts';
-import { normalizeRole } from '../../../protocol/resources/role-names.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { FrameworkView } from '#protocol/cluster/cluster-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent, MasterInfo } from '#protocol/frameworks/framework-events.ts';
+import type { FrameworkDescription } from '#protocol/frameworks/framework-info.ts';
+import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';

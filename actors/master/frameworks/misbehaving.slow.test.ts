@@ -4,12 +4,12 @@
  * listed in docs/guides/frameworks.md.
  */
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { encode } from '../../../protocol/core/codec.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { CallType } from '../../../protocol/frameworks/framework-api.ts';
-import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
+import { encode } from '#protocol/core/codec.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { CallType } from '#protocol/frameworks/framework-api.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { FILTERS_MAX, Filters } from '../model/offer-filters.ts';
@@ -18,7 +18,7 @@ import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 /** Lower limits, so that each is reached quickly. */
-vi.mock(import('../../../protocol/core/limits.ts'), async (original) => {
+vi.mock(import('#protocol/core/limits.ts'), async (original) => {
   const { limits } = await original();
   const smaller = {
     callsPerSecond: 500,

@@ -3,8 +3,8 @@
  * znode and resent until it is acknowledged, also by the next leader. A failure is sent once.
  */
 
-import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
-import type { MesosResource } from '../../../protocol/resources/mesos-resources.ts';
+import type { OperationStatus } from '#protocol/frameworks/operation-api.ts';
+import type { MesosResource } from '#protocol/resources/mesos-resources.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { deriveStatusUuid } from '../../shared/scheduler/status-uuid.ts';
 import type { ReservationOperation } from '../model/calls.ts';

@@ -3,7 +3,7 @@
  * forgotten the task.
  */
 import { expect, test } from 'vitest';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 

@@ -1,10 +1,7 @@
 /** Authorization of frameworks (docs/decisions/0046). */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import {
-  type FrameworkInfo,
-  getFrameworkRoles,
-} from '../../../protocol/frameworks/framework-info.ts';
-import type { Reservation } from '../../../protocol/resources/mesos-resources.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { type FrameworkInfo, getFrameworkRoles } from '#protocol/frameworks/framework-info.ts';
+import type { Reservation } from '#protocol/resources/mesos-resources.ts';
 import {
   type Caller,
   requireManagePermission,

@@ -1,7 +1,7 @@
 /** A framework's roles and offer suppression: SUBSCRIBE, UPDATE_FRAMEWORK, SUPPRESS and REVIVE. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { FrameworkInfo } from '../../../protocol/frameworks/framework-api.ts';
-import type { Offer } from '../../../protocol/frameworks/framework-events.ts';
+import type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
+import type { Offer } from '#protocol/frameworks/framework-events.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 

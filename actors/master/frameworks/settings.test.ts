@@ -1,6 +1,6 @@
 /** The master's offer options, which runtime/process/config.ts reads. */
 import { expect, test } from 'vitest';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import type { OfferSettings } from '../config/options.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';

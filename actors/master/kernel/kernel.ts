@@ -9,7 +9,7 @@
  * 4. `endTurn` commits the launch through persistence/write-batcher.ts.
  * 5. launches/dispatcher.ts then sends it to the agent through state/agent-messenger.ts.
  */
-import type { ClusterState, Metrics } from '../../../protocol/cluster/cluster-api.ts';
+import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import {
   addAgentLayer,
   addFrameworkLayer,

@@ -4,8 +4,8 @@
  * LedgerListener (the allocator) and PermissionListener (the framework manager).
  */
 
-import type { Epoch } from '../../../protocol/core/ids.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import type { Epoch } from '#protocol/core/ids.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { AcquiredLock } from '../../client/recipes/contender.ts';
 import { SkippedRecords } from '../../client/system/skipped-records.ts';

@@ -5,9 +5,9 @@
  * last few seconds.
  */
 import { z } from 'zod';
-import type { AgentId, RequestId } from '../../../protocol/core/ids.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { AgentId, RequestId } from '#protocol/core/ids.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';

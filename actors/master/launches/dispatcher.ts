@@ -2,10 +2,10 @@
  * Sends launch, kill, amend and promote messages to agents. A message leaves only after the change that causes it is committed, and is
  * resent until the agent reports on the attempt.
  */
-import type { ExecutorName, MasterMessageBody } from '../../../protocol/agents/messages.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import type { ExecutorName, MasterMessageBody } from '#protocol/agents/messages.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { SecretManager } from '../auth/secrets/secret-manager.ts';
 import type { UserStore } from '../auth/user-store.ts';

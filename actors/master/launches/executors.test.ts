@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { fromMesos, toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
+import { fromMesos, toMesos } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import { withFramework } from '../testing/with-framework.ts';
 
 const cpus = (count: number) => toMesos({ ...NOTHING, cpus: count });

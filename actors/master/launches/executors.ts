@@ -7,9 +7,9 @@
  * agent cannot know, such as a task whose launch message never arrived.
  */
 
-import type { AgentMessages, Membership } from '../../../protocol/agents/messages.ts';
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
-import { refusalReasons, type TaskReason } from '../../../protocol/tasks/task-states.ts';
+import type { AgentMessages, Membership } from '#protocol/agents/messages.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
+import { refusalReasons, type TaskReason } from '#protocol/tasks/task-states.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Framework } from '../model/framework.ts';
 import type { Launch } from '../model/launch.ts';

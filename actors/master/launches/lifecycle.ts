@@ -4,11 +4,11 @@
  * (persistence/write-batcher.ts).
  */
 
-import { launchMachine } from '../../../machines/scheduling/launch.ts';
-import { assert } from '../../../protocol/core/errors.ts';
-import type { RequestId } from '../../../protocol/core/ids.ts';
-import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
-import { countPorts, type ResourceRequest } from '../../../protocol/resources/resources.ts';
+import { launchMachine } from '#machines/scheduling/launch.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { countPorts, type ResourceRequest } from '#protocol/resources/resources.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';

@@ -1,6 +1,6 @@
 /** Preemption: roles below their guarantee regain it from roles above theirs. */
 import { expect, test } from 'vitest';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import type { PolicyName } from '../scheduling/policies/contract.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 import { withFramework } from '../testing/with-framework.ts';

@@ -2,7 +2,7 @@
  * Runs the revocable launches (decision 108): starts them on loans, promotes them, and evicts them for
  * their role's limits. Their agent evicts them when an ordinary launch needs their memory.
  */
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { createTimeLimit } from '../../core/time-slicer.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';

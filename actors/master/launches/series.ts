@@ -3,7 +3,7 @@
  * active launch holds the allocation, and passes it on when it ends. That need not be the one that
  * the agent is running: it only matters that the allocation outlasts them all.
  */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { getTimeLimitMs, type Launch } from '../model/launch.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { ShortTasks } from '../scheduling/series/short-tasks.ts';

@@ -3,12 +3,12 @@
  * acknowledged. A status is committed before it leaves this process.
  */
 
-import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
-import { toWaitStatus } from '../../../protocol/mesos/wait-status.ts';
-import { type CheckResults, HEALTH_REASON } from '../../../protocol/tasks/check-results.ts';
-import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { toWaitStatus } from '#protocol/mesos/wait-status.ts';
+import { type CheckResults, HEALTH_REASON } from '#protocol/tasks/check-results.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock } from '../../ports/actor.ts';

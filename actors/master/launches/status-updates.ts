@@ -7,10 +7,10 @@
  * abandon it.
  */
 
-import type { AttemptState, StatusUpdate } from '../../../protocol/agents/messages.ts';
-import { assert } from '../../../protocol/core/errors.ts';
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
-import { isFinal, refusalReasons } from '../../../protocol/tasks/task-states.ts';
+import type { AttemptState, StatusUpdate } from '#protocol/agents/messages.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
+import { isFinal, refusalReasons } from '#protocol/tasks/task-states.ts';
 import type { SkippedRecords } from '../../client/system/skipped-records.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Launch } from '../model/launch.ts';

@@ -1,6 +1,6 @@
 /** Dependencies and single array elements, and changes to them while they wait. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 

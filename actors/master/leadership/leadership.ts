@@ -4,9 +4,9 @@
  * more.
  */
 
-import type { ClusterState, Metrics } from '../../../protocol/cluster/cluster-api.ts';
-import type { RequestId } from '../../../protocol/core/ids.ts';
-import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
+import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import {
   type BundledFramework,
   concatWriteGroups,

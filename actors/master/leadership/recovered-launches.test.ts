@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
-import { toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import { NOTHING } from '../../../protocol/resources/resources.ts';
+import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import { type DecodedLaunch, decodeLaunch } from '../model/launch.ts';
 import { RecoveredLaunches } from './recovered-launches.ts';
 

@@ -4,9 +4,9 @@
  * (decision 54). When it is elected, it unloads those that are gone and loads the rest.
  */
 
-import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
-import type { Steps } from '../../../protocol/mesos/codec/incremental-writer.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { LaunchRecord, StoredLaunch } from '../../client/system/launch-host.ts';
 import type { SkipRecord } from '../../client/tree-reader.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';

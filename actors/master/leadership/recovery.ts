@@ -3,8 +3,8 @@
  * launches from the znodes.
  */
 
-import type { AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { AttemptId, FrameworkId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import type { BundledOwner } from '../bundled/bundled-owner.ts';
 import type { FrameworkManager } from '../frameworks/framework-manager.ts';

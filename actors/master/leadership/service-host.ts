@@ -1,6 +1,6 @@
 /** Gives services access to the kernel's agents, volumes and service catalog. */
-import { qualifyName } from '../../../protocol/auth/owned-names.ts';
-import type { AgentId, AttemptId, FrameworkId } from '../../../protocol/core/ids.ts';
+import { qualifyName } from '#protocol/auth/owned-names.ts';
+import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
 import type {
   AgentCondition,
   ServiceHost,

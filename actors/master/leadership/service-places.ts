@@ -1,13 +1,13 @@
 /** Turns the places that services declare into requests to the allocator (decision 90). */
-import type { AgentId, AttemptId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
-import { reservationKey } from '../../../protocol/resources/mesos-resources.ts';
+import type { AgentId, AttemptId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import { reservationKey } from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   isNegative,
   isNothing,
   NOTHING,
   subtractResources,
-} from '../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import {
   ANY_PLACE_ID,
   type Assessment,

@@ -2,7 +2,7 @@
  * Preconditions for joining the election. The system znodes are created by the leading coord; a
  * master waits for them.
  */
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 

@@ -1,7 +1,7 @@
 /** Warm standby: a new leader reads fewer znodes, and recovers the same state. */
 import { expect, test } from 'vitest';
-import type { TaskId } from '../../../protocol/core/ids.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { defaultTiming } from '../config/options.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';
 

@@ -3,8 +3,8 @@
  * the launches, so that after a failover it reads only what has changed (decision 54). This is only
  * an optimization; correctness does not depend on its progress.
  */
-import type { FrameworkId } from '../../../protocol/core/ids.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { SessionClient } from '../../client/session/session-client.ts';
 import { type TreeCache, TreeReader } from '../../client/tree-reader.ts';
 import { TimeSlicer } from '../../core/time-slicer.ts';

@@ -1,9 +1,9 @@
 /** The leader's cluster metrics, over NATS and for Prometheus. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import type { Metrics } from '../../../protocol/cluster/cluster-api.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { parsePrometheus } from '../../../tests/support/prometheus.ts';
+import type { Metrics } from '#protocol/cluster/cluster-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { parsePrometheus } from '#tests/support/prometheus.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { formatPrometheus } from '../../shared/prometheus.ts';
 import { type RunningMaster, SmallCluster } from '../testing/small-cluster.ts';

@@ -6,18 +6,18 @@
  * and assumes that the agents were the same as now.
  */
 
-import type { Metrics, Ratios } from '../../../protocol/cluster/cluster-api.ts';
-import type { Minute } from '../../../protocol/cluster/overview-api.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { Metrics, Ratios } from '#protocol/cluster/cluster-api.ts';
+import type { Minute } from '#protocol/cluster/overview-api.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   add,
   dominantShare,
   type Quantities,
   type Tally,
   toQuantities,
-} from '../../../protocol/resources/quantities.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import { listRolePath } from '../../../protocol/resources/role-names.ts';
+} from '#protocol/resources/quantities.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import { listRolePath } from '#protocol/resources/role-names.ts';
 import type { BundledFramework, PastAllocation } from '../../client/system/bundled-framework.ts';
 import type { Clock } from '../../ports/actor.ts';
 import {

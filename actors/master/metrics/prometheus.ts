@@ -1,8 +1,8 @@
 /** The master's Prometheus metrics. docs/reference/metrics.md lists their names. */
 
-import type { Ratios, ResourceShares } from '../../../protocol/cluster/cluster-api.ts';
-import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
-import { inUnits } from '../../../protocol/resources/quantities.ts';
+import type { Ratios, ResourceShares } from '#protocol/cluster/cluster-api.ts';
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import { inUnits } from '#protocol/resources/quantities.ts';
 import {
   type MetricFamily,
   type MetricSample,

@@ -3,8 +3,8 @@
  * them.
  */
 
-import type { Ratios, ResourceShares } from '../../../protocol/cluster/cluster-api.ts';
-import type { Quantities } from '../../../protocol/resources/quantities.ts';
+import type { Ratios, ResourceShares } from '#protocol/cluster/cluster-api.ts';
+import type { Quantities } from '#protocol/resources/quantities.ts';
 import type { Outcomes } from '../../client/system/bundled-framework.ts';
 import { type Kind, usageKey } from './usage.ts';
 

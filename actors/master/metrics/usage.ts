@@ -4,13 +4,8 @@
  * those.
  */
 
-import {
-  add,
-  type Quantities,
-  type Tally,
-  toQuantities,
-} from '../../../protocol/resources/quantities.ts';
-import { listRolePath } from '../../../protocol/resources/role-names.ts';
+import { add, type Quantities, type Tally, toQuantities } from '#protocol/resources/quantities.ts';
+import { listRolePath } from '#protocol/resources/role-names.ts';
 import { addTo, type Sums } from '../../shared/sliding-window.ts';
 import type { Agent } from '../model/agent.ts';
 import { MeasuredSum, NO_USAGE, toUsageQuantities } from '../model/measured-usage.ts';

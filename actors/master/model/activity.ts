@@ -3,9 +3,9 @@
  * affect scheduling.
  */
 
-import { limits } from '../../../protocol/core/limits.ts';
-import type { FrameworkEvent, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { toWireStatus } from '../../../protocol/mesos/status-format.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { FrameworkEvent, TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { toWireStatus } from '#protocol/mesos/status-format.ts';
 import type { MutatingCall } from './calls.ts';
 import type { Framework } from './framework.ts';
 import type { Launch } from './launch.ts';

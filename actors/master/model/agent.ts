@@ -1,12 +1,9 @@
 /** The leading master's record of an agent. Its state is owned by the chart machines/scheduling/agent-status.ts. */
 import type { EventFromLogic } from 'xstate';
-import {
-  type AgentStatusContext,
-  agentStatusMachine,
-} from '../../../machines/scheduling/agent-status.ts';
-import type { AgentInfo } from '../../../protocol/agents/messages.ts';
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
+import { type AgentStatusContext, agentStatusMachine } from '#machines/scheduling/agent-status.ts';
+import type { AgentInfo } from '#protocol/agents/messages.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import { type ChartSnapshot, SharedChart } from '../../core/shared-chart.ts';
 import type { Allocation } from '../scheduling/ledger/ledger.ts';
 import type { Launch } from './launch.ts';

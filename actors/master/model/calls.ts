@@ -1,10 +1,6 @@
 /** Framework calls in the form in which the NATS and HTTP APIs pass them to the call handler. */
-import type {
-  AcceptCall,
-  CallReplies,
-  FrameworkCall,
-} from '../../../protocol/frameworks/framework-api.ts';
-import type { Operation } from '../../../protocol/frameworks/operation-api.ts';
+import type { AcceptCall, CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
+import type { Operation } from '#protocol/frameworks/operation-api.ts';
 
 /** Placeholder for an operation that failed the API's validation. Its error is reported in order with the other operations. */
 export interface MalformedOperation {

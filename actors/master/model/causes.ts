@@ -2,9 +2,9 @@
  * Machine-readable causes that accompany the master's messages. The Mesos HTTP API builds Mesos'
  * exact texts from them.
  */
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import type { MesosResource } from '../../../protocol/resources/mesos-resources.ts';
-import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { MesosResource } from '#protocol/resources/mesos-resources.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
 
 export type OfferError =
   | { readonly kind: 'noOffers' }

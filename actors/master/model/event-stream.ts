@@ -2,7 +2,7 @@
  * The event stream of one framework subscription. Each API (NATS, HTTP) has its own
  * implementation.
  */
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
+import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
 import type { Cause } from './causes.ts';
 
 export interface EventStream {

@@ -3,18 +3,15 @@
  * machines/scheduling/framework.ts.
  */
 
-import type { frameworkMachine } from '../../../machines/scheduling/framework.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { decodeStored } from '../../../protocol/core/checks.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
-import {
-  type FrameworkInfo,
-  getFrameworkRoles,
-} from '../../../protocol/frameworks/framework-api.ts';
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
-import type { OperationStatus } from '../../../protocol/frameworks/operation-api.ts';
-import { storedFramework } from '../../../protocol/znodes/stored-records.ts';
+import type { frameworkMachine } from '#machines/scheduling/framework.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { decodeStored } from '#protocol/core/checks.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import { type FrameworkInfo, getFrameworkRoles } from '#protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
+import type { OperationStatus } from '#protocol/frameworks/operation-api.ts';
+import { storedFramework } from '#protocol/znodes/stored-records.ts';
 import type { Lifecycle } from '../../core/lifecycle.ts';
 import type { PendingRequest } from '../scheduling/placement/request.ts';
 import { Activity } from './activity.ts';

@@ -1,7 +1,7 @@
 /** The shared instance of the chart machines/scheduling/launch.ts, which all launches use. */
 import type { EventFromLogic } from 'xstate';
-import { launchMachine } from '../../../machines/scheduling/launch.ts';
-import { type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
+import { launchMachine } from '#machines/scheduling/launch.ts';
+import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import { type ChartSnapshot, SharedChart } from '../../core/shared-chart.ts';
 
 export type LaunchEventType = EventFromLogic<typeof launchMachine>['type'];

@@ -9,21 +9,21 @@ import type {
   MasterMessageBody,
   Membership,
   StatusUpdate,
-} from '../../../protocol/agents/messages.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { decodeStored } from '../../../protocol/core/checks.ts';
-import { encodeRecord } from '../../../protocol/core/codec.ts';
-import { assert } from '../../../protocol/core/errors.ts';
-import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
-import type { ExecutorInfo } from '../../../protocol/frameworks/executor-api.ts';
-import type { TaskInfo } from '../../../protocol/frameworks/framework-api.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import type { CheckResults } from '../../../protocol/tasks/check-results.ts';
-import { getTaskGraceMs } from '../../../protocol/tasks/spec/task-info.ts';
-import type { TaskReason } from '../../../protocol/tasks/task-states.ts';
-import { storedLaunch } from '../../../protocol/znodes/stored-records.ts';
+} from '#protocol/agents/messages.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { decodeStored } from '#protocol/core/checks.ts';
+import { encodeRecord } from '#protocol/core/codec.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
+import type { ExecutorInfo } from '#protocol/frameworks/executor-api.ts';
+import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import type { CheckResults } from '#protocol/tasks/check-results.ts';
+import { getTaskGraceMs } from '#protocol/tasks/spec/task-info.ts';
+import type { TaskReason } from '#protocol/tasks/task-states.ts';
+import { storedLaunch } from '#protocol/znodes/stored-records.ts';
 import { internString, internSubtrees } from '../../shared/interning.ts';
 import type { Allocation } from '../scheduling/ledger/ledger.ts';
 import type { Loan } from '../scheduling/ledger/loans.ts';

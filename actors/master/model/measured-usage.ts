@@ -6,7 +6,7 @@ import {
   subtract,
   type Tally,
   tally,
-} from '../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { Role } from '../scheduling/roles/role.ts';
 
 /** The usage of one agent or of the cluster. A role's entry excludes its subroles. */

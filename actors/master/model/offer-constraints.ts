@@ -1,13 +1,13 @@
 /** A framework's offer constraints, and the minimum offer size in its `offer_filters`. */
 
-import type { FrameworkInfo } from '../../../protocol/frameworks/framework-info.ts';
+import type { FrameworkInfo } from '#protocol/frameworks/framework-info.ts';
 import type {
   AttributeConstraint,
   OfferConstraints,
-} from '../../../protocol/frameworks/offer-constraints.ts';
-import { compileMatcher } from '../../../protocol/resources/constraints.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import { normalizeRole } from '../../../protocol/resources/role-names.ts';
+} from '#protocol/frameworks/offer-constraints.ts';
+import { compileMatcher } from '#protocol/resources/constraints.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import { normalizeRole } from '#protocol/resources/role-names.ts';
 import type { OpenAgent } from '../scheduling/ledger/ledger.ts';
 import {
   compileMinAllocatable,

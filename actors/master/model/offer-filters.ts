@@ -3,8 +3,8 @@
  * that role for some time. As in Mesos, a filter covers the declined resources and any subset; a
  * larger offer passes.
  */
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { contains, type Resources } from '../../../protocol/resources/resources.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { contains, type Resources } from '#protocol/resources/resources.ts';
 import type { Clock } from '../../ports/actor.ts';
 
 interface Filter {

@@ -1,11 +1,11 @@
 /** An outstanding resource offer. */
-import type { AgentId } from '../../../protocol/core/ids.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import {
   type MesosResource,
   toMesos,
   toRevocableCpus,
-} from '../../../protocol/resources/mesos-resources.ts';
-import { addResources, NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
+} from '#protocol/resources/mesos-resources.ts';
+import { addResources, NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import { toFilterResources } from '../scheduling/ledger/by-reservation.ts';
 import type { Allocation } from '../scheduling/ledger/ledger.ts';
 import type { PendingRequest } from '../scheduling/placement/request.ts';

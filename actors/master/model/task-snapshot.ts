@@ -2,9 +2,9 @@
  * The view of a launch that the Mesos HTTP endpoints show. It omits the command and the
  * environment.
  */
-import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
-import type { TaskState } from '../../../protocol/tasks/task-states.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { Launch } from './launch.ts';
 
 /** For a status from before a failover, only the state and timestamp are known. */

@@ -4,9 +4,9 @@
  * expires.
  */
 
-import type { AgentId, Epoch } from '../../../protocol/core/ids.ts';
-import type { Filters } from '../../../protocol/frameworks/framework-api.ts';
-import type { InverseOffer } from '../../../protocol/frameworks/framework-events.ts';
+import type { AgentId, Epoch } from '#protocol/core/ids.ts';
+import type { Filters } from '#protocol/frameworks/framework-api.ts';
+import type { InverseOffer } from '#protocol/frameworks/framework-events.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { OfferSettings } from '../config/options.ts';
 import type { EventStream } from '../model/event-stream.ts';

@@ -3,7 +3,7 @@
  * resources. Answering an offer ends the backoff. A request or revive ends the current pause, but
  * only once.
  */
-import type { FrameworkId } from '../../../protocol/core/ids.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Framework } from '../model/framework.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';

@@ -4,12 +4,12 @@
  * once.
  */
 
-import { assert } from '../../../protocol/core/errors.ts';
-import type { AgentId, Epoch } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Offer as OfferMessage } from '../../../protocol/frameworks/framework-events.ts';
-import { toMesosAttributes } from '../../../protocol/resources/mesos-resources.ts';
-import { isNothing, NOTHING } from '../../../protocol/resources/resources.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AgentId, Epoch } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Offer as OfferMessage } from '#protocol/frameworks/framework-events.ts';
+import { toMesosAttributes } from '#protocol/resources/mesos-resources.ts';
+import { isNothing, NOTHING } from '#protocol/resources/resources.ts';
 import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Agent } from '../model/agent.ts';

@@ -3,7 +3,7 @@
  * offered to other frameworks too. The first to launch wins, because a launch is always split off
  * what the ledger holds for its offer. offer-timeouts.ts decides when an offer becomes optimistic.
  */
-import { contains, intersectResources, NOTHING } from '../../../protocol/resources/resources.ts';
+import { contains, intersectResources, NOTHING } from '#protocol/resources/resources.ts';
 import type { Framework } from '../model/framework.ts';
 import { findUnreserved, type Offer } from '../model/offer.ts';
 import { capToMaxima } from '../scheduling/allocator/offer-queue.ts';

@@ -5,16 +5,16 @@
  * Offered cpus are not lent yet, so submitted tasks can still borrow them; the offer is then
  * rescinded. A launch turns all of its resources into a loan (frameworks/calls/revocable.ts).
  */
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { REVOCABLE_RESOURCES } from '../../../protocol/frameworks/framework-api.ts';
-import { inUnits } from '../../../protocol/resources/quantities.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { REVOCABLE_RESOURCES } from '#protocol/frameworks/framework-api.ts';
+import { inUnits } from '#protocol/resources/quantities.ts';
 import {
   intersectResources,
   isNothing,
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import type { Framework } from '../model/framework.ts';
 import { findUnreserved, type Offer, withRevocableCpus } from '../model/offer.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';

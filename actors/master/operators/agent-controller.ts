@@ -1,15 +1,15 @@
 /** Drains, undrains and decommissions agents on an operator's request, and lists them. */
 
 import type { z } from 'zod';
-import { parseQualifiedName } from '../../../protocol/auth/owned-names.ts';
+import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import {
   type AgentEntry,
   type AgentReplies,
   type agentRequests,
   deriveAgentState,
-} from '../../../protocol/cluster/agent-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
+} from '#protocol/cluster/agent-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { CatalogPublisher } from '../agents/catalog-publisher.ts';

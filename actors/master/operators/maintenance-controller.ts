@@ -1,5 +1,5 @@
 /** Applies an operator's changes of the maintenance schedule: rescinds outdated offers and evicts the agents of hosts that go down. */
-import type { AgentId } from '../../../protocol/core/ids.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import type { InverseOfferManager } from '../offers/inverse-offers.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type {

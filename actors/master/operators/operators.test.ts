@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { type PolicyName, roleRequests } from '../../../protocol/cluster/role-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { type PolicyName, roleRequests } from '#protocol/cluster/role-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   createAgent,
   createRequest,

@@ -3,8 +3,8 @@
  * instance per leadership.
  */
 
-import type { PolicySetting } from '../../../protocol/cluster/role-api.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import type { PolicySetting } from '#protocol/cluster/role-api.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';

@@ -1,8 +1,8 @@
 /** Stores the scheduling policy in a znode. The configuration provides only its initial value. */
 
-import { type PolicySetting, policyRequests } from '../../../protocol/cluster/role-api.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { type PolicySetting, policyRequests } from '#protocol/cluster/role-api.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';

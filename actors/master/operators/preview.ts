@@ -9,7 +9,7 @@ import type {
   PolicySetting,
   RoleChanges,
   RoleReplies,
-} from '../../../protocol/cluster/role-api.ts';
+} from '#protocol/cluster/role-api.ts';
 import {
   add,
   dominantShare,
@@ -19,7 +19,7 @@ import {
   tally,
   times,
   toAmounts,
-} from '../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { FrameworkManager } from '../frameworks/framework-manager.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { isLess, type Policy } from '../scheduling/policies/contract.ts';

@@ -3,8 +3,8 @@
  * offers are rescinded.
  */
 
-import type { SetRole } from '../../../protocol/cluster/role-api.ts';
-import { type Quantities, subtract } from '../../../protocol/resources/quantities.ts';
+import type { SetRole } from '#protocol/cluster/role-api.ts';
+import { type Quantities, subtract } from '#protocol/resources/quantities.ts';
 import type { Logger } from '../../ports/actor.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Role } from '../scheduling/roles/role.ts';

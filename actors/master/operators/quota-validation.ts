@@ -2,8 +2,8 @@
  * Quota validation: checks that guarantees fit within the parent's guarantee and within all maxima.
  */
 
-import type { Quantities, Tally } from '../../../protocol/resources/quantities.ts';
-import { formatQuota, type Quota } from '../../../protocol/resources/role-quota.ts';
+import type { Quantities, Tally } from '#protocol/resources/quantities.ts';
+import { formatQuota, type Quota } from '#protocol/resources/role-quota.ts';
 import type { Role } from '../scheduling/roles/role.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
 

@@ -3,13 +3,13 @@
  * resources that no task holds.
  */
 
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   type MesosResource,
   type Reservation,
   toMesos,
-} from '../../../protocol/resources/mesos-resources.ts';
+} from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
@@ -17,8 +17,8 @@ import {
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+} from '#protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { Logger } from '../../ports/actor.ts';
 import { createReservationLimitCheck, createVolumeCheck } from '../frameworks/calls/reserve.ts';
 import type { Agent } from '../model/agent.ts';

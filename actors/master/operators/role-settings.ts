@@ -5,8 +5,8 @@ import {
   type RoleSettingsUpdate,
   type RoleSettingsView,
   roleSettings,
-} from '../../../protocol/cluster/role-api.ts';
-import { formatQuota } from '../../../protocol/resources/role-quota.ts';
+} from '#protocol/cluster/role-api.ts';
+import { formatQuota } from '#protocol/resources/role-quota.ts';
 import { DEFAULT_SETTINGS, type RoleSettings } from '../scheduling/roles/role.ts';
 
 /** Omitted fields keep their value, and null resets a field to its default. */

@@ -3,22 +3,17 @@
  * for the next leader.
  */
 
-import type {
-  PolicyName,
-  RoleReplies,
-  RoleView,
-  SetRole,
-} from '../../../protocol/cluster/role-api.ts';
+import type { PolicyName, RoleReplies, RoleView, SetRole } from '#protocol/cluster/role-api.ts';
 import {
   isFeatureEnabled,
   LATEST_CLUSTER_VERSION,
   refuseFeature,
-} from '../../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { type Quantities, toAmounts } from '../../../protocol/resources/quantities.ts';
-import { validateRoleName } from '../../../protocol/resources/role-names.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+} from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { type Quantities, toAmounts } from '#protocol/resources/quantities.ts';
+import { validateRoleName } from '#protocol/resources/role-names.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';

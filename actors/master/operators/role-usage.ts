@@ -2,8 +2,8 @@
  * The current resource usage of each role including its descendants, in the terms of Mesos' quota.
  */
 
-import { add, subtract, type Tally, toQuantities } from '../../../protocol/resources/quantities.ts';
-import { listRolePath } from '../../../protocol/resources/role-names.ts';
+import { add, subtract, type Tally, toQuantities } from '#protocol/resources/quantities.ts';
+import { listRolePath } from '#protocol/resources/role-names.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 

@@ -2,8 +2,8 @@
  * Tracks the znodes under `/mesozoo/roles` and generates the writes that change them. A role's
  * znode is a child of its parent role's.
  */
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 
 /** The name for `/mesozoo/roles` itself, which is created with the first role. */

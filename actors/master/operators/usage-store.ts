@@ -4,8 +4,8 @@
  * ended, rarely while they only run, and never in an idle cluster.
  */
 import { z } from 'zod';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';

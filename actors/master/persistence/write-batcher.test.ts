@@ -1,7 +1,7 @@
 /** The changes of a turn become multis, and effects wait for their commit. */
 import { describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { CoordClient, Result } from '../../client/contract.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import { splitIntoMultis, WriteBatcher } from './write-batcher.ts';

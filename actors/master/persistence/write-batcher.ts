@@ -8,8 +8,8 @@
  * ends the leadership: `onFailure` is called once, and no further effect runs.
  */
 
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import { Durations } from '../../shared/durations.ts';

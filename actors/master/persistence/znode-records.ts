@@ -2,7 +2,7 @@
  * Persists small JSON records as children of one root znode: they are written when they change, and
  * read by the next leader.
  */
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 

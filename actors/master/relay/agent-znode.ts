@@ -4,9 +4,9 @@
  * while another session has it, such as that of an agent of release 1.1.
  */
 
-import type { SecretSource } from '../../../protocol/auth/keyring.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { RecipeDeps } from '../../client/recipes/common.ts';
 import { Presence } from '../../client/recipes/presence.ts';
 import { systemAcl } from '../../client/system-acl.ts';

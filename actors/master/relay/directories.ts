@@ -6,10 +6,10 @@
  * changed the timestamps. After a restore, a known agent's successor needs only the same path.
  */
 
-import { toSuccessorPattern } from '../../../protocol/agents/agent-ids.ts';
-import type { AgentMessages } from '../../../protocol/agents/messages.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { markerFilePattern } from '../../../protocol/tasks/spec/task-info.ts';
+import { toSuccessorPattern } from '#protocol/agents/agent-ids.ts';
+import type { AgentMessages } from '#protocol/agents/messages.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { markerFilePattern } from '#protocol/tasks/spec/task-info.ts';
 import type {
   Directory,
   DirectoryFound,

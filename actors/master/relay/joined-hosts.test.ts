@@ -3,12 +3,12 @@
  * tests/cluster/hostile-agent.system.test.ts.
  */
 import { describe, expect, test } from 'vitest';
-import type { StatusUpdate } from '../../../protocol/agents/messages.ts';
-import { decode, encode, pack } from '../../../protocol/core/codec.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { hostInboxPrefix } from '../../../protocol/nats/subjects.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { StatusUpdate } from '#protocol/agents/messages.ts';
+import { decode, encode, pack } from '#protocol/core/codec.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { hostInboxPrefix } from '#protocol/nats/subjects.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { deriveHostSecret, Seal } from '../../shared/auth/seal.ts';
 import { EndToEndCluster } from '../../testing/end-to-end-cluster.ts';
 import { SmallCluster, subjects } from '../testing/small-cluster.ts';

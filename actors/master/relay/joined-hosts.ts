@@ -3,16 +3,11 @@
  * (decision 50): announces the leader to them, maintains their znodes, and republishes the output
  * that was requested from them. It does the first two for all other agents too (decision 97).
  */
-import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
-import type { AgentMessages } from '../../../protocol/agents/messages.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import type { AgentId, AttemptId, Epoch, TaskId } from '../../../protocol/core/ids.ts';
-import {
-  inboxPrefixes,
-  isInbox,
-  parseInboxHost,
-  type Subjects,
-} from '../../../protocol/nats/subjects.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import type { AgentMessages } from '#protocol/agents/messages.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { AgentId, AttemptId, Epoch, TaskId } from '#protocol/core/ids.ts';
+import { inboxPrefixes, isInbox, parseInboxHost, type Subjects } from '#protocol/nats/subjects.ts';
 import type { RecipeDeps } from '../../client/recipes/common.ts';
 import type { Delivery, Subscription, Transport } from '../../ports/actor.ts';
 import type { MasterOptions } from '../config/options.ts';

@@ -3,15 +3,15 @@
  * task's agent. Replies are matched by request id, and each request has a deadline.
  */
 
-import type { AgentMessages } from '../../../protocol/agents/messages.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { toDataField } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { CallReplies, FrameworkCall } from '../../../protocol/frameworks/framework-api.ts';
-import { buildLatestAttemptId } from '../../../protocol/frameworks/latest-attempt.ts';
-import { createSubjects, type Subjects } from '../../../protocol/nats/subjects.ts';
+import type { AgentMessages } from '#protocol/agents/messages.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { toDataField } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
+import { buildLatestAttemptId } from '#protocol/frameworks/latest-attempt.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Respond } from '../../shared/scheduler/handlers.ts';
 import type { Framework } from '../model/framework.ts';

@@ -1,7 +1,7 @@
 /** Reports the resource usage of running tasks from the agents' last reports, without a query. */
-import { hasPassed } from '../../../protocol/tasks/check-results.ts';
-import type { StatsRequest, TaskStats } from '../../../protocol/tasks/exec-api.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
+import { hasPassed } from '#protocol/tasks/check-results.ts';
+import type { StatsRequest, TaskStats } from '#protocol/tasks/exec-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { Agent } from '../model/agent.ts';
 import { getTaskId, type Launch } from '../model/launch.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';

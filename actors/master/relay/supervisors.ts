@@ -7,11 +7,11 @@ import {
   type HostReplies,
   type HostRequestName,
   NO_SUPERVISOR,
-} from '../../../protocol/cluster/host-api.ts';
-import { encode } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Subjects } from '../../../protocol/nats/subjects.ts';
+} from '#protocol/cluster/host-api.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
 import { type Outcome, RequestMultiplexer } from '../../client/request-multiplexer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { DeferredHandler } from '../../shared/scheduler/handlers.ts';

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { splitMasterMessage } from '../../../protocol/agents/batches.ts';
-import { type MasterMessageBody, readMasterMessage } from '../../../protocol/agents/messages.ts';
-import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import { splitMasterMessage } from '#protocol/agents/batches.ts';
+import { type MasterMessageBody, readMasterMessage } from '#protocol/agents/messages.ts';
+import type { AgentId, AttemptId, Epoch, MasterId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { AgentMessenger } from './agent-messenger.ts';

@@ -4,12 +4,12 @@
  * before any other message to it.
  */
 
-import { type BatchItem, sendInParts, toBatch } from '../../../protocol/agents/batches.ts';
-import type { MasterMessageBody } from '../../../protocol/agents/messages.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import type { AgentId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import type { Subjects } from '../../../protocol/nats/subjects.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import { type BatchItem, sendInParts, toBatch } from '#protocol/agents/batches.ts';
+import type { MasterMessageBody } from '#protocol/agents/messages.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { AgentId, Epoch, MasterId } from '#protocol/core/ids.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { Transport } from '../../ports/actor.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
 import type { AgentRegistry } from './agent-registry.ts';

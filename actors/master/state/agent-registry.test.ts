@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { AgentId } from '../../../protocol/core/ids.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import type { InspectedGroup, Inspection } from '../../ports/inspection.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { Ledger } from '../scheduling/ledger/ledger.ts';

@@ -3,15 +3,15 @@
  * (machines/scheduling/agent-status.ts).
  */
 
-import { agentStatusMachine } from '../../../machines/scheduling/agent-status.ts';
-import type { AgentInfo, AgentMessages } from '../../../protocol/agents/messages.ts';
-import { canRunAs } from '../../../protocol/auth/accounts.ts';
-import type { AgentView, LendingView } from '../../../protocol/cluster/cluster-api.ts';
-import { isFeatureEnabled, isOlderMinorRelease } from '../../../protocol/core/cluster-version.ts';
-import { isSupported } from '../../../protocol/core/formats.ts';
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
-import { inUnits, isNothing } from '../../../protocol/resources/quantities.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
+import { agentStatusMachine } from '#machines/scheduling/agent-status.ts';
+import type { AgentInfo, AgentMessages } from '#protocol/agents/messages.ts';
+import { canRunAs } from '#protocol/auth/accounts.ts';
+import type { AgentView, LendingView } from '#protocol/cluster/cluster-api.ts';
+import { isFeatureEnabled, isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { isSupported } from '#protocol/core/formats.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
+import { inUnits, isNothing } from '#protocol/resources/quantities.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';

@@ -4,8 +4,8 @@ import {
   decodeClusterVersion,
   FIRST_CLUSTER_VERSION,
   isOlderMinorRelease,
-} from '../../../protocol/core/cluster-version.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+} from '#protocol/core/cluster-version.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 

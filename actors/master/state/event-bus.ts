@@ -3,10 +3,10 @@
  * counters and status history that it reports.
  */
 
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import { Durations } from '../../shared/durations.ts';
 import { Activity, Counter } from '../model/activity.ts';
 import type { Agent } from '../model/agent.ts';

@@ -2,9 +2,9 @@
  * Holds the known frameworks and persists each in `/mesozoo/frameworks/<id>`, the ancestor of its
  * launch znodes.
  */
-import type { FrameworkId } from '../../../protocol/core/ids.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import { encodeFramework, type Framework, type FrameworkNode } from '../model/framework.ts';
 

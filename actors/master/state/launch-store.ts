@@ -2,8 +2,8 @@
  * Holds all launches: the active ones, and those whose terminal status is not acknowledged yet.
  * Their owners persist them.
  */
-import { assert } from '../../../protocol/core/errors.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { Launch } from '../model/launch.ts';
 
 export class LaunchStore {

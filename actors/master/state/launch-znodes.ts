@@ -1,7 +1,7 @@
 /** Persists launches as znodes of their own, `/mesozoo/frameworks/<framework>/tasks/<attempt>`. */
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import { encodeLaunch, type Launch } from '../model/launch.ts';
 import type { LaunchChange } from '../model/launch-owner.ts';

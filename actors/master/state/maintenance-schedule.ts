@@ -4,11 +4,11 @@
  * schedule is persisted.
  */
 import { z } from 'zod';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AgentId, FrameworkId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';

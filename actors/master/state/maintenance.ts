@@ -3,12 +3,12 @@
  * registrations; an agent's chart is initialized from them.
  */
 import { z } from 'zod';
-import type { DrainView } from '../../../protocol/cluster/cluster-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { DrainView } from '#protocol/cluster/cluster-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import { ZnodeRecords } from '../persistence/znode-records.ts';

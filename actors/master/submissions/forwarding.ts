@@ -3,7 +3,7 @@
  * copies, and the original of a copy that is older than `limits.requestDelayMs` can no longer arrive.
  * So a leader that has no such request, and has handled none meanwhile, has missed them.
  */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { Messages } from './messages.ts';
 import { countBytes, type Retained } from './retained-requests.ts';

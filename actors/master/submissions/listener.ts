@@ -7,12 +7,12 @@
  * A master that has missed requests thus retains too few equal ones, but never too many.
  */
 import { hash } from 'node:crypto';
-import { retentionMachine } from '../../../machines/scheduling/retention.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { retentionMachine } from '#machines/scheduling/retention.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Delivery, Ports, Subscription } from '../../ports/actor.ts';

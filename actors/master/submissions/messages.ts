@@ -8,7 +8,7 @@ import {
   list,
   type MessagesOf,
   optional,
-} from '../../../protocol/core/checks.ts';
+} from '#protocol/core/checks.ts';
 
 const messages = {
   /**

@@ -1,5 +1,5 @@
 /** Applies the leaders' receipts to the retained requests, each once and in order. */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Receipt } from './receipts.ts';
 import type { Answered, RetainedRequests } from './retained-requests.ts';
 import type { UnmatchedReceipts } from './unmatched-receipts.ts';

@@ -4,11 +4,11 @@
  * `/mesozoo/receipts` that are named after their first index. That znode exists once the cluster
  * has had a standby, and from then on every leader writes receipts.
  */
-import { anyText, decodeStored, list, tuple } from '../../../protocol/core/checks.ts';
-import { encodeRecord } from '../../../protocol/core/codec.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { anyText, decodeStored, list, tuple } from '#protocol/core/checks.ts';
+import { encodeRecord } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import { TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';

@@ -2,7 +2,7 @@
  * The task requests that this master has heard, minus those that have a receipt. Requests with the
  * same digest are interchangeable, so a receipt removes the oldest copy: only their number matters.
  */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import type { Receipt } from './receipts.ts';
 

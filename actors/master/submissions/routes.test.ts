@@ -1,9 +1,9 @@
 /** NATS delivers a request to the masters at different times, or to only one of them. */
 import { describe, expect, test } from 'vitest';
-import { pack } from '../../../protocol/core/codec.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { FLOW_PAUSE_MS } from '../../../simulation/checkers/publishes.ts';
-import type { Fate } from '../../../simulation/network/server.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { FLOW_PAUSE_MS } from '#simulation/checkers/publishes.ts';
+import type { Fate } from '#simulation/network/server.ts';
 import { readMessage } from './messages.ts';
 import { readDropped, start, task } from './testing/masters.ts';
 

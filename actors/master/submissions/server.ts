@@ -2,13 +2,13 @@
  * The leader's side of `mz.task.submit`: passes the retained requests to the dispatcher in the
  * order of their arrival, commits a receipt with each outcome, and then sends the answer.
  */
-import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
-import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskState } from '../../../protocol/tasks/task-states.ts';
-import type { AclEntry } from '../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { concatWriteGroups, type WriteGroup } from '../../client/system/bundled-framework.ts';
 import { systemAcl } from '../../client/system-acl.ts';
 import type { NatsDispatcher, SubmitOutcome } from '../api/nats/dispatcher.ts';

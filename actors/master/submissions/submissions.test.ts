@@ -1,10 +1,10 @@
 /** A task request that a standby retains creates one task or gets its error when the leader fails. */
 import { describe, expect, test } from 'vitest';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { decode } from '../../../protocol/core/codec.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { TaskEvent } from '../../../protocol/tasks/task-views.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskEvent } from '#protocol/tasks/task-views.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { deriveTaskId } from '../../framework/tasks/model/identity.ts';
 import { readDropped, start, task } from './testing/masters.ts';
 

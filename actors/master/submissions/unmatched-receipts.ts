@@ -3,7 +3,7 @@
  * NATS still delays it. Nothing tells the two apart, so such a receipt cancels the next equal request
  * until `limits.requestDelayMs` has passed.
  */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
 
 export const TICK_MS = 1_000;

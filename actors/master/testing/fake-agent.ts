@@ -4,25 +4,25 @@
  * that it has started.
  */
 
-import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
-import { type SingleMasterMessage, splitMasterMessage } from '../../../protocol/agents/batches.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import { type SingleMasterMessage, splitMasterMessage } from '#protocol/agents/batches.ts';
 import type {
   AgentMessageBody,
   AttemptState,
   MasterMessage,
   MasterMessages,
   StatusUpdate,
-} from '../../../protocol/agents/messages.ts';
-import type { Account } from '../../../protocol/auth/accounts.ts';
-import { pack, unpack } from '../../../protocol/core/codec.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
-import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import { findAttempt } from '../../../protocol/frameworks/latest-attempt.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
-import type { Resources, StandardResources } from '../../../protocol/resources/resources.ts';
-import type { CatalogEntry, ProxyReport } from '../../../protocol/services/catalog.ts';
-import { isFinal, type TaskReason } from '../../../protocol/tasks/task-states.ts';
+} from '#protocol/agents/messages.ts';
+import type { Account } from '#protocol/auth/accounts.ts';
+import { pack, unpack } from '#protocol/core/codec.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
+import type { AgentId, AttemptId, Epoch, MasterId } from '#protocol/core/ids.ts';
+import { findAttempt } from '#protocol/frameworks/latest-attempt.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import type { Resources, StandardResources } from '#protocol/resources/resources.ts';
+import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
+import { isFinal, type TaskReason } from '#protocol/tasks/task-states.ts';
 import type { Ports } from '../../ports/actor.ts';
 
 const subjects = createSubjects('mz');

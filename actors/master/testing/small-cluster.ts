@@ -2,15 +2,15 @@
  * Test fixture: real masters with a fake quorum and fake agents in a virtual world. Seeded runs
  * with real coords and agents are in `simulation/`.
  */
-import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
-import { decode, encode, type PayloadFormat } from '../../../protocol/core/codec.ts';
-import type { ErrorBody } from '../../../protocol/core/errors.ts';
-import type { AttemptId, MasterId, TaskId } from '../../../protocol/core/ids.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
-import type { StandardResources } from '../../../protocol/resources/resources.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-views.ts';
-import { parentPath, taskBuckets, treePaths } from '../../../protocol/znodes/paths.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import type { ErrorBody } from '#protocol/core/errors.ts';
+import type { AttemptId, MasterId, TaskId } from '#protocol/core/ids.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import type { StandardResources } from '#protocol/resources/resources.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import { parentPath, taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
 import { FakeCoord } from '../../client/testing/fake-coord.ts';
 import { Host } from '../../core/host.ts';
 import { buildAttemptId } from '../../framework/tasks/model/identity.ts';

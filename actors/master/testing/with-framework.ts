@@ -3,7 +3,7 @@
  * the role `db`.
  */
 import { expect, onTestFinished } from 'vitest';
-import type { MasterMessages } from '../../../protocol/agents/messages.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
 import type { Operation } from '../../framework/sdk/scheduler.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster } from './small-cluster.ts';

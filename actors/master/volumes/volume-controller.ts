@@ -1,22 +1,14 @@
 /** Handles the user requests `mz.volume.*`, and the same requests of services. */
 
 import type { z } from 'zod';
-import {
-  parseQualifiedName,
-  qualifyName,
-  toStoredName,
-} from '../../../protocol/auth/owned-names.ts';
-import type {
-  VolumeReplies,
-  VolumeView,
-  volumeRequests,
-} from '../../../protocol/cluster/volume-api.ts';
-import { formatVolumeName, warnIfFilling } from '../../../protocol/cluster/volume-usage.ts';
-import { isOlderMinorRelease } from '../../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
+import type { VolumeReplies, VolumeView, volumeRequests } from '#protocol/cluster/volume-api.ts';
+import { formatVolumeName, warnIfFilling } from '#protocol/cluster/volume-usage.ts';
+import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { BundledFramework } from '../../client/system/bundled-framework.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import { requireManagePermission, requirePermission } from '../../shared/auth/caller.ts';

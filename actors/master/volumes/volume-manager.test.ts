@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
-import { fromMesos } from '../../../protocol/resources/mesos-resources.ts';
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { withFramework } from '../testing/with-framework.ts';
 
 const disk = (value: number) => ({

@@ -5,16 +5,16 @@
  * must not delete user data.
  */
 
-import type { LaunchVolume, StatusUpdate } from '../../../protocol/agents/messages.ts';
-import { parseQualifiedName, qualifyName } from '../../../protocol/auth/owned-names.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Constraint } from '../../../protocol/resources/constraints.ts';
-import { getReservation, type Reservation } from '../../../protocol/resources/mesos-resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
-import { arePathsDisjoint, type NamedVolumes } from '../../../protocol/resources/volumes.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
+import type { LaunchVolume, StatusUpdate } from '#protocol/agents/messages.ts';
+import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import { getReservation, type Reservation } from '#protocol/resources/mesos-resources.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import { arePathsDisjoint, type NamedVolumes } from '#protocol/resources/volumes.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import { mayManage } from '../../shared/auth/caller.ts';

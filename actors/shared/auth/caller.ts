@@ -3,9 +3,9 @@
  * identity from the request.
  */
 
-import type { Grant, Permission } from '../../../protocol/auth/user-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { listRolePath } from '../../../protocol/resources/role-names.ts';
+import type { Grant, Permission } from '#protocol/auth/user-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { listRolePath } from '#protocol/resources/role-names.ts';
 
 export interface Caller {
   /** The user name, which becomes the owner of whatever the caller creates. */

@@ -14,10 +14,10 @@ import {
   timingSafeEqual,
 } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
-import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
-import { readKeyring, type SecretSource } from '../../../protocol/auth/keyring.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Grant } from '../../../protocol/tasks/spec/task-files.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import { readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Grant } from '#protocol/tasks/spec/task-files.ts';
 import type { Random } from '../../ports/actor.ts';
 
 export interface TaskPayload {

@@ -1,11 +1,11 @@
 /** Derives the logins of users, for the NATS servers and the HTTP APIs. */
 
-import { readKeyring, type SecretSource } from '../../../protocol/auth/keyring.ts';
-import { type Login, toLoginName } from '../../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { UserRecord } from '../../../protocol/auth/user-api.ts';
-import type { NatsLogin } from '../../../protocol/nats/nats-config.ts';
-import { rolePermissions, userPermissions } from '../../../protocol/nats/permissions.ts';
+import { readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
+import { type Login, toLoginName } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { UserRecord } from '#protocol/auth/user-api.ts';
+import type { NatsLogin } from '#protocol/nats/nats-config.ts';
+import { rolePermissions, userPermissions } from '#protocol/nats/permissions.ts';
 import { derivePassword, passwordSha256 } from './user-password.ts';
 
 type Users = ReadonlyMap<string, UserRecord>;

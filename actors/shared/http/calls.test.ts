@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { JSON_TYPE } from '../../../protocol/mesos/codec/codec.ts';
+import { JSON_TYPE } from '#protocol/mesos/codec/codec.ts';
 import { accepts } from './calls.ts';
 
 test.each([

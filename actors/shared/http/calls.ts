@@ -9,8 +9,8 @@ import {
   JSON_TYPE,
   type MediaType,
   PROTOBUF_TYPE,
-} from '../../../protocol/mesos/codec/codec.ts';
-import type { Mesos, MessageName } from '../../../protocol/mesos/messages.ts';
+} from '#protocol/mesos/codec/codec.ts';
+import type { Mesos, MessageName } from '#protocol/mesos/messages.ts';
 import type { HttpRequest, HttpResponse } from '../../ports/actor.ts';
 import { methodNotAllowed, textResponse } from './responses.ts';
 

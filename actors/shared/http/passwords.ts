@@ -1,6 +1,6 @@
 /** HTTP Basic (RFC 7617) with the principals and secrets of Mesos' credentials file. */
 import { createHash } from 'node:crypto';
-import type { Login } from '../../../protocol/auth/logins.ts';
+import type { Login } from '#protocol/auth/logins.ts';
 
 export interface Credential {
   readonly principal: string;

@@ -1,5 +1,5 @@
 /** The responses of `/health` and `/ready`. They need no password, so they carry only codes. */
-import type { Problem } from '../../../protocol/cluster/health.ts';
+import type { Problem } from '#protocol/cluster/health.ts';
 import type { HttpResponse } from '../../ports/actor.ts';
 import { emptyResponse } from './responses.ts';
 

@@ -1,6 +1,6 @@
 /** The routes through which masters and agents report on their process and host. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { parseDurationMs } from '../../../protocol/mesos/durations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { parseDurationMs } from '#protocol/mesos/durations.ts';
 import type { HttpRequest, HttpResponse, ProcessInfo } from '../../ports/actor.ts';
 import { emptyResponse, jsonResponse, methodNotAllowed, textResponse } from './responses.ts';
 import type { Route } from './routes.ts';

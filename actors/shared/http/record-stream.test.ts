@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { JSON_TYPE } from '../../../protocol/mesos/codec/codec.ts';
+import { JSON_TYPE } from '#protocol/mesos/codec/codec.ts';
 import { RecordStream } from './record-stream.ts';
 
 test('one record may have any size; a client whose other unread bytes exceed the limit is disconnected', () => {

@@ -2,10 +2,10 @@
  * A streamed response of Mesos messages in RecordIO, one record per chunk. A slow consumer is
  * disconnected.
  */
-import { limits } from '../../../protocol/core/limits.ts';
-import { encodeMessage, type MediaType } from '../../../protocol/mesos/codec/codec.ts';
-import { toRecord } from '../../../protocol/mesos/codec/recordio.ts';
-import type { Mesos, MessageName } from '../../../protocol/mesos/messages.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { encodeMessage, type MediaType } from '#protocol/mesos/codec/codec.ts';
+import { toRecord } from '#protocol/mesos/codec/recordio.ts';
+import type { Mesos, MessageName } from '#protocol/mesos/messages.ts';
 import type { HttpHead, HttpReply, HttpStream, HttpStreamHandlers } from '../../ports/actor.ts';
 
 /** `gone` is also called after a slow consumer was disconnected, but never inside `send`. */

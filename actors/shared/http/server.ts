@@ -1,9 +1,9 @@
 /** The HTTP server of a master or agent: routes each request and authenticates the caller. */
 
-import { getClaimedOwner } from '../../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { getClaimedOwner } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Http, HttpReply, HttpRequest, HttpResponse, Logger } from '../../ports/actor.ts';
 import type { MetricFamily } from '../prometheus.ts';
 import { withCommonRoutes } from './common-routes.ts';

@@ -3,9 +3,9 @@
  * process.
  */
 import { hash } from 'node:crypto';
-import type { Membership, StatusUpdate } from '../../../protocol/agents/messages.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import type { ContainerId, ContainerStatus } from '../../../protocol/tasks/spec/container-info.ts';
+import type { Membership, StatusUpdate } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { ContainerId, ContainerStatus } from '#protocol/tasks/spec/container-info.ts';
 
 interface Placed {
   readonly attemptId: AttemptId;

@@ -1,6 +1,6 @@
 /** These checks are made by the compiler: an unused `@ts-expect-error` fails the type check. */
 import { expectTypeOf, test } from 'vitest';
-import type { EndpointName } from '../../../protocol/nats/endpoints.ts';
+import type { EndpointName } from '#protocol/nats/endpoints.ts';
 import type { EndpointHandlers } from './handlers.ts';
 
 const accept = (_: EndpointHandlers<'role.remove' | 'user.remove'>) => undefined;

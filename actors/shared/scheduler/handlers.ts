@@ -1,6 +1,6 @@
 /** The handler types for the master's NATS endpoints, which protocol/nats/endpoints.ts declares. */
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import type { EndpointName, MasterReply, MasterRequest } from '../../../protocol/nats/endpoints.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { EndpointName, MasterReply, MasterRequest } from '#protocol/nats/endpoints.ts';
 import type { Caller } from '../auth/caller.ts';
 
 export interface Respond<Reply = unknown> {

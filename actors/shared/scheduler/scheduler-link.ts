@@ -1,11 +1,11 @@
 /** A framework's connection to the leading master. */
-import type { MesozooError } from '../../../protocol/core/errors.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
 import type {
   CallReply,
   CallType,
   FrameworkCallInput,
-} from '../../../protocol/frameworks/framework-api.ts';
-import type { FrameworkEvent } from '../../../protocol/frameworks/framework-events.ts';
+} from '#protocol/frameworks/framework-api.ts';
+import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
 
 type WithoutSubscription<Call> = Call extends unknown
   ? Omit<Call, 'framework_id' | 'stream_id' | 'sequence' | 'events'>

@@ -1,6 +1,6 @@
 /** Queries a server's state with ZooKeeper's four-letter words. */
 import { connect } from 'node:net';
-import { pause } from '../../../tests/cluster/harness.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import type { Server } from '../load/connection.ts';
 
 const COMMAND_TIMEOUT_MS = 2000;

@@ -1,5 +1,5 @@
 /** Starts three coords and NATS as `npm start` does, or wraps servers that are already running. */
-import { startCluster } from '../../../tests/cluster/harness.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import type { Server } from '../load/connection.ts';
 import type { Contender } from './contender.ts';
 import { waitForLeader } from './four-letter-words.ts';

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { reservePort } from '../../../tests/support/nats-server.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { ZOOKEEPER_JAR } from '../load/java-client.ts';
 import { type Contender, ZOOKEEPER } from './contender.ts';
 import { waitForLeader } from './four-letter-words.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { pause, requestJson, startCluster } from '../../../tests/cluster/harness.ts';
+import { pause, requestJson, startCluster } from '#tests/cluster/harness.ts';
 import { readOptions } from '../../options.ts';
 import { printFigures } from '../../report.ts';
 

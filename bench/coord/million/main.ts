@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pause, startCluster, type TestCluster } from '../../../tests/cluster/harness.ts';
+import { pause, startCluster, type TestCluster } from '#tests/cluster/harness.ts';
 import { Histogram } from '../../load/histogram.ts';
 import { readOptions } from '../../options.ts';
 import { type Figure, printFigures } from '../../report.ts';

@@ -1,5 +1,5 @@
 /** The schedule of faults injected while the servers are under load. */
-import { pause } from '../../../tests/cluster/harness.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import type { Contender } from '../contenders/contender.ts';
 
 const REVIVE_MS = 3000;

@@ -1,5 +1,5 @@
 /** A load that continues through server failures, counted in short time steps. */
-import { pause } from '../../../tests/cluster/harness.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import { type LoadConnection, openConnection, type Server } from '../load/connection.ts';
 import { loads } from '../load/loads.ts';
 import { generateRequests } from '../load/requests.ts';

@@ -3,19 +3,19 @@
  * no processes: existing attempts stay running, and new launches finish immediately.
  */
 
-import type { Ports, Timer } from '../../../actors/ports/actor.ts';
-import { splitMasterMessage } from '../../../protocol/agents/batches.ts';
+import type { Ports, Timer } from '#actors/ports/actor.ts';
+import { splitMasterMessage } from '#protocol/agents/batches.ts';
 import {
   type AgentMessageBody,
   type AttemptReport,
   type AttemptState,
   type MasterMessage,
   readLeaderAnnouncement,
-} from '../../../protocol/agents/messages.ts';
-import { pack, unpack } from '../../../protocol/core/codec.ts';
-import { formatVersions } from '../../../protocol/core/formats.ts';
-import type { AgentId, AttemptId, Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
+} from '#protocol/agents/messages.ts';
+import { pack, unpack } from '#protocol/core/codec.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
+import type { AgentId, AttemptId, Epoch, MasterId } from '#protocol/core/ids.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import { RESOURCES } from './records.ts';
 
 /** Exponential backoff, as in real agents. */

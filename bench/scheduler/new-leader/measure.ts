@@ -4,15 +4,15 @@
  * all agents.
  */
 
-import type { CoordClient } from '../../../actors/client/contract.ts';
-import { watchLeader } from '../../../actors/client/recipes/election.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
-import type { Epoch, MasterId } from '../../../protocol/core/ids.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
-import { connectRole } from '../../../runtime/nats/role-connection.ts';
-import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
-import { openTreeSession } from '../../../supervisor/nats/tree-session.ts';
-import { pause, startCluster } from '../../../tests/cluster/harness.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import { watchLeader } from '#actors/client/recipes/election.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import type { Epoch, MasterId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { connectRole } from '#runtime/nats/role-connection.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { openTreeSession } from '#supervisor/nats/tree-session.ts';
+import { pause, startCluster } from '#tests/cluster/harness.ts';
 import { cpuTimeMs } from '../../load/cpu-time.ts';
 import { runTaskLoad } from '../../load/task-load.ts';
 import { EmulatedAgents } from './agents.ts';

@@ -1,16 +1,16 @@
 /** Builds the znode records that a master would write for running tasks. */
 
-import type { WriteGroup } from '../../../actors/client/system/bundled-framework.ts';
-import { systemAcl } from '../../../actors/client/system-acl.ts';
-import { taskChart } from '../../../actors/framework/tasks/model/chart.ts';
-import { buildAttemptId } from '../../../actors/framework/tasks/model/identity.ts';
-import type { Task } from '../../../actors/framework/tasks/model/task.ts';
-import { buildWrites, encodeTaskState } from '../../../actors/framework/tasks/model/task-codec.ts';
-import type { LaunchRecordFields } from '../../../actors/master/bundled/launch-record.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { AgentId, AttemptId, TaskId } from '../../../protocol/core/ids.ts';
-import type { Resources } from '../../../protocol/resources/resources.ts';
-import { submitRequest } from '../../../protocol/tasks/task-request.ts';
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { systemAcl } from '#actors/client/system-acl.ts';
+import { taskChart } from '#actors/framework/tasks/model/chart.ts';
+import { buildAttemptId } from '#actors/framework/tasks/model/identity.ts';
+import type { Task } from '#actors/framework/tasks/model/task.ts';
+import { buildWrites, encodeTaskState } from '#actors/framework/tasks/model/task-codec.ts';
+import type { LaunchRecordFields } from '#actors/master/bundled/launch-record.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import { submitRequest } from '#protocol/tasks/task-request.ts';
 
 export const RESOURCES: Resources = { cpus: 1, mem: 1024, disk: 0, gpus: 0, ports: [] };
 const REQUEST = submitRequest.parse({

@@ -2,9 +2,9 @@
  * Writes the running tasks of a large cluster directly to the tree, bypassing the leading master.
  */
 
-import type { CoordClient } from '../../../actors/client/contract.ts';
-import type { WriteGroup } from '../../../actors/client/system/bundled-framework.ts';
-import type { AgentId, AttemptId } from '../../../protocol/core/ids.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import { buildAgentId, buildRunningTask } from './records.ts';
 
 const TASKS_PER_MULTI = 200;

@@ -1,7 +1,7 @@
 /** xargs and GNU parallel, which run commands concurrently on one host and persist nothing. */
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { unpack } from '../../../tests/prerequisites/debian.ts';
+import { unpack } from '#tests/prerequisites/debian.ts';
 import type { StartContender } from './contender.ts';
 import { runProgram } from './run-command.ts';
 

@@ -2,7 +2,7 @@
  * Runs the `npm start` cluster: NATS, three coords, two masters and one agent, with all state on
  * disk.
  */
-import { startCluster } from '../../../tests/cluster/harness.ts';
+import { startCluster } from '#tests/cluster/harness.ts';
 import { runTaskLoad } from '../../load/task-load.ts';
 import type { StartContender } from './contender.ts';
 import { runCommand } from './run-command.ts';

@@ -1,6 +1,6 @@
 /** Runs Debian's Slurm on one node, without scheduling delays or accounting. */
-import { pause } from '../../../tests/cluster/harness.ts';
-import { startRealSlurm } from '../../../tests/support/slurm/real-slurm.ts';
+import { pause } from '#tests/cluster/harness.ts';
+import { startRealSlurm } from '#tests/support/slurm/real-slurm.ts';
 import type { StartContender } from './contender.ts';
 import { runProgram } from './run-command.ts';
 

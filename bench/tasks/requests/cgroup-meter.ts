@@ -4,9 +4,9 @@
  */
 import { mkdtempSync, readFileSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { listCgroupTree } from '../../../runtime/agent/cgroups/files.ts';
-import { parseHierarchies } from '../../../runtime/agent/cgroups/mounts.ts';
-import { pause } from '../../../tests/cluster/harness.ts';
+import { listCgroupTree } from '#runtime/agent/cgroups/files.ts';
+import { parseHierarchies } from '#runtime/agent/cgroups/mounts.ts';
+import { pause } from '#tests/cluster/harness.ts';
 
 export class CgroupMeter {
   private readonly directory: string;

@@ -4,10 +4,10 @@
  * object of further figures.
  */
 import { once } from 'node:events';
-import type { Login } from '../../../protocol/auth/logins.ts';
-import { decode } from '../../../protocol/core/codec.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { TaskEvent } from '../../../protocol/tasks/task-views.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskEvent } from '#protocol/tasks/task-views.ts';
 import { connectLoad } from '../../load/task-load.ts';
 import { loads } from './loads.ts';
 

@@ -1,8 +1,8 @@
 /** `mesozoo audit`: prints the audit log. */
 import type { Command } from 'commander';
-import type { AuditEntry, UserReplies } from '../../../protocol/auth/user-api.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { AuditEntry, UserReplies } from '#protocol/auth/user-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { parseCount } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

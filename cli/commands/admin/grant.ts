@@ -1,7 +1,7 @@
 /** `mesozoo grant` and `mesozoo revoke`: manage the permissions of users and groups. */
 import type { Command } from 'commander';
-import type { Grant, UserReplies } from '../../../protocol/auth/user-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Grant, UserReplies } from '#protocol/auth/user-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

@@ -5,9 +5,9 @@ import {
   type PolicySetting,
   policyNames,
   policyRequests,
-} from '../../../protocol/cluster/role-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { formatDuration } from '../../../protocol/core/format.ts';
+} from '#protocol/cluster/role-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatDuration } from '#protocol/core/format.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

@@ -1,6 +1,6 @@
 /** Requests, output and usage errors of `mesozoo role` and `mesozoo policy`. */
 import { describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 
 const view = (role: string, settings: object = {}, more: object = {}) => ({

@@ -6,8 +6,8 @@ import {
   type RoleReplies,
   type RoleView,
   roleSettingFields,
-} from '../../../protocol/cluster/role-api.ts';
-import { formatMebibytes } from '../../../protocol/core/format.ts';
+} from '#protocol/cluster/role-api.ts';
+import { formatMebibytes } from '#protocol/core/format.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { listRoles } from '../../core/role-lookup.ts';

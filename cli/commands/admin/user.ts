@@ -1,13 +1,13 @@
 /** `mesozoo user add|rm|ls|password|nats-config`: manages the users of the cluster. */
 import { type Command, Option } from 'commander';
-import { toLoginName } from '../../../protocol/auth/logins.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { UserReplies, UserView } from '../../../protocol/auth/user-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { formatStandaloneNatsConfig, type NatsLogin } from '../../../protocol/nats/nats-config.ts';
-import { userPermissions } from '../../../protocol/nats/permissions.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { toLoginName } from '#protocol/auth/logins.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { UserReplies, UserView } from '#protocol/auth/user-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { formatStandaloneNatsConfig, type NatsLogin } from '#protocol/nats/nats-config.ts';
+import { userPermissions } from '#protocol/nats/permissions.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { collectList } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

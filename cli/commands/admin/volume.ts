@@ -4,11 +4,11 @@
  */
 
 import type { Command } from 'commander';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { VolumeReplies, VolumeView } from '../../../protocol/cluster/volume-api.ts';
-import { formatMebibytes } from '../../../protocol/core/format.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { VolumeReplies, VolumeView } from '#protocol/cluster/volume-api.ts';
+import { formatMebibytes } from '#protocol/core/format.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
 import { parseSizeOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

@@ -3,13 +3,13 @@
  * in as that user.
  */
 import { type Command, Option } from 'commander';
-import type { Login } from '../../../protocol/auth/logins.ts';
-import { getInboxPrefix } from '../../../protocol/auth/owners.ts';
-import type { UserReplies } from '../../../protocol/auth/user-api.ts';
-import type { HostReplies } from '../../../protocol/cluster/host-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { encodeCaData } from '../../../runtime/net/tls/ca-data.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { getInboxPrefix } from '#protocol/auth/owners.ts';
+import type { UserReplies } from '#protocol/auth/user-api.ts';
+import type { HostReplies } from '#protocol/cluster/host-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
+import { encodeCaData } from '#runtime/net/tls/ca-data.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions, resolveClusterOptions } from '../../core/options.ts';

@@ -1,6 +1,6 @@
 /** Requests, output and usage errors of `mesozoo agent`. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 
 const resources = { cpus: 4, mem: 8192, disk: 0, gpus: 0, ports: [] };

@@ -1,10 +1,10 @@
 /** `mesozoo agent ls|drain|undrain|unreserve|gone`: lists agents and takes them out of service. */
 
 import type { Command } from 'commander';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { AgentEntry, AgentLosses, AgentReplies } from '../../../protocol/cluster/agent-api.ts';
-import { formatVolumeName } from '../../../protocol/cluster/volume-usage.ts';
-import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { AgentEntry, AgentLosses, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import { formatVolumeName } from '#protocol/cluster/volume-usage.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { findAgent, listAgents } from '../../core/agent-lookup.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';

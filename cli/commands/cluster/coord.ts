@@ -3,21 +3,17 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import { findQuorumProblems } from '../../../protocol/cluster/health.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { resolveDataDirectory } from '../../../supervisor/config/options.ts';
+import { findQuorumProblems } from '#protocol/cluster/health.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { resolveDataDirectory } from '#supervisor/config/options.ts';
 import {
   addLocalCoord,
   addServer,
   type MembershipChange,
   removeCoord,
-} from '../../../supervisor/coords/change.ts';
-import { findLocalCluster, type LocalCluster } from '../../../supervisor/coords/local.ts';
-import {
-  type CoordStatus,
-  fetchCoordStatuses,
-  queryCoords,
-} from '../../../supervisor/coords/members.ts';
+} from '#supervisor/coords/change.ts';
+import { findLocalCluster, type LocalCluster } from '#supervisor/coords/local.ts';
+import { type CoordStatus, fetchCoordStatuses, queryCoords } from '#supervisor/coords/members.ts';
 import { DEFAULT_URL } from '../../core/config/address.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

@@ -1,13 +1,13 @@
 /** `mesozoo events [TASK]`: streams task state changes. */
 
 import type { Command } from 'commander';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { formatHealth } from '../../../protocol/tasks/check-results.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatTaskLabel, formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatHealth } from '#protocol/tasks/check-results.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { HostView } from '../../../protocol/cluster/host-api.ts';
+import type { HostView } from '#protocol/cluster/host-api.ts';
 import { findHostWarnings } from './host.ts';
 
 const host = (name: string, coords: number[], masters: number): HostView => ({

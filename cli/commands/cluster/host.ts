@@ -1,10 +1,10 @@
 /** `mesozoo host ls|invite`: lists the hosts, and creates a join command for a new one. */
 
 import type { Command } from 'commander';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { HostReplies, HostView } from '../../../protocol/cluster/host-api.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { RequestOptions } from '../../../runtime/nats/client-connection.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { HostReplies, HostView } from '#protocol/cluster/host-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { RequestOptions } from '#runtime/nats/client-connection.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

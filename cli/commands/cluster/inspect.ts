@@ -8,10 +8,10 @@ import {
   actorKinds,
   type InspectionTarget,
   parseInspectionTarget,
-} from '../../../protocol/cluster/inspection-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { didYouMean } from '../../../runtime/basics/suggest.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+} from '#protocol/cluster/inspection-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { didYouMean } from '#runtime/basics/suggest.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { isOperator } from '../../core/permissions.ts';

@@ -2,12 +2,12 @@
 
 import type { Command } from 'commander';
 import type { z } from 'zod';
-import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
-import { parseJoinToken } from '../../../protocol/cluster/join-token.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { parseUpOptions, resolveDataDirectory } from '../../../supervisor/config/options.ts';
-import { isAlive } from '../../../supervisor/core/process-identity.ts';
-import { enroll } from '../../../supervisor/hosts/join/enroll.ts';
+import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
+import { parseJoinToken } from '#protocol/cluster/join-token.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
+import { isAlive } from '#supervisor/core/process-identity.ts';
+import { enroll } from '#supervisor/hosts/join/enroll.ts';
 import { resolveConfigPath } from '../../core/config/config-file.ts';
 import { clientContexts } from '../../up/client-contexts.ts';
 import { addHostOptions, createStdoutTerminal, runUp } from '../../up/commands.ts';

@@ -5,14 +5,14 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { HostView } from '../../../protocol/cluster/host-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { stopCluster } from '../../../supervisor/children/stop-cluster.ts';
-import type { DataDirectory } from '../../../supervisor/config/data-directory.ts';
-import { resolveDataDirectory } from '../../../supervisor/config/options.ts';
-import { JoinApiClient } from '../../../supervisor/hosts/join/client.ts';
-import { cleanUpAfterLeave } from '../../../supervisor/hosts/leave-cleanup.ts';
-import { readEnrollment } from '../../../supervisor/hosts/model/enrollment.ts';
+import type { HostView } from '#protocol/cluster/host-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { stopCluster } from '#supervisor/children/stop-cluster.ts';
+import type { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { resolveDataDirectory } from '#supervisor/config/options.ts';
+import { JoinApiClient } from '#supervisor/hosts/join/client.ts';
+import { cleanUpAfterLeave } from '#supervisor/hosts/leave-cleanup.ts';
+import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

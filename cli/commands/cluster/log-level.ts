@@ -4,10 +4,10 @@
  */
 
 import type { Command } from 'commander';
-import { type LogLevelReply, logLevelRequest } from '../../../protocol/cluster/log-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { formatDuration } from '../../../protocol/core/format.ts';
-import { toValidationError } from '../../../protocol/core/validation.ts';
+import { type LogLevelReply, logLevelRequest } from '#protocol/cluster/log-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatDuration } from '#protocol/core/format.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

@@ -4,9 +4,9 @@
  */
 
 import { type Command, createOption } from 'commander';
-import type { Metrics, Ratios, RatiosOverTime } from '../../../protocol/cluster/cluster-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { formatDuration } from '../../../protocol/core/format.ts';
+import type { Metrics, Ratios, RatiosOverTime } from '#protocol/cluster/cluster-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatDuration } from '#protocol/core/format.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';

@@ -1,9 +1,9 @@
 /** Sends `mz.log.level`, to which each coord, master and agent replies even without a quorum. */
-import type { LogLevelReply, LogLevelRequest } from '../../../protocol/cluster/log-api.ts';
-import { decode, encode } from '../../../protocol/core/codec.ts';
-import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
-import { ANY_HOST, hostWritableInbox } from '../../../protocol/nats/subjects.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { LogLevelReply, LogLevelRequest } from '#protocol/cluster/log-api.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import { ANY_HOST, hostWritableInbox } from '#protocol/nats/subjects.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 const FIRST_REPLY_MS = 5000;
 /** The number of responders is unknown, so collecting stops after this long without a reply. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 import { sampleMetrics } from '../../testing/metrics.ts';
 

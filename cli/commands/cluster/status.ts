@@ -1,13 +1,13 @@
 /** `mesozoo status`: masters, coords, agents, frameworks, tasks and metrics. */
 
 import type { Command } from 'commander';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { deriveAgentState } from '../../../protocol/cluster/agent-api.ts';
-import type { ClusterState, Metrics } from '../../../protocol/cluster/cluster-api.ts';
-import { type CoordReport, listSilentCoords } from '../../../protocol/cluster/health.ts';
-import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
-import type { ServiceSummary } from '../../../protocol/services/service-views.ts';
-import { taskStates } from '../../../protocol/tasks/task-states.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { deriveAgentState } from '#protocol/cluster/agent-api.ts';
+import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
+import { type CoordReport, listSilentCoords } from '#protocol/cluster/health.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import type { ServiceSummary } from '#protocol/services/service-views.ts';
+import { taskStates } from '#protocol/tasks/task-states.ts';
 import {
   type AssessedStatus,
   describePendingFinalization,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster, FakeTerminal } from '../../testing/fake-cluster.ts';
 import { untilTrue } from '../../testing/until.ts';
 import { metrics, state, tasks } from '../../top/testing/samples.ts';

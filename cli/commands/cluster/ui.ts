@@ -1,8 +1,8 @@
 /** `mesozoo ui`: prints the URL of the web UI, including the caller's login. */
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { formatWebUiUrl } from '../../../supervisor/logins/login-files.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatWebUiUrl } from '#supervisor/logins/login-files.ts';
 import { readMasters } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

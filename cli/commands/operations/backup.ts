@@ -3,21 +3,17 @@
 import { accessSync, constants, mkdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { type Manifest, readBackup } from '../../../supervisor/backup/backup-file.ts';
-import { ComposeVolumes, resolveClusterData } from '../../../supervisor/backup/compose-volumes.ts';
-import { withFileErrors } from '../../../supervisor/backup/file-errors.ts';
-import { assertOwnAccount } from '../../../supervisor/backup/new-quorum.ts';
-import { readPassphrase } from '../../../supervisor/backup/passphrase.ts';
-import {
-  chooseSecrets,
-  restoreBackup,
-  type SecretSources,
-} from '../../../supervisor/backup/restore.ts';
-import { saveBackup } from '../../../supervisor/backup/save.ts';
-import { readSchedule, SCHEDULE_FILE } from '../../../supervisor/backup/schedule.ts';
-import { parseUpOptions } from '../../../supervisor/config/options.ts';
-import { formatPath } from '../../../supervisor/core/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { type Manifest, readBackup } from '#supervisor/backup/backup-file.ts';
+import { ComposeVolumes, resolveClusterData } from '#supervisor/backup/compose-volumes.ts';
+import { withFileErrors } from '#supervisor/backup/file-errors.ts';
+import { assertOwnAccount } from '#supervisor/backup/new-quorum.ts';
+import { readPassphrase } from '#supervisor/backup/passphrase.ts';
+import { chooseSecrets, restoreBackup, type SecretSources } from '#supervisor/backup/restore.ts';
+import { saveBackup } from '#supervisor/backup/save.ts';
+import { readSchedule, SCHEDULE_FILE } from '#supervisor/backup/schedule.ts';
+import { parseUpOptions } from '#supervisor/config/options.ts';
+import { formatPath } from '#supervisor/core/paths.ts';
 import { parseCount, parseSecondsOption } from '../../core/arguments.ts';
 import type { Platform } from '../../core/context.ts';
 import type { CommandDeps } from '../../core/run-command.ts';

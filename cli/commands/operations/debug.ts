@@ -1,7 +1,7 @@
 /** `mesozoo debug [FILE]`: writes a support bundle. */
 import type { Command } from 'commander';
-import { formatFileTime } from '../../../supervisor/config/replacement.ts';
-import { writeBundle } from '../../../supervisor/diagnostics/bundle.ts';
+import { formatFileTime } from '#supervisor/config/replacement.ts';
+import { writeBundle } from '#supervisor/diagnostics/bundle.ts';
 import { getOption } from '../../core/options.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
 import { addDiagnosisOptions, diagnose } from './diagnosis.ts';

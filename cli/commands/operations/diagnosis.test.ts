@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
-import { version } from '../../../runtime/process/version.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { version } from '#runtime/process/version.ts';
 import { type ClusterReport, checkCluster } from './diagnosis.ts';
 
 test('doctor reports failures, other versions, failing logs and wrong clocks', () => {

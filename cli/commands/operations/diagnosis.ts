@@ -1,12 +1,12 @@
 /** What `mesozoo doctor` prints and `mesozoo debug` saves: the checks of this host and its cluster. */
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
-import { formatDuration } from '../../../protocol/core/format.ts';
-import { readServers } from '../../../runtime/nats/servers.ts';
-import { version } from '../../../runtime/process/version.ts';
-import { findChildren } from '../../../supervisor/children/orphans.ts';
-import type { DataDirectory } from '../../../supervisor/config/data-directory.ts';
-import { parseUpOptions, resolveDataDirectory } from '../../../supervisor/config/options.ts';
+import { formatDuration } from '#protocol/core/format.ts';
+import { readServers } from '#runtime/nats/servers.ts';
+import { version } from '#runtime/process/version.ts';
+import { findChildren } from '#supervisor/children/orphans.ts';
+import type { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
 import {
   collectFindings,
   error,
@@ -14,8 +14,8 @@ import {
   ok,
   type Verdicts,
   warning,
-} from '../../../supervisor/diagnostics/finding.ts';
-import { CLOCK_TOLERANCE_MS, checkHost } from '../../../supervisor/diagnostics/host-checks.ts';
+} from '#supervisor/diagnostics/finding.ts';
+import { CLOCK_TOLERANCE_MS, checkHost } from '#supervisor/diagnostics/host-checks.ts';
 import {
   type AssessedStatus,
   describePendingFinalization,

@@ -1,8 +1,8 @@
 /** `mesozoo recover`: rebuilds a quorum from the coords of this host. */
 import type { Command } from 'commander';
-import { ComposeVolumes, resolveClusterData } from '../../../supervisor/backup/compose-volumes.ts';
-import { type RecoveryPlan, recoverQuorum } from '../../../supervisor/backup/recover.ts';
-import { formatPath } from '../../../supervisor/core/paths.ts';
+import { ComposeVolumes, resolveClusterData } from '#supervisor/backup/compose-volumes.ts';
+import { type RecoveryPlan, recoverQuorum } from '#supervisor/backup/recover.ts';
+import { formatPath } from '#supervisor/core/paths.ts';
 import { confirm } from '../../core/confirm.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import type { CommandDeps } from '../../core/run-command.ts';

@@ -1,8 +1,8 @@
 /** `mesozoo rotate`: replaces the secrets and CAs. The cluster does the work; the command watches. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
-import type { RotationView } from '../../../protocol/cluster/host-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { RotationView } from '#protocol/cluster/host-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

@@ -1,27 +1,21 @@
 /** `mesozoo upgrade …`: moves all hosts to another release, one at a time. */
 
 import type { Command } from 'commander';
-import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
-import { listSilentCoords } from '../../../protocol/cluster/health.ts';
-import {
-  isOlderMinorRelease,
-  LATEST_CLUSTER_VERSION,
-} from '../../../protocol/core/cluster-version.ts';
-import { listIncompatibleFormats } from '../../../protocol/core/formats.ts';
-import { ComposeVolumes, resolveClusterData } from '../../../supervisor/backup/compose-volumes.ts';
-import { assertOwnAccount } from '../../../supervisor/backup/new-quorum.ts';
-import { queryCoords } from '../../../supervisor/coords/members.ts';
-import { describeUpgrade } from '../../../supervisor/hosts/model/upgrade-record.ts';
-import {
-  type ClusterUpgrader,
-  withUpgrader,
-} from '../../../supervisor/upgrade/cluster-upgrader.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { listSilentCoords } from '#protocol/cluster/health.ts';
+import { isOlderMinorRelease, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { listIncompatibleFormats } from '#protocol/core/formats.ts';
+import { ComposeVolumes, resolveClusterData } from '#supervisor/backup/compose-volumes.ts';
+import { assertOwnAccount } from '#supervisor/backup/new-quorum.ts';
+import { queryCoords } from '#supervisor/coords/members.ts';
+import { describeUpgrade } from '#supervisor/hosts/model/upgrade-record.ts';
+import { type ClusterUpgrader, withUpgrader } from '#supervisor/upgrade/cluster-upgrader.ts';
 import {
   finalizeUpgrade,
   type ProcessRelease,
   rollBackUpgrade,
   upgradeCluster,
-} from '../../../supervisor/upgrade/upgrade.ts';
+} from '#supervisor/upgrade/upgrade.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import { listProcessReleases, readMasters } from '../../core/cluster-status.ts';
 import type { CommandDeps } from '../../core/run-command.ts';

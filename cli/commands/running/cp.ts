@@ -6,11 +6,11 @@
 import { statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import { toFileError } from '../../../runtime/agent/file-readers/file-errors.ts';
-import { readChunks } from '../../../runtime/agent/task-files/client.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
+import { readChunks } from '#runtime/agent/task-files/client.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

@@ -1,6 +1,6 @@
 /** `mesozoo exec [-it] TASK -- COMMAND…`: runs an additional command inside a running task. */
 import type { Command } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { createEnvParser, parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

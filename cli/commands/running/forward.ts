@@ -1,7 +1,7 @@
 /** `mesozoo forward TASK PORT`: forwards local ports to a task. */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import { formatTaskLabel } from '../../../protocol/tasks/text/task-label.ts';
+import { formatTaskLabel } from '#protocol/tasks/text/task-label.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

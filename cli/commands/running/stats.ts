@@ -4,15 +4,15 @@
  */
 
 import type { Command } from 'commander';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { formatHealth } from '../../../protocol/tasks/check-results.ts';
-import type { TaskStats } from '../../../protocol/tasks/exec-api.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
-import { isFinal, taskStates } from '../../../protocol/tasks/task-states.ts';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { formatHealth } from '#protocol/tasks/check-results.ts';
+import type { TaskStats } from '#protocol/tasks/exec-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';

@@ -4,12 +4,9 @@ import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type {
-  ConfigChangeReply,
-  ConfigVersionView,
-} from '../../../protocol/services/config-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ConfigChangeReply, ConfigVersionView } from '#protocol/services/config-api.ts';
 import { parseCount } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import type { CommandDeps } from '../../core/run-command.ts';

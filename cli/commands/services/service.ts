@@ -1,9 +1,9 @@
 /** `mesozoo service …`: deploys and manages long-running services. */
 import { randomUUID } from 'node:crypto';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { InstanceCount } from '../../../protocol/services/service-spec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import { parseCount } from '../../core/arguments.ts';
 import type { Context, Platform } from '../../core/context.ts';
 import { addClusterOptions } from '../../core/options.ts';

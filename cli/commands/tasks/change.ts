@@ -3,8 +3,8 @@
  * tasks.
  */
 import type { Command } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import {
   parseCount,
   parseInteger,

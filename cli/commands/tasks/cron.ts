@@ -2,10 +2,10 @@
 
 import { parse } from 'node:path';
 import { Command, Option } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { CronReplies, ScheduleInput, ScheduleView } from '../../../protocol/tasks/cron-api.ts';
-import { deriveTaskName } from '../../../protocol/tasks/text/parse-values.ts';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { CronReplies, ScheduleInput, ScheduleView } from '#protocol/tasks/cron-api.ts';
+import { deriveTaskName } from '#protocol/tasks/text/parse-values.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { abbreviateTaskIds } from '../../core/abbreviate.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

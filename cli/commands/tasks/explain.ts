@@ -1,15 +1,12 @@
 /** `mesozoo explain TASK`: explains a task's state and what it is waiting for. */
 
 import type { Command } from 'commander';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { ExplainReply, PlanReply, TaskView } from '../../../protocol/tasks/task-views.ts';
-import { replaceIds, replaceIdsInExplanation } from '../../../protocol/tasks/text/abbreviate.ts';
-import {
-  type Explanation,
-  formatExplanation,
-} from '../../../protocol/tasks/text/format-explanation.ts';
-import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { ExplainReply, PlanReply, TaskView } from '#protocol/tasks/task-views.ts';
+import { replaceIds, replaceIdsInExplanation } from '#protocol/tasks/text/abbreviate.ts';
+import { type Explanation, formatExplanation } from '#protocol/tasks/text/format-explanation.ts';
+import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { abbreviateIds, lookUpTasks } from '../../core/abbreviate.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';

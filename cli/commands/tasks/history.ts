@@ -3,8 +3,8 @@
  */
 
 import type { Command } from 'commander';
-import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
-import type { HistoryView } from '../../../protocol/tasks/history-api.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import type { HistoryView } from '#protocol/tasks/history-api.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';

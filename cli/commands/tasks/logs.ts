@@ -1,11 +1,11 @@
 /** `mesozoo logs [-f] TASK`: prints or follows a task's output. */
 
 import { type Command, Option } from 'commander';
-import type { MesozooError } from '../../../protocol/core/errors.ts';
-import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { abbreviateIds, abbreviateTaskIds } from '../../core/abbreviate.ts';
 import { collectStates, parseCount, parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
 
 describe('ps', () => {

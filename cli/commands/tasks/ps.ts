@@ -2,17 +2,17 @@
 
 import type { Command } from 'commander';
 import { Option } from 'commander';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { formatDuration, formatMebibytes } from '../../../protocol/core/format.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { formatHealth } from '../../../protocol/tasks/check-results.ts';
-import { isFinal, type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView, Used } from '../../../protocol/tasks/task-views.ts';
-import { formatExpectedStart } from '../../../protocol/tasks/text/format-explanation.ts';
-import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
-import { formatTaskName, formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { formatHealth } from '#protocol/tasks/check-results.ts';
+import { isFinal, type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
+import type { TaskView, Used } from '#protocol/tasks/task-views.ts';
+import { formatExpectedStart } from '#protocol/tasks/text/format-explanation.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
+import { formatTaskName, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findAgent, listAgents, matchAgents } from '../../core/agent-lookup.ts';
 import { collectStates, parseCount } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';

@@ -1,7 +1,7 @@
 /** `mesozoo submit -f JOB`: submits the tasks of a job file, and follows them. */
 
 import type { Command } from 'commander';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
 import { untilTrue } from '../../testing/until.ts';
 

@@ -3,17 +3,13 @@
  */
 
 import { type Command, Option } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import {
-  MPI_ADVICE,
-  needsMpiGuard,
-  OPEN_MPI_GUARD_EXIT_CODE,
-} from '../../../protocol/tasks/spec/mpi.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import type { PlanReply } from '../../../protocol/tasks/task-views.ts';
-import { deriveTaskName } from '../../../protocol/tasks/text/parse-values.ts';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { MPI_ADVICE, needsMpiGuard, OPEN_MPI_GUARD_EXIT_CODE } from '#protocol/tasks/spec/mpi.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { PlanReply } from '#protocol/tasks/task-views.ts';
+import { deriveTaskName } from '#protocol/tasks/text/parse-values.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import {
   createEnvParser,
   parseCount,

@@ -1,15 +1,10 @@
 /** `mesozoo usage`: reports the resource usage of ended tasks, per user and period. */
 
 import { type Command, Option } from 'commander';
-import { formatDuration } from '../../../protocol/core/format.ts';
-import {
-  addUsageRecords,
-  DAY_MS,
-  type Usage,
-  type UsageRow,
-} from '../../../protocol/tasks/history-api.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { formatDuration } from '#protocol/core/format.ts';
+import { addUsageRecords, DAY_MS, type Usage, type UsageRow } from '#protocol/tasks/history-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
 
 async function awaited(word: string, listed: TaskView[], others: TaskView[] = []) {

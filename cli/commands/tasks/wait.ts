@@ -1,14 +1,14 @@
 /** `mesozoo wait TASK…`: waits for tasks to end, and reports their result in its exit code. */
 
 import type { Command } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

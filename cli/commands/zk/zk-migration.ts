@@ -1,7 +1,7 @@
 /** `mesozoo zk import`, `export` and `diff`. Each loads its code only when it runs. */
 import { basename } from 'node:path';
 import type { Command } from 'commander';
-import type { Summary } from '../../../supervisor/migration/zookeeper-state.ts';
+import type { Summary } from '#supervisor/migration/zookeeper-state.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
 
@@ -50,9 +50,9 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
     .option('--dry-run', 'check everything, and change nothing')
     .action(async (directory: string, options, command: Command) => {
       const { parseUpOptions, resolveDataDirectory } = await import(
-        '../../../supervisor/config/options.ts'
+        '#supervisor/config/options.ts'
       );
-      const { importZooKeeper } = await import('../../../supervisor/migration/import.ts');
+      const { importZooKeeper } = await import('#supervisor/migration/import.ts');
       const { coords } = parseUpOptions({ coords: options.coords });
       const settings = { ...options, coords, warn, onProgress };
       const result = await importZooKeeper(
@@ -73,8 +73,8 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
   )
     .option(...DATA)
     .action(async (directory: string, options, command: Command) => {
-      const { resolveDataDirectory } = await import('../../../supervisor/config/options.ts');
-      const { exportZooKeeper } = await import('../../../supervisor/migration/export.ts');
+      const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
+      const { exportZooKeeper } = await import('#supervisor/migration/export.ts');
       const result = await exportZooKeeper(resolveDataDirectory(options), directory, warn);
       if (result.hasTtls)
         warn('set extendedTypesEnabled=true in zoo.cfg, or ZooKeeper deletes the TTL znodes');
@@ -95,7 +95,7 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
     .option('--auth <user:password>', 'authenticate with the digest scheme (repeatable)', append)
     .option('--ignore-stat', 'compare only data and ACLs')
     .action(async (server: string, other: string, options, command: Command) => {
-      const { diffServers } = await import('../../../supervisor/migration/diff.ts');
+      const { diffServers } = await import('#supervisor/migration/diff.ts');
       const result = await diffServers([server, other], options);
       const { znodes, differences } = result;
       print(command, result, [

@@ -1,9 +1,9 @@
 /** The `zk` subcommands that need a session: holding an ephemeral znode, and watching a path. */
 
-import type { FollowResult } from '../../../actors/client/contract.ts';
-import { type CoordSession, connect } from '../../../actors/client/session/async.ts';
-import { toJsonData } from '../../../protocol/core/codec.ts';
-import type { ZnodeRequest } from '../../../protocol/znodes/znode-api.ts';
+import type { FollowResult } from '#actors/client/contract.ts';
+import { type CoordSession, connect } from '#actors/client/session/async.ts';
+import { toJsonData } from '#protocol/core/codec.ts';
+import type { ZnodeRequest } from '#protocol/znodes/znode-api.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { formatLocalClock } from '../../format/times.ts';

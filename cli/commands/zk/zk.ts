@@ -1,14 +1,14 @@
 /** `mesozoo zk …`: reads and changes znodes, like ZooKeeper's own command line. */
 
 import type { Command } from 'commander';
-import { toJsonData } from '../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { toJsonData } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type {
   StatBody,
   ZnodeReplies,
   ZnodeRequest,
   ZnodeRequestName,
-} from '../../../protocol/znodes/znode-api.ts';
+} from '#protocol/znodes/znode-api.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { readStartTime } from '../../../supervisor/core/process-identity.ts';
+import { readStartTime } from '#supervisor/core/process-identity.ts';
 import { DEFAULT_URL, resolveAddress } from './address.ts';
 
 let home: string;

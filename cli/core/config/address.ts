@@ -6,16 +6,16 @@
  */
 
 import { accessSync, constants } from 'node:fs';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { ClusterAddress } from '../../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { ClusterAddress } from '#runtime/nats/client-connection.ts';
 import {
   CLUSTER_NAME,
   CLUSTER_NAME_EXPECTED,
   DEFAULT_CLUSTER,
-} from '../../../runtime/nats/cluster-name.ts';
-import { type Credentials, readServers, type TlsFiles } from '../../../runtime/nats/servers.ts';
-import { readCaFromEnv } from '../../../runtime/net/tls/ca-data.ts';
-import { DEFAULT_DATA_DIRECTORY } from '../../../supervisor/core/paths.ts';
+} from '#runtime/nats/cluster-name.ts';
+import { type Credentials, readServers, type TlsFiles } from '#runtime/nats/servers.ts';
+import { readCaFromEnv } from '#runtime/net/tls/ca-data.ts';
+import { DEFAULT_DATA_DIRECTORY } from '#supervisor/core/paths.ts';
 import {
   hasSecrets,
   isAccessibleToOthers,

@@ -5,10 +5,10 @@
  */
 import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { getHomeDirectory } from '../../../runtime/auth/current-account.ts';
-import { didYouMean } from '../../../runtime/basics/suggest.ts';
-import { replaceFileSync } from '../../../runtime/storage/blocking-files.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { didYouMean } from '#runtime/basics/suggest.ts';
+import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,8 +1,8 @@
 /** The schema of the configuration file, and its validation errors. */
 import { z } from 'zod';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { didYouMean } from '../../../runtime/basics/suggest.ts';
-import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED } from '../../../runtime/nats/cluster-name.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { didYouMean } from '#runtime/basics/suggest.ts';
+import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED } from '#runtime/nats/cluster-name.ts';
 
 const text = z.string().min(1).max(4096);
 /** Relative to the configuration file's directory; `~/` is the home directory. */

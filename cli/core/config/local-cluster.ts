@@ -5,8 +5,8 @@
 
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ProcessesRecord } from '../../../supervisor/config/data-directory.ts';
-import { DEFAULT_DATA_DIRECTORY } from '../../../supervisor/core/paths.ts';
+import type { ProcessesRecord } from '#supervisor/config/data-directory.ts';
+import { DEFAULT_DATA_DIRECTORY } from '#supervisor/core/paths.ts';
 
 /**
  * Returns the NATS URL of a cluster that runs there with a port offset. Skips schema validation,
@@ -15,7 +15,7 @@ import { DEFAULT_DATA_DIRECTORY } from '../../../supervisor/core/paths.ts';
 export async function findLocalClusterUrl(directory: string): Promise<string | undefined> {
   const { supervisor, natsUrl, portOffset } = readOwnProcessesFile(directory) ?? {};
   if (!portOffset || !supervisor || typeof natsUrl !== 'string') return undefined;
-  const { isAlive } = await import('../../../supervisor/core/process-identity.ts');
+  const { isAlive } = await import('#supervisor/core/process-identity.ts');
   return isAlive(supervisor) ? natsUrl : undefined;
 }
 

@@ -2,7 +2,7 @@
  * Reads `--env-file`, in the format of Docker Compose but without its `${…}`. Node's `util.parseEnv`
  * would cut the password `a#b` short and skip an invalid line, both without an error.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { readText } from '../../tasks/jobs/document.ts';
 
 const BLANK = /[ \t]*(#.*)?(\n|$)/y;

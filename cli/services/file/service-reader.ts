@@ -5,11 +5,11 @@ import {
   getField,
   getTextKind,
   listStrings,
-} from '../../../protocol/services/interpolation/fields.ts';
-import { OPENING, parseText } from '../../../protocol/services/interpolation/syntax.ts';
-import { findPortIndex } from '../../../protocol/services/references.ts';
-import { serviceFields } from '../../../protocol/services/service-file.ts';
-import { type ServiceInput, serviceSpec } from '../../../protocol/services/service-spec.ts';
+} from '#protocol/services/interpolation/fields.ts';
+import { OPENING, parseText } from '#protocol/services/interpolation/syntax.ts';
+import { findPortIndex } from '#protocol/services/references.ts';
+import { serviceFields } from '#protocol/services/service-file.ts';
+import { type ServiceInput, serviceSpec } from '#protocol/services/service-spec.ts';
 import type { Platform } from '../../core/context.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { readSecrets } from '../../tasks/options/secrets.ts';

@@ -1,15 +1,15 @@
 /** Fills in `${{ var.NAME }}`, and leaves the other references to the agent. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FieldPath, TextKind } from '../../../protocol/services/interpolation/fields.ts';
-import { isPlainWord } from '../../../protocol/services/interpolation/shell.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FieldPath, TextKind } from '#protocol/services/interpolation/fields.ts';
+import { isPlainWord } from '#protocol/services/interpolation/shell.ts';
 import {
   formatParts,
   type Part,
   type Placeholder,
   parseText,
   quoteText,
-} from '../../../protocol/services/interpolation/syntax.ts';
-import { UNKNOWN_REFERENCE } from '../../../protocol/services/references.ts';
+} from '#protocol/services/interpolation/syntax.ts';
+import { UNKNOWN_REFERENCE } from '#protocol/services/references.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { readEnvFile } from './env-file.ts';
 

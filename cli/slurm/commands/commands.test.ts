@@ -1,6 +1,6 @@
 /** What the differential test cannot show as one ordinary user, or without waiting. */
 import { expect, test } from 'vitest';
-import type { AttemptView } from '../../../protocol/tasks/task-views.ts';
+import type { AttemptView } from '#protocol/tasks/task-views.ts';
 import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
 import type { SlurmContext } from '../command.ts';
 import { Options } from '../getopt.ts';

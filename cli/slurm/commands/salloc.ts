@@ -5,10 +5,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { ExecResult } from '../../../protocol/tasks/exec-api.ts';
-import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { ExecResult } from '#protocol/tasks/exec-api.ts';
+import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { followTask } from '../../tasks/stream.ts';
 import {

@@ -1,9 +1,9 @@
 /** sbatch(1): submits a script. */
 import { readFileSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
-import { fillPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import { fillPattern } from '#protocol/tasks/spec/file-patterns.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { followTask } from '../../tasks/stream.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';

@@ -1,6 +1,6 @@
 /** scancel(1): cancels or signals jobs. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { failUsage, requestTask, type SlurmCommand, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { createJobFilter, Job } from '../job.ts';

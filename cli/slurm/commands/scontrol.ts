@@ -1,5 +1,5 @@
 /** scontrol(1): shows jobs, nodes and settings; holds, releases, requeues and changes jobs. */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { matchesNodeName } from '../allocation.ts';
 import {
   failUsage,

@@ -1,7 +1,7 @@
 /** sshare(1) and sprio(1): the users' shares of each role, and the priorities of pending jobs. */
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import type { RoleReplies } from '../../../protocol/cluster/role-api.ts';
-import type { UserShare } from '../../../protocol/resources/user-share.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { RoleReplies } from '#protocol/cluster/role-api.ts';
+import type { UserShare } from '#protocol/resources/user-share.ts';
 import { DEFAULT_PARTITION, type SlurmCommand, type SlurmContext } from '../command.ts';
 import {
   ACCOUNTING_OPTIONS,

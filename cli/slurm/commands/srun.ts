@@ -4,9 +4,9 @@
  */
 import { constants } from 'node:os';
 import { basename, resolve } from 'node:path';
-import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
+import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { createContext } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { withInput } from '../../tasks/attached/requested-input.ts';

@@ -1,7 +1,7 @@
 /** `scontrol update JobId=…`: translates Slurm's job fields into the changes of a task. */
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Constraint } from '../../../protocol/resources/constraints.ts';
-import type { TaskChanges } from '../../../protocol/tasks/task-request.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { TaskChanges } from '#protocol/tasks/task-request.ts';
 import { listAgents } from '../../core/agent-lookup.ts';
 import { selectNodes } from '../allocation.ts';
 import { failUsage, requestTask, type SlurmContext } from '../command.ts';

@@ -1,5 +1,5 @@
 /** What `scontrol show` prints for jobs, nodes and partitions, in Slurm's order and lines. */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { DEFAULT_PARTITION, SLURM_VERSION } from '../command.ts';
 import type { Job } from '../job.ts';
 import { type Node, sumNodes } from '../nodes.ts';

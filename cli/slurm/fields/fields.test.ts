@@ -1,6 +1,6 @@
 /** What the differential test cannot show with two equal nodes that are always up. */
 import { afterEach, expect, test, vi } from 'vitest';
-import type { AgentEntry } from '../../../protocol/cluster/agent-api.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { taskView } from '../../testing/fake-cluster.ts';
 import type { SlurmContext } from '../command.ts';
 import { sinfo } from '../commands/sinfo.ts';

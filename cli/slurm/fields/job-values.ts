@@ -1,8 +1,8 @@
 /** Values of a job that several of the tables and documents show. */
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
-import type { Dependency } from '../../../protocol/tasks/task-request.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { Dependency } from '#protocol/tasks/task-request.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import { getOwnUser, type Job } from '../job.ts';
 import { formatSlurmMemory, limitSeconds, mebibytes } from '../values.ts';
 

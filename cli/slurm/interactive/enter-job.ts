@@ -3,8 +3,8 @@
  * SLURM_* variables. `srun --jobid` and the srun under salloc start a second srun this way.
  */
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { createContext } from '../../core/context.ts';
 import { requestExec, runExecSession } from '../../tasks/attached/exec.ts';
 import { commandsDirectory, failUsage, type SlurmContext } from '../command.ts';

@@ -1,8 +1,8 @@
 /** Waits until the job of salloc or `srun --immediate` has its resources. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatFailure } from '../../../protocol/tasks/text/format-result.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { followTask } from '../../tasks/stream.ts';
 import { requestTask, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';

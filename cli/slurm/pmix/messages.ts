@@ -2,14 +2,7 @@
  * The messages between srun's router, the endpoints of a step's tasks, and the PMIx server of each
  * node. A server is addressed by its *leader*: the lowest rank on its node, whose endpoint runs it.
  */
-import {
-  anyText,
-  integer,
-  list,
-  type MessagesOf,
-  optional,
-  union,
-} from '../../../protocol/core/checks.ts';
+import { anyText, integer, list, type MessagesOf, optional, union } from '#protocol/core/checks.ts';
 
 const id = integer();
 const rank = integer();

@@ -7,7 +7,7 @@ import { rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { parseChecked } from '../../../protocol/core/checks.ts';
+import { parseChecked } from '#protocol/core/checks.ts';
 import { isPmixMessage, type PmixHandler } from './messages.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,9 +1,9 @@
 /** Lists the steps of jobs, from their reports, as rows for sacct, `squeue --steps` and sstat. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { fromWaitStatus } from '../../../protocol/mesos/wait-status.ts';
-import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import type { AttemptView, RankView } from '../../../protocol/tasks/task-views.ts';
-import { getSignalName } from '../../../runtime/agent/linux/signals.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { fromWaitStatus } from '#protocol/mesos/wait-status.ts';
+import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import type { AttemptView, RankView } from '#protocol/tasks/task-views.ts';
+import { getSignalName } from '#runtime/agent/linux/signals.ts';
 import { decodeReplyData } from '../../format/reply-bytes.ts';
 import { failUsage, requestTask, type SlurmContext } from '../command.ts';
 import { Job, type JobState } from '../job.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { EMPTY_REPORT, formatReport, parseReport, type StepRecord, withRecord } from './report.ts';
 
 const step: StepRecord = {

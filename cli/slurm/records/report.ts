@@ -3,7 +3,7 @@
  * the cluster stores it when the job ends.
  */
 import { z } from 'zod';
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 
 const amount = z.number().min(0).max(1e12);
 const stepRecord = z.object({

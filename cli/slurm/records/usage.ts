@@ -1,8 +1,8 @@
 /** Measures the tasks of running steps, on their nodes. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { ExecResult } from '../../../protocol/tasks/exec-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { ExecResult } from '#protocol/tasks/exec-api.ts';
 import { requestTask, type SlurmContext } from '../command.ts';
 import type { JobStep } from './job-steps.ts';
 

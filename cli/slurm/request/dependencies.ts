@@ -1,11 +1,11 @@
 /** Translates `--dependency` into the fields of a task request. */
-import { getArrayIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
+import { getArrayIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import {
   type Dependency,
   type DependencyEnd,
   SAME_ELEMENT,
   type TaskChanges,
-} from '../../../protocol/tasks/task-request.ts';
+} from '#protocol/tasks/task-request.ts';
 import { failUsage, type SlurmContext } from '../command.ts';
 import { findJobs, type JobId, parseJobId, resolveJobIds } from '../jobs.ts';
 

@@ -1,9 +1,9 @@
 /** Release 1.0 lacks `gang.mpi`. Until an upgrade is finalized, the command line replaces that field. */
-import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
-import { isFeatureEnabled } from '../../../protocol/core/cluster-version.ts';
-import { MPI_GUARD_VARIABLES, STEP_PORTS } from '../../../protocol/tasks/spec/mpi.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
+import { MPI_GUARD_VARIABLES, STEP_PORTS } from '#protocol/tasks/spec/mpi.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 /**
  * `request` already has its environment and working directory. It stays as it is if the cluster

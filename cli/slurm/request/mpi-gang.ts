@@ -4,7 +4,7 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { GANG_SECRET_VARIABLE } from '../../../protocol/tasks/spec/mpi.ts';
+import { GANG_SECRET_VARIABLE } from '#protocol/tasks/spec/mpi.ts';
 import { failUsage } from '../command.ts';
 import { Options } from '../getopt.ts';
 import { buildLaunchFields, type JobStart } from '../prologue.ts';

@@ -1,8 +1,8 @@
 /** Translates a job of sbatch or srun into a task request, and submits it. */
 import { resolve } from 'node:path';
-import { STEP_PORTS } from '../../../protocol/tasks/spec/mpi.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import type { PlanReply, TaskView } from '../../../protocol/tasks/task-views.ts';
+import { STEP_PORTS } from '#protocol/tasks/spec/mpi.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { PlanReply, TaskView } from '#protocol/tasks/task-views.ts';
 import { listAgents } from '../../core/agent-lookup.ts';
 import { createSubmitEnvironment, selectExported } from '../../tasks/options/submit-environment.ts';
 import { submitTask } from '../../tasks/requests.ts';

@@ -5,8 +5,8 @@
 import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { anyText, parseChecked, record } from '../../../protocol/core/checks.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { anyText, parseChecked, record } from '#protocol/core/checks.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { JOB_DIRECTORY_VARIABLE, JOB_INFO_FILE, type JobInfo } from '../prologue.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;

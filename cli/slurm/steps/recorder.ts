@@ -3,8 +3,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { IndexSet } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import { replaceFileSync } from '../../../runtime/storage/blocking-files.ts';
+import { IndexSet } from '#protocol/tasks/arrays/index-ranges.ts';
+import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
 import {
   formatReport,
   parseReport,

@@ -1,9 +1,9 @@
 /** Starts the tasks of a step, connects their streams, and passes signals to them until all end. */
 
 import type { Socket } from 'node:net';
-import { signalTexts } from '../../../protocol/mesos/status-format.ts';
-import { fromWaitStatus } from '../../../protocol/mesos/wait-status.ts';
-import { getSignalName } from '../../../runtime/agent/linux/signals.ts';
+import { signalTexts } from '#protocol/mesos/status-format.ts';
+import { fromWaitStatus } from '#protocol/mesos/wait-status.ts';
+import { getSignalName } from '#runtime/agent/linux/signals.ts';
 import type { SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { FAILED_STATUS, PmiServer } from '../pmi/server.ts';

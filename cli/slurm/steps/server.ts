@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { probeLibrary } from '../pmix/server-process.ts';
 import { OPEN_FILES_VARIABLE } from '../resource-limits.ts';
 import { type CurrentJob, deriveToken, type Environment, readCurrentJob } from './current-job.ts';

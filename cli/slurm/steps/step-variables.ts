@@ -1,6 +1,6 @@
 /** The SLURM_* variables of a step's tasks. An undefined value removes the variable. */
 import { networkInterfaces } from 'node:os';
-import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
+import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
 import type { Options } from '../getopt.ts';
 import { buildOptionVariables } from '../prologue.ts';
 import { formatCounts } from '../values.ts';

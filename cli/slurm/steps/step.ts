@@ -5,9 +5,9 @@
 import { spawnSync } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { basename, resolve } from 'node:path';
-import { patternValues } from '../../../protocol/tasks/spec/file-patterns.ts';
-import { MPICH_VARIABLES, PMI_VARIABLES } from '../../../protocol/tasks/spec/mpi.ts';
-import { STEP_VARIABLE } from '../../../protocol/tasks/spec/signals.ts';
+import { patternValues } from '#protocol/tasks/spec/file-patterns.ts';
+import { MPICH_VARIABLES, PMI_VARIABLES } from '#protocol/tasks/spec/mpi.ts';
+import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
 import { selectExported } from '../../tasks/options/submit-environment.ts';
 import { failUsage, type SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';

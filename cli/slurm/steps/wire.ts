@@ -18,7 +18,7 @@ import {
   record,
   table,
   union,
-} from '../../../protocol/core/checks.ts';
+} from '#protocol/core/checks.ts';
 import type { Stream } from '../../tasks/stream.ts';
 import { isPmixMessage, type PmixMessage } from '../pmix/messages.ts';
 import type { Environment } from './current-job.ts';

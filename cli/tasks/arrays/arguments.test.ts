@@ -1,9 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import {
-  substituteInShellCommand,
-  substituteValue,
-} from '../../../protocol/tasks/arrays/array-values.ts';
+import { substituteInShellCommand, substituteValue } from '#protocol/tasks/arrays/array-values.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 import { extractArray, parseArrayOption } from './arguments.ts';
 

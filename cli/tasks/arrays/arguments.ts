@@ -4,10 +4,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { InvalidArgumentError } from 'commander';
-import { limits } from '../../../protocol/core/limits.ts';
-import { findPlaceholders } from '../../../protocol/tasks/arrays/array-values.ts';
-import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { findPlaceholders } from '#protocol/tasks/arrays/array-values.ts';
+import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 
 type ArrayInput = NonNullable<SubmitInput['array']>;
 

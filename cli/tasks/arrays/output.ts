@@ -3,11 +3,11 @@
  * that lines of different elements never interleave.
  */
 
-import type { Timer } from '../../../actors/ports/actor.ts';
-import { finalTaskStates, isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView, Used } from '../../../protocol/tasks/task-views.ts';
-import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { Timer } from '#actors/ports/actor.ts';
+import { finalTaskStates, isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskView, Used } from '#protocol/tasks/task-views.ts';
+import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { listTasks } from '../lookup.ts';
 import {
   followTask,

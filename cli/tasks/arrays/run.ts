@@ -2,9 +2,9 @@
  * Waits for an array that `submit` has created, prints each element's output, and reports failures.
  */
 
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatCause } from '../../../protocol/tasks/text/format-result.ts';
-import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { formatCause } from '#protocol/tasks/text/format-result.ts';
+import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { sanitize } from '../../format/sanitize.ts';

@@ -3,8 +3,8 @@
  * (protocol/agents/attachment.ts), sends a heartbeat every second, and watches the agent's
  * heartbeats.
  */
-import type { Subscription, Timer } from '../../../actors/ports/actor.ts';
-import { ByteChannel } from '../../../actors/shared/byte-channel.ts';
+import type { Subscription, Timer } from '#actors/ports/actor.ts';
+import { ByteChannel } from '#actors/shared/byte-channel.ts';
 import {
   ATTACH_HEARTBEAT_MS,
   ATTACH_TIMEOUT_MS,
@@ -16,11 +16,11 @@ import {
   type InputState,
   readFromAgent,
   type TerminalSize,
-} from '../../../protocol/agents/attachment.ts';
-import { pack } from '../../../protocol/core/codec.ts';
-import { hostWritableInbox, parseSubjectHost } from '../../../protocol/nats/subjects.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+} from '#protocol/agents/attachment.ts';
+import { pack } from '#protocol/core/codec.ts';
+import { hostWritableInbox, parseSubjectHost } from '#protocol/nats/subjects.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 export interface AttachmentOptions {
   readonly rank?: number | undefined;

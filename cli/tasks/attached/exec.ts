@@ -3,15 +3,15 @@
  * this process.
  */
 
-import { NULL_PIPE } from '../../../actors/ports/exec.ts';
-import { ByteChannel } from '../../../actors/shared/byte-channel.ts';
+import { NULL_PIPE } from '#actors/ports/exec.ts';
+import { ByteChannel } from '#actors/shared/byte-channel.ts';
 import {
   type ExecEnd,
   INPUT_CHANNEL,
   OUTPUT_CHANNELS,
   type TerminalSize,
-} from '../../../protocol/agents/attachment.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+} from '#protocol/agents/attachment.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Context, InputSource, Output } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { Attachment } from './attachment.ts';

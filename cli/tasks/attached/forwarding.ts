@@ -1,9 +1,9 @@
 /** Port forwarding to a task. Each local TCP connection becomes a channel to the task's agent. */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
-import { wrapSocketAsPipe } from '../../../runtime/net/pipe.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
+import { wrapSocketAsPipe } from '#runtime/net/pipe.ts';
 import { type Attachment, attach } from './attachment.ts';
 
 export interface ForwardedPort {

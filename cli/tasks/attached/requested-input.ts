@@ -1,6 +1,6 @@
 /** Chooses the stdin of a new task: the piped input of this process, a terminal, or nothing. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { Context } from '../../core/context.ts';
 
 /** The terminal size of a task that is submitted detached. */

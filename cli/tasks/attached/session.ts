@@ -3,10 +3,10 @@
  * and forwards stdin and Ctrl-C.
  */
 
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { ExplainReply, TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatTaskNumber, type TaskRef } from '../../../protocol/tasks/text/task-label.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { ExplainReply, TaskView } from '#protocol/tasks/task-views.ts';
+import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
 import { abbreviateIds } from '../../core/abbreviate.ts';
 import type { Context, InputSource, Interrupt } from '../../core/context.ts';
 import { followTask, formatDroppedOutput } from '../stream.ts';

@@ -3,16 +3,12 @@
  * limit, so that it can be replayed from the start if the task is retried.
  */
 
-import { NULL_PIPE } from '../../../actors/ports/exec.ts';
-import { ByteChannel } from '../../../actors/shared/byte-channel.ts';
-import {
-  INPUT_CHANNEL,
-  type InputState,
-  type TerminalSize,
-} from '../../../protocol/agents/attachment.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { NULL_PIPE } from '#actors/ports/exec.ts';
+import { ByteChannel } from '#actors/shared/byte-channel.ts';
+import { INPUT_CHANNEL, type InputState, type TerminalSize } from '#protocol/agents/attachment.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { InputSource } from '../../core/context.ts';
 import { type Attachment, attach } from './attachment.ts';
 

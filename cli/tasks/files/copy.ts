@@ -5,17 +5,17 @@
 import { createHash } from 'node:crypto';
 import { mkdir, realpath, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FileEntry } from '../../../protocol/tasks/spec/task-files.ts';
-import { toFileError } from '../../../runtime/agent/file-readers/file-errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FileEntry } from '#protocol/tasks/spec/task-files.ts';
+import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
 import {
   download,
   type FileRequester,
   forEachConcurrently,
   type ReadChunk,
   readChunks,
-} from '../../../runtime/agent/task-files/client.ts';
-import { walk } from '../../../runtime/agent/task-files/walk.ts';
+} from '#runtime/agent/task-files/client.ts';
+import { walk } from '#runtime/agent/task-files/walk.ts';
 
 const CONCURRENT_COPIES = 4;
 

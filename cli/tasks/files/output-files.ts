@@ -1,10 +1,10 @@
 /** Follows output that a task redirects to files (`submit -o`), for `logs`. */
 
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { toFileError } from '../../../runtime/agent/file-readers/file-errors.ts';
-import type { FileRequester } from '../../../runtime/agent/task-files/client.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
+import type { FileRequester } from '#runtime/agent/task-files/client.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import {
   followTask,
   type Stream,

@@ -4,9 +4,9 @@
  */
 
 import { hostname } from 'node:os';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { FileAccess, FileReplies } from '../../../protocol/tasks/spec/task-files.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FileAccess, FileReplies } from '#protocol/tasks/spec/task-files.ts';
 import {
   type AgentLocation,
   type FileRequester,
@@ -14,8 +14,8 @@ import {
   post,
   RETRY_TIMEOUT_MS,
   withRetries,
-} from '../../../runtime/agent/task-files/client.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+} from '#runtime/agent/task-files/client.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 
 /** Smaller reads use NATS, because a firewall can stall the HTTP probe for `PROBE_MS`. */
 const DIRECT_FROM_BYTES = 1024 * 1024;

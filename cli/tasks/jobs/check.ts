@@ -1,11 +1,11 @@
 /**
  * Validates a whole job before any task is submitted, because a partly submitted job is useless.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import type { PlanReply } from '../../../protocol/tasks/task-views.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import type { PlanReply } from '#protocol/tasks/task-views.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { toSupportedGang } from '../../slurm/request/mpi-gang-v1-0.ts';
 import type { SubmitEnvironment } from '../options/submit-environment.ts';
 import type { Job, JobDependency, JobTask } from './job.ts';

@@ -1,8 +1,8 @@
 /** Reads the YAML or JSON of job files and service files. All errors are BAD_ARGUMENT. */
 import { readFileSync } from 'node:fs';
 import { isAlias, isMap, isNode, isSeq, parseDocument } from 'yaml';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { extensionKey } from '../../../protocol/tasks/job-file.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { extensionKey } from '#protocol/tasks/job-file.ts';
 
 export interface FieldIssue {
   readonly path: readonly PropertyKey[];

@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { deriveTaskId } from '../../../actors/framework/tasks/model/identity.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-job-file-'));

@@ -2,12 +2,12 @@
  * Runs a job: submits its tasks, then reports their state changes and their output line by line.
  */
 
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
-import type { TaskEvent, TaskView } from '../../../protocol/tasks/task-views.ts';
-import { formatExit } from '../../../protocol/tasks/text/format-result.ts';
-import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
-import type { Connection, RequestOptions } from '../../../runtime/nats/client-connection.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
+import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import { formatExit } from '#protocol/tasks/text/format-result.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { createRunKey, killUnlessEnded, submitTask } from '../requests.ts';
 import { followTask, formatDroppedOutput, type Stream, watchTaskEvents } from '../stream.ts';

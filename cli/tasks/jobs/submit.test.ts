@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { deriveTaskId } from '../../../actors/framework/tasks/model/identity.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { parseJob } from './job.ts';
 import { submitJob } from './submit.ts';
 

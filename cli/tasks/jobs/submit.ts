@@ -4,13 +4,13 @@
  * overloaded, the client backs off and halves its window.
  */
 
-import { deriveTaskId } from '../../../actors/framework/tasks/model/identity.ts';
-import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import type { TaskState } from '../../../protocol/tasks/task-states.ts';
-import type { TaskRef } from '../../../protocol/tasks/text/task-label.ts';
+import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import type { TaskRef } from '#protocol/tasks/text/task-label.ts';
 import type { Job, JobTask } from './job.ts';
 
 export interface SubmittedTask extends TaskRef {

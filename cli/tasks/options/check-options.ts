@@ -1,7 +1,7 @@
 /** The health check and readiness check options of `submit`. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { CheckRequests } from '../../../protocol/tasks/spec/health.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { CheckRequests } from '#protocol/tasks/spec/health.ts';
 import { parseInteger, parseSecondsOption } from '../../core/arguments.ts';
 
 type Check = NonNullable<CheckRequests['readinessCheck']>;

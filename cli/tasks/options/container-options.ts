@@ -1,7 +1,7 @@
 /** The container and sandbox options of `submit`. */
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { ContainerRequest } from '../../../protocol/tasks/spec/container-request.ts';
+import type { ContainerRequest } from '#protocol/tasks/spec/container-request.ts';
 
 type Container = NonNullable<ContainerRequest['container']>;
 

@@ -1,7 +1,7 @@
 /** The options of `submit` for input files, volumes, output files and artifacts. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { isPattern, PATTERNS_EXPECTED } from '../../../protocol/tasks/spec/file-patterns.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { isPattern, PATTERNS_EXPECTED } from '#protocol/tasks/spec/file-patterns.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { collectList } from '../../core/arguments.ts';
 import type { Platform } from '../../core/context.ts';
 import { collectUris } from './uri-option.ts';

@@ -1,6 +1,6 @@
 /** The options of `submit` for hard limits, which may exceed the task's allocation. */
 import type { Command } from 'commander';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { parseCount, parseNumber, parseSizeOption } from '../../core/arguments.ts';
 
 type Limit = number | 'Infinity';

@@ -1,8 +1,8 @@
 /** Recognizes a gang whose program is linked with MPI, so that it forms one world without asking. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { MPI_GUARD_VARIABLES, needsMpiGuard } from '../../../protocol/tasks/spec/mpi.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { MPI_GUARD_VARIABLES, needsMpiGuard } from '#protocol/tasks/spec/mpi.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 
 /** Linkers put the names of the needed libraries before the code. */
 const HEAD_BYTES = 4 << 20;

@@ -1,9 +1,9 @@
 /** Parsers for the placement and resource options of `submit`. */
 import { InvalidArgumentError } from 'commander';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Constraint } from '../../../protocol/resources/constraints.ts';
-import { isCustomName } from '../../../protocol/resources/names.ts';
-import { parseConstraint, RULE_EXPECTED } from '../../../protocol/tasks/text/parse-values.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import { isCustomName } from '#protocol/resources/names.ts';
+import { parseConstraint, RULE_EXPECTED } from '#protocol/tasks/text/parse-values.ts';
 import { requireValue } from '../../core/arguments.ts';
 
 /**
@@ -22,7 +22,7 @@ export function collectConstraints(
  * slowly than the rest of `submit`.
  */
 export async function validateConstraints(constraints: readonly Constraint[]): Promise<void> {
-  const { constraints: schema } = await import('../../../protocol/resources/constraints.ts');
+  const { constraints: schema } = await import('#protocol/resources/constraints.ts');
   const { error } = schema.safeParse(constraints);
   if (error !== undefined)
     throw new MesozooError(

@@ -3,8 +3,8 @@
  * never appear in `ps` or the shell history.
  */
 import { readFileSync } from 'node:fs';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { SECRET_RECOGNISED_LENGTH } from '../../../protocol/tasks/spec/task-secrets.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { SECRET_RECOGNISED_LENGTH } from '#protocol/tasks/spec/task-secrets.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,9 +1,9 @@
 /** The options of `submit` for when a task may start and on which hosts. */
 import type { Command } from 'commander';
-import type { Constraint } from '../../../protocol/resources/constraints.ts';
-import { getArrayIndices, parseIndices } from '../../../protocol/tasks/arrays/index-ranges.ts';
-import type { DependencyEnd, SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import { getArrayIndices, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import type { DependencyEnd, SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { listAgents, requireAgents } from '../../core/agent-lookup.ts';
 import { collectList } from '../../core/arguments.ts';
 import { createTimeParser } from '../../format/times.ts';

@@ -6,12 +6,12 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, isAbsolute, join, normalize, resolve } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { MPI_GUARD_VARIABLES } from '../../../protocol/tasks/spec/mpi.ts';
-import { SECRET_NAMES_VARIABLE } from '../../../protocol/tasks/spec/task-secrets.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import { readRandomBytes } from '../../../runtime/basics/entropy.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { MPI_GUARD_VARIABLES } from '#protocol/tasks/spec/mpi.ts';
+import { SECRET_NAMES_VARIABLE } from '#protocol/tasks/spec/task-secrets.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { readRandomBytes } from '#runtime/basics/entropy.ts';
 import type { Platform, WorkingDirectory } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { withMpiDefault } from './mpi-options.ts';

@@ -1,11 +1,8 @@
 /** Warns a user who asks for a limit, or for idle priority, that agents cannot enforce. */
-import {
-  REVOCABLE_ATTRIBUTE,
-  REVOCABLE_IMAGES_ATTRIBUTE,
-} from '../../../protocol/agents/revocation.ts';
-import type { AgentEntry, AgentReplies } from '../../../protocol/cluster/agent-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
+import type { AgentEntry, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { Context } from '../../core/context.ts';
 
 type Request = Pick<SubmitInput, 'resources' | 'limits' | 'constraints' | 'image' | 'revocable'>;

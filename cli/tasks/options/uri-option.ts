@@ -3,7 +3,7 @@
  * validates both.
  */
 import { resolve } from 'node:path';
-import type { RequestedUri } from '../../../protocol/tasks/spec/uris.ts';
+import type { RequestedUri } from '#protocol/tasks/spec/uris.ts';
 
 /** Matches only known settings at the end, because the URI itself may contain commas. */
 const SETTING = /,(?:(cache|executable|no-extract)|(as|sha256|sha512)=([^,]*))$/;

@@ -4,9 +4,9 @@ import type {
   ClusterState,
   FrameworkView,
   Metrics,
-} from '../../../protocol/cluster/cluster-api.ts';
-import { type TaskState, taskStates } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+} from '#protocol/cluster/cluster-api.ts';
+import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { taskView } from '../../testing/fake-cluster.ts';
 import { sampleMetrics } from '../../testing/metrics.ts';
 import type { Model } from '../frame.ts';

@@ -2,7 +2,7 @@
  * The agent's handle on the cgroups of one command. The wrapper creates them and normally removes
  * them (cgroups.pl).
  */
-import type { ProcessUsage } from '../../../actors/ports/processes.ts';
+import type { ProcessUsage } from '#actors/ports/processes.ts';
 import { listCgroupTree, PolledFile, read, readWords, remove, tryToWrite } from './files.ts';
 import type { ByController, Controller } from './probe.ts';
 import { buildWeight, getController } from './settings.ts';

@@ -7,7 +7,7 @@
  */
 import { existsSync, mkdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { listChildCgroups, remove, tryToWrite, write } from './files.ts';
 import { readOwnHierarchies } from './mounts.ts';
 import type { ByController } from './probe.ts';

@@ -1,6 +1,6 @@
 /** Makes the kernel kill tasks before servers when memory runs out. This needs no privilege. */
 import { totalmem } from 'node:os';
-import type { LaunchSpec } from '../../../actors/ports/processes.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { read } from './files.ts';
 
 const MIB = 1024 * 1024;

@@ -3,7 +3,7 @@
  * Documentation/admin-guide/cgroup-v1/, cgroup-v2.rst).
  */
 import { statSync } from 'node:fs';
-import type { LaunchSpec } from '../../../actors/ports/processes.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
 import type { Allowance } from './allowance.ts';
 import { buildDeviceProgram, DEVICE_PROGRAM, type Device } from './device-program.ts';
 

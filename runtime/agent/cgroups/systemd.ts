@@ -9,7 +9,7 @@ import { userInfo } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { read } from './files.ts';
 
 export const CGROUP_MOUNT = '/sys/fs/cgroup';

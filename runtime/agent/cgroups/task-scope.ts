@@ -5,7 +5,7 @@
  */
 import { realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Logger } from '../../../actors/ports/actor.ts';
+import type { Logger } from '#actors/ports/actor.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { computeWeightRatio } from '../../basics/cpu-priority.ts';
 import { placeLaunchers } from '../wrapper/launcher.ts';

@@ -6,10 +6,10 @@
 
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
-import type { Capability } from '../../../actors/agent/model/capabilities.ts';
-import type { Logger } from '../../../actors/ports/actor.ts';
-import type { ContainerSpec } from '../../../actors/ports/containers.ts';
-import type { ExecHandlers, ExecProcess } from '../../../actors/ports/exec.ts';
+import type { Capability } from '#actors/agent/model/capabilities.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import type { ContainerSpec } from '#actors/ports/containers.ts';
+import type { ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
 import type {
   FileReplacement,
   LaunchFailure,
@@ -18,15 +18,12 @@ import type {
   ProcessIdentity,
   ProcessUsage,
   StopTarget,
-} from '../../../actors/ports/processes.ts';
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import {
-  REVOCABLE_ATTRIBUTE,
-  REVOCABLE_IMAGES_ATTRIBUTE,
-} from '../../../protocol/agents/revocation.ts';
-import { anyText, optional, record } from '../../../protocol/core/checks.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+} from '#actors/ports/processes.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
+import { anyText, optional, record } from '#protocol/core/checks.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { listAllowedCpus } from '../host/host-load.ts';
 import type { User, UserLookupResult } from '../host/users.ts';

@@ -10,8 +10,8 @@ import { text } from 'node:stream/consumers';
 import { crc32, createGunzip } from 'node:zlib';
 import { entries } from 'tar';
 import yauzl from 'yauzl';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { findProgram } from '../linux/programs.ts';
 import { extractionError, type SafeTree } from './tree.ts';
 

@@ -2,7 +2,7 @@
  * Limits the bytes that a fetch worker writes. They are counted before each write, because sizes
  * declared by servers and archives are not trusted.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { measureDiskSpace } from '../host/disk-space.ts';
 
 /** How often free space is checked again, since other processes write to the disk too. */

@@ -16,7 +16,7 @@ import {
   utimesSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Download, FetchSettings } from './job.ts';
 import type { WorkerPool } from './worker-pool.ts';
 

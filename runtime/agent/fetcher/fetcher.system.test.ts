@@ -17,7 +17,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import type { Uri } from '../../../protocol/tasks/spec/uris.ts';
+import type { Uri } from '#protocol/tasks/spec/uris.ts';
 import { Fetcher, type FetchLimits, type FetchRequest } from './fetcher.ts';
 
 vi.setConfig({ testTimeout: 120_000 });

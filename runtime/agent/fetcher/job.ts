@@ -1,6 +1,6 @@
 /** The messages between the agent and a fetch worker (worker-main.ts). */
-import type { ErrorBody } from '../../../protocol/core/errors.ts';
-import type { UriSource } from '../../../protocol/tasks/spec/uris.ts';
+import type { ErrorBody } from '#protocol/core/errors.ts';
+import type { UriSource } from '#protocol/tasks/spec/uris.ts';
 import type { User } from '../host/users.ts';
 
 export interface Download {

@@ -1,8 +1,8 @@
 /** Runs each fetch job in its own process, so that it can be killed wherever it hangs. */
 
 import { fork } from 'node:child_process';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { getProgramArgs } from '../../process/programs.ts';
 import { sendSignal } from '../linux/signals.ts';

@@ -2,7 +2,7 @@
  * Checks whether a directory exists on this host and fingerprints it, with the permissions of the
  * requesting user.
  */
-import type { Processes } from '../../../actors/ports/processes.ts';
+import type { Processes } from '#actors/ports/processes.ts';
 import { fingerprintDirectory, removeMarker } from './directory-fingerprint.ts';
 import { ReaderPool } from './reader-pool.ts';
 

@@ -1,6 +1,6 @@
 /** Converts file system errors into MesozooErrors. */
 import { constants } from 'node:os';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 export function isFull(error: unknown): boolean {
   const { code, errno } = error as NodeJS.ErrnoException;

@@ -18,9 +18,9 @@ import {
 } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { FileChunk, FileEntry, FileReplies } from '../../../protocol/tasks/spec/task-files.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { FileChunk, FileEntry, FileReplies } from '#protocol/tasks/spec/task-files.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
 import { fingerprintDirectory, removeMarker } from './directory-fingerprint.ts';
 import { isFull } from './file-errors.ts';

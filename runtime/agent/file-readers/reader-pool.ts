@@ -5,7 +5,7 @@
  */
 
 import { type ChildProcess, fork } from 'node:child_process';
-import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { getProgramArgs } from '../../process/programs.ts';

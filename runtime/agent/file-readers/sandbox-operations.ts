@@ -4,12 +4,8 @@
 import type { Stats } from 'node:fs';
 import { lstat, open, opendir, readFile, readlink, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import type {
-  FileAccessError,
-  SandboxEntry,
-  SandboxPiece,
-} from '../../../actors/ports/sandbox-files.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { FileAccessError, SandboxEntry, SandboxPiece } from '#actors/ports/sandbox-files.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
 
 /**

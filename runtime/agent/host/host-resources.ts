@@ -1,7 +1,7 @@
 /** Detects an agent's default resources: what the host and its cgroups allow, minus a reserve for the system. */
 import { statfsSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
-import type { PortRange, Resources } from '../../../protocol/resources/resources.ts';
+import type { PortRange, Resources } from '#protocol/resources/resources.ts';
 import type { Allowance } from '../cgroups/allowance.ts';
 
 const MIB = 1024 * 1024;

@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { basename, join, resolve } from 'node:path';
-import type { HostShutdown, StoppingInstance } from '../../../actors/ports/host-shutdown.ts';
+import type { HostShutdown, StoppingInstance } from '#actors/ports/host-shutdown.ts';
 import {
   anyNumber,
   anyText,
@@ -14,7 +14,7 @@ import {
   list,
   parseChecked,
   record,
-} from '../../../protocol/core/checks.ts';
+} from '#protocol/core/checks.ts';
 import {
   type ControlRequest,
   connectToProxy,

@@ -1,6 +1,6 @@
 /** Implements the HostUsage port on Linux. */
 import { closeSync, openSync, readSync } from 'node:fs';
-import type { HostUsage } from '../../../actors/ports/host-usage.ts';
+import type { HostUsage } from '#actors/ports/host-usage.ts';
 import type { Nvidia } from './nvidia.ts';
 
 const LISTEN = '0A';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { assignGpus, requireDeviceNodes } from '../../../actors/agent/model/gpus.ts';
+import { assignGpus, requireDeviceNodes } from '#actors/agent/model/gpus.ts';
 import { Nvidia, type NvidiaOptions } from './nvidia.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'mesozoo-nvidia-'));

@@ -5,9 +5,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Capability } from '../../../actors/agent/model/capabilities.ts';
-import type { Gpu, HostGpus } from '../../../actors/agent/model/gpus.ts';
-import { GPU_PROBE_TIMEOUT_MS } from '../../../actors/ports/host-usage.ts';
+import type { Capability } from '#actors/agent/model/capabilities.ts';
+import type { Gpu, HostGpus } from '#actors/agent/model/gpus.ts';
+import { GPU_PROBE_TIMEOUT_MS } from '#actors/ports/host-usage.ts';
 import { runProgram } from '../wrapper/launcher.ts';
 
 const DRIVER = '/proc/driver/nvidia/gpus';

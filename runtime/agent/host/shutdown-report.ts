@@ -3,7 +3,7 @@
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ShutdownReport } from '../../../actors/agent/master/shutdown.ts';
+import type { ShutdownReport } from '#actors/agent/master/shutdown.ts';
 import {
   anyNumber,
   anyText,
@@ -12,7 +12,7 @@ import {
   optional,
   parseChecked,
   record,
-} from '../../../protocol/core/checks.ts';
+} from '#protocol/core/checks.ts';
 
 /**
  * Makes the agent end its tasks and stop. Mesos uses SIGUSR1, which Node reserves for its debugger.

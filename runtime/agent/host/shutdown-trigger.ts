@@ -3,9 +3,9 @@
  * `--recover cleanup`.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { TasksAtStop } from '../../../actors/agent/model/options.ts';
-import type { Logger, Subscription, Transport } from '../../../actors/ports/actor.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { TasksAtStop } from '#actors/agent/model/options.ts';
+import type { Logger, Subscription, Transport } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { isHostStopping } from '../../basics/host-state.ts';
 import type { ConnectedTransport } from '../../nats/nats.ts';
 import { connectRole } from '../../nats/role-connection.ts';

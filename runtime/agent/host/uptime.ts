@@ -1,7 +1,7 @@
 import { readlinkSync } from 'node:fs';
 import { rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Uptime, UptimeRecord } from '../../../actors/agent/model/run-time.ts';
+import type { Uptime, UptimeRecord } from '#actors/agent/model/run-time.ts';
 import { readBootId } from '../linux/proc.ts';
 
 const SAVE_INTERVAL_MS = 5000;

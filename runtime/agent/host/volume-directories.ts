@@ -4,7 +4,7 @@
  */
 import { chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { VolumeDirectories } from '../../../actors/ports/volume-directories.ts';
+import type { VolumeDirectories } from '#actors/ports/volume-directories.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import { measureDirectories } from './disk-usage.ts';
 import { removeDirectories } from './remove-directories.ts';

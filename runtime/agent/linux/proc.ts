@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { endianness } from 'node:os';
-import type { ProcessUsage } from '../../../actors/ports/processes.ts';
+import type { ProcessUsage } from '#actors/ports/processes.ts';
 import { isGone, type ProcessStat, readStat } from '../../basics/process-stat.ts';
 
 export { isGone, type ProcessStat, readStat };

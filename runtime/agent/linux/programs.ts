@@ -1,7 +1,7 @@
 /** Locates the system programs that the agent runs. */
 import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const DIRECTORIES = ['/usr/bin', '/bin', '/usr/sbin', '/sbin', '/usr/local/bin'];
 const packages = {

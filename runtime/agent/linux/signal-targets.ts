@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:os';
 import { basename } from 'node:path';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { type ProcessStat, readProc } from './proc.ts';
 
 const SHELL_NAME = /^-?(a|ba|da|k|z)?sh$/;

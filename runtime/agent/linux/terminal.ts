@@ -4,8 +4,8 @@
  */
 import { closeSync, constants, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 interface Native {
   ioctl(descriptor: number, request: number, size: Uint8Array): number;

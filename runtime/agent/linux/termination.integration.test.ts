@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
-import type { ProcessIdentity } from '../../../actors/ports/processes.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { ContainerProcesses } from '../containers/container-processes.ts';
 import { SERVER_PROGRAM, stopCases } from './testing/stop-cases.ts';
 

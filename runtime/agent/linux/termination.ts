@@ -4,7 +4,7 @@
  * whatever is left, such as a `tee` or a background `sleep`.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { isGone, type ProcessStat, readStat } from './proc.ts';
 import { type Disposition, findAncestors, findTopmost, readDisposition } from './signal-targets.ts';
 import { sendSignal } from './signals.ts';

@@ -3,8 +3,8 @@
  * gone. These are commands found during agent recovery, and those whose wrapper was killed or could
  * not kill everything.
  */
-import type { Logger } from '../../../actors/ports/actor.ts';
-import type { ProcessEnd } from '../../../actors/ports/processes.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import type { ProcessEnd } from '#actors/ports/processes.ts';
 import type { ProcessTable } from '../linux/process-table.ts';
 import { sendSignal } from '../linux/signals.ts';
 import { type ExitRecord, hasGrace, readEnd, readRelayPid } from '../sandbox/runs.ts';

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { ExecExit } from '../../../actors/ports/exec.ts';
-import type { LaunchSpec, ProcessIdentity } from '../../../actors/ports/processes.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
+import type { ExecExit } from '#actors/ports/exec.ts';
+import type { LaunchSpec, ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import { isGone, readStat } from '../linux/proc.ts';
 import { LinuxProcesses } from './processes.ts';
 

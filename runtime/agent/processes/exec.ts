@@ -3,10 +3,10 @@
  * protocol.
  */
 import type { Socket } from 'node:net';
-import type { ExecExit, ExecHandlers, ExecProcess } from '../../../actors/ports/exec.ts';
-import type { LaunchSpec } from '../../../actors/ports/processes.ts';
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import type { TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+import type { ExecExit, ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { encodeMessage, forkAs } from '../wrapper/launcher.ts';
 import { encodeRequest, type WrapperRequest } from '../wrapper/request.ts';
 

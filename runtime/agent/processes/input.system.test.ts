@@ -5,13 +5,8 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type {
-  LaunchSpec,
-  Pipe,
-  ProcessEnd,
-  ProcessIdentity,
-} from '../../../actors/ports/processes.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
+import type { LaunchSpec, Pipe, ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import { readStat } from '../linux/proc.ts';
 import { findStarted, readEnd } from '../sandbox/runs.ts';
 import { LinuxProcesses } from './processes.ts';

@@ -6,7 +6,7 @@
 import { closeSync, constants, existsSync, openSync, writeFileSync } from 'node:fs';
 import { connect, Socket } from 'node:net';
 import { join } from 'node:path';
-import type { Pipe, PipeHandlers } from '../../../actors/ports/processes.ts';
+import type { Pipe, PipeHandlers } from '#actors/ports/processes.ts';
 import { wrapSocketAsPipe } from '../../net/pipe.ts';
 import { readEnd } from '../sandbox/runs.ts';
 

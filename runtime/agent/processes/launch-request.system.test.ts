@@ -15,9 +15,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { withPrelude } from '../../../actors/agent/launch/prelude.ts';
-import type { LaunchSpec, ProcessIdentity } from '../../../actors/ports/processes.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
+import { withPrelude } from '#actors/agent/launch/prelude.ts';
+import type { LaunchSpec, ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import { LinuxProcesses } from './processes.ts';
 
 const isRoot = process.getuid?.() === 0;

@@ -3,9 +3,9 @@
  * user, limits and environment.
  */
 import { dirname, join } from 'node:path';
-import type { LaunchSpec } from '../../../actors/ports/processes.ts';
-import { assert, MesozooError } from '../../../protocol/core/errors.ts';
-import { GANG_SECRET_VARIABLE, SRUN_VARIABLE } from '../../../protocol/tasks/spec/mpi.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
+import { GANG_SECRET_VARIABLE, SRUN_VARIABLE } from '#protocol/tasks/spec/mpi.ts';
 import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
 import { computeOomAdjustment } from '../cgroups/oom-score.ts';
 import type { User } from '../host/users.ts';

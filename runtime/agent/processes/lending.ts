@@ -1,5 +1,5 @@
 /** Implements the Lending port on Linux. */
-import type { HostLoad, Lending } from '../../../actors/ports/lending.ts';
+import type { HostLoad, Lending } from '#actors/ports/lending.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { tryToWrite } from '../cgroups/files.ts';
 import { computeOomAdjustment, PROTECTED_OOM_ADJUSTMENT } from '../cgroups/oom-score.ts';

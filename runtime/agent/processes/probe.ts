@@ -3,7 +3,7 @@
  * result is known.
  */
 import { connect } from 'node:net';
-import type { ProbeResult, ProbeTarget } from '../../../actors/ports/exec.ts';
+import type { ProbeResult, ProbeTarget } from '#actors/ports/exec.ts';
 
 const REDIRECTS_MAX = 10;
 /** Errors that mean the agent is short of resources; they say nothing about the task's health. */

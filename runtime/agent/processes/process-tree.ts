@@ -4,12 +4,8 @@
  * in the command's session or with its sandbox in their environment.
  */
 import { basename } from 'node:path';
-import type { ProcessUsage } from '../../../actors/ports/processes.ts';
-import {
-  isInStep,
-  type SignalTarget,
-  type TaskSignal,
-} from '../../../protocol/tasks/spec/signals.ts';
+import type { ProcessUsage } from '#actors/ports/processes.ts';
+import { isInStep, type SignalTarget, type TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Cgroup } from '../cgroups/cgroup.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import {

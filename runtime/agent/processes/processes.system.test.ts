@@ -10,8 +10,8 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '../../../actors/ports/processes.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
+import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import { isGone, readStat } from '../linux/proc.ts';
 import { Wrapper } from '../wrapper/wrapper.ts';

@@ -7,8 +7,8 @@
  */
 import { lstatSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { Logger, TcpEnds } from '../../../actors/ports/actor.ts';
-import type { ExecHandlers, ExecProcess } from '../../../actors/ports/exec.ts';
+import type { Logger, TcpEnds } from '#actors/ports/actor.ts';
+import type { ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
 import type {
   LaunchFailure,
   LaunchSpec,
@@ -18,10 +18,10 @@ import type {
   Processes,
   ProcessIdentity,
   ProcessUsage,
-} from '../../../actors/ports/processes.ts';
-import type { TerminalSize } from '../../../protocol/agents/attachment.ts';
-import { assert, MesozooError } from '../../../protocol/core/errors.ts';
-import type { SignalTarget, TaskSignal } from '../../../protocol/tasks/spec/signals.ts';
+} from '#actors/ports/processes.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
+import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { hasPeerEnd } from '../../net/tcp-ends.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';

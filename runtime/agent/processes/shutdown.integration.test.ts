@@ -6,12 +6,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
-import type {
-  LaunchFailure,
-  ProcessEnd,
-  ProcessIdentity,
-} from '../../../actors/ports/processes.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
+import type { LaunchFailure, ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import { isHostStopping } from '../../basics/host-state.ts';
 import { parseStarted } from '../sandbox/runs.ts';
 import { LinuxProcesses } from './processes.ts';

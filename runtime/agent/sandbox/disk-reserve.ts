@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { Logger } from '../../../actors/ports/actor.ts';
+import type { Logger } from '#actors/ports/actor.ts';
 import { measureDirectories } from '../host/disk-usage.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
 import { getWorkDirectory, listSandboxes } from './layout.ts';

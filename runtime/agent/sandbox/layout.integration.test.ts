@@ -4,8 +4,8 @@ import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, rmSync } from 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '../../../actors/ports/processes.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
+import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import { buildWrapperRequest } from '../processes/launch-request.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
 import { OutputRotator } from '../rotation/rotation.ts';

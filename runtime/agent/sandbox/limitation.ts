@@ -1,5 +1,5 @@
 /** Describes, for a task's owner, the limit that its command exceeded. */
-import type { Limitation } from '../../../actors/ports/processes.ts';
+import type { Limitation } from '#actors/ports/processes.ts';
 
 const MIB = 1024 * 1024;
 /** cgroup v1 reports "no limit" as a number near 2^63. */

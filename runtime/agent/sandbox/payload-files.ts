@@ -1,7 +1,7 @@
 /** Writes the files of a task's payload into its sandbox. */
 import { chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { LaunchSpec } from '../../../actors/ports/processes.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
 import type { User } from '../host/users.ts';
 
 /**

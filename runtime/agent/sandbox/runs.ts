@@ -1,7 +1,7 @@
 /** The records of a run (layout.ts), in which the wrapper stores the start and the exit (wrapper.pl). */
 
 import { lstatSync, mkdirSync, readFileSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
-import type { ProcessEnd, ProcessIdentity } from '../../../actors/ports/processes.ts';
+import type { ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
 import { getSignalName } from '../linux/signals.ts';
 import { getRecordPath, listRuns } from './layout.ts';
 import { parseLimitation } from './limitation.ts';

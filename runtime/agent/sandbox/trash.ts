@@ -5,7 +5,7 @@
  */
 import { chmodSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Logger } from '../../../actors/ports/actor.ts';
+import type { Logger } from '#actors/ports/actor.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
 
 export const TRASH_PREFIX = '.removed-';

@@ -17,24 +17,17 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { dirname, join, normalize } from 'node:path';
-import {
-  anyNumber,
-  anyText,
-  integer,
-  list,
-  parseChecked,
-  record,
-} from '../../../protocol/core/checks.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { anyNumber, anyText, integer, list, parseChecked, record } from '#protocol/core/checks.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   type ArtifactFile,
   type ArtifactSet,
   type FileChunk,
   type FileReplies,
   isBelow,
-} from '../../../protocol/tasks/spec/task-files.ts';
-import type { DeclaredArtifacts } from '../../../protocol/tasks/spec/task-info.ts';
+} from '#protocol/tasks/spec/task-files.ts';
+import type { DeclaredArtifacts } from '#protocol/tasks/spec/task-info.ts';
 import { toFileError } from '../file-readers/file-errors.ts';
 import { readChunk } from '../file-readers/operations.ts';
 import type { Read } from '../file-readers/reader-pool.ts';

@@ -8,13 +8,9 @@ import type { Agent } from 'node:https';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { crc32 } from 'node:zlib';
-import { decode, encode } from '../../../protocol/core/codec.ts';
-import { type ErrorBody, type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
-import type {
-  FileChunk,
-  FileReplies,
-  FileRequestBody,
-} from '../../../protocol/tasks/spec/task-files.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { type ErrorBody, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { FileChunk, FileReplies, FileRequestBody } from '#protocol/tasks/spec/task-files.ts';
 
 /** Sends a request to one agent under one grant. */
 export type FileRequester = <Request extends FileRequestBody>(

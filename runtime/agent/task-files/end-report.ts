@@ -1,6 +1,6 @@
 /** The lines that tell the reader of an output file why its task ended. Tools search for Slurm's words. */
-import type { EndCauses } from '../../../actors/ports/task-files.ts';
-import type { OutputFiles } from '../../../protocol/tasks/spec/task-info.ts';
+import type { EndCauses } from '#actors/ports/task-files.ts';
+import type { OutputFiles } from '#protocol/tasks/spec/task-info.ts';
 
 const suffixes: Readonly<Record<NonNullable<EndCauses['stop']>, string>> = {
   request: '',

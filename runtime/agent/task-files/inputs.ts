@@ -3,17 +3,17 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { lchown, link, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Inputs } from '../../../actors/ports/task-files.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { IndexSet } from '../../../protocol/tasks/arrays/index-ranges.ts';
+import type { Inputs } from '#actors/ports/task-files.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { IndexSet } from '#protocol/tasks/arrays/index-ranges.ts';
 import {
   type ArtifactFile,
   type ArtifactSet,
   type FileAccess,
   type InputSource,
   isBelow,
-} from '../../../protocol/tasks/spec/task-files.ts';
+} from '#protocol/tasks/spec/task-files.ts';
 import { toFileError } from '../file-readers/file-errors.ts';
 import type { User } from '../host/users.ts';
 import { download, type FileRequester, forEachConcurrently } from './client.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { AgentLoginReply } from '../../../protocol/auth/user-api.ts';
+import type { AgentLoginReply } from '#protocol/auth/user-api.ts';
 import { RevocationChecker } from './revocation-checker.ts';
 
 const olga = { name: 'olga', asOperator: true };

@@ -3,9 +3,9 @@
  * day, but permissions are cached for at most a second.
  */
 
-import { findRevocationReason } from '../../../actors/agent/exec/exec-sessions.ts';
-import type { Logger } from '../../../actors/ports/actor.ts';
-import type { AgentLoginReply, SessionUser } from '../../../protocol/auth/user-api.ts';
+import { findRevocationReason } from '#actors/agent/exec/exec-sessions.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import type { AgentLoginReply, SessionUser } from '#protocol/auth/user-api.ts';
 
 /**
  * A denial expires sooner, since the permission may have been granted meanwhile. Caching it at all

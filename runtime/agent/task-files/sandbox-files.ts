@@ -1,8 +1,8 @@
 /** Implements the SandboxFiles port with the per-account reader processes. */
 import { join } from 'node:path';
-import type { Logger } from '../../../actors/ports/actor.ts';
-import type { FileAccessError, SandboxFiles } from '../../../actors/ports/sandbox-files.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import type { FileAccessError, SandboxFiles } from '#actors/ports/sandbox-files.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { ReaderPool } from '../file-readers/reader-pool.ts';
 import { getWorkDirectory } from '../sandbox/layout.ts';
 

@@ -4,18 +4,18 @@
  */
 import { join, resolve } from 'node:path';
 import type { z } from 'zod';
-import type { Seal } from '../../../actors/shared/auth/seal.ts';
-import { decode, detectFormat, encode, toJsonData } from '../../../protocol/core/codec.ts';
-import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { toValidationError } from '../../../protocol/core/validation.ts';
+import type { Seal } from '#actors/shared/auth/seal.ts';
+import { decode, detectFormat, encode, toJsonData } from '#protocol/core/codec.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
 import {
   type AttemptLocation,
   type FileChunk,
   type FileReplies,
   fileRequest,
   type Grant,
-} from '../../../protocol/tasks/spec/task-files.ts';
+} from '#protocol/tasks/spec/task-files.ts';
 import { toFileError } from '../file-readers/file-errors.ts';
 import type { ReaderPool } from '../file-readers/reader-pool.ts';
 import type { ArtifactStore } from './artifact-store.ts';

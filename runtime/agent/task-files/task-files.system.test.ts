@@ -12,10 +12,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, it } from 'vitest';
-import { Seal } from '../../../actors/shared/auth/seal.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { FileRequestBody, Granted } from '../../../protocol/tasks/spec/task-files.ts';
+import { Seal } from '#actors/shared/auth/seal.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { FileRequestBody, Granted } from '#protocol/tasks/spec/task-files.ts';
 import { ReaderPool } from '../file-readers/reader-pool.ts';
 import { ArtifactStore } from './artifact-store.ts';
 import { withRetries } from './client.ts';

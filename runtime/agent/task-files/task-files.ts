@@ -6,26 +6,26 @@
 import { readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { LOGIN_QUERY_TIMEOUT_MS } from '../../../actors/agent/exec/exec-sessions.ts';
-import { createRequestClient, type RequestClient } from '../../../actors/client/request-client.ts';
-import { RetentionClock } from '../../../actors/core/retention-clock.ts';
-import type { HttpResponse, Ports, Subscription } from '../../../actors/ports/actor.ts';
-import type { AttemptExit, TaskFiles, Transfer } from '../../../actors/ports/task-files.ts';
-import type { Seal } from '../../../actors/shared/auth/seal.ts';
-import { parseJoinedHost } from '../../../protocol/agents/agent-ids.ts';
-import { detectFormat } from '../../../protocol/core/codec.ts';
-import { type ErrorCode, MesozooError } from '../../../protocol/core/errors.ts';
-import { isInbox, type Subjects } from '../../../protocol/nats/subjects.ts';
-import { finishPattern } from '../../../protocol/tasks/spec/file-patterns.ts';
+import { LOGIN_QUERY_TIMEOUT_MS } from '#actors/agent/exec/exec-sessions.ts';
+import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
+import { RetentionClock } from '#actors/core/retention-clock.ts';
+import type { HttpResponse, Ports, Subscription } from '#actors/ports/actor.ts';
+import type { AttemptExit, TaskFiles, Transfer } from '#actors/ports/task-files.ts';
+import type { Seal } from '#actors/shared/auth/seal.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import { detectFormat } from '#protocol/core/codec.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { isInbox, type Subjects } from '#protocol/nats/subjects.ts';
+import { finishPattern } from '#protocol/tasks/spec/file-patterns.ts';
 import {
   type AttemptLocation,
   FILES_PATH,
   type FileAccess,
   type FileReplies,
   type InputSource,
-} from '../../../protocol/tasks/spec/task-files.ts';
-import type { TaskInfo } from '../../../protocol/tasks/spec/task-info.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
+} from '#protocol/tasks/spec/task-files.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { systemClock } from '../../basics/clock.ts';
 import type { HttpTls } from '../../net/http/tls-port.ts';

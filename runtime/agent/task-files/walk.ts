@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { FileEntry, FileReplies } from '../../../protocol/tasks/spec/task-files.ts';
+import type { FileEntry, FileReplies } from '#protocol/tasks/spec/task-files.ts';
 
 export type ListPage = (path: string, after?: string) => Promise<FileReplies['list']>;
 

@@ -2,7 +2,7 @@
  * The system call, socket option and ioctl numbers that wrapper.pl needs. Perl without modules has
  * no names for them.
  */
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const COLUMNS: Partial<Record<NodeJS.Architecture, number>> = {
   x64: 0,

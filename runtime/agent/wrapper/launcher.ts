@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { readBootId } from '../linux/proc.ts';
 import { findProgram } from '../linux/programs.ts';

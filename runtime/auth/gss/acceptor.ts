@@ -3,9 +3,9 @@
  * security context for each client.
  */
 import { readFileSync } from 'node:fs';
-import type { KerberosSettings } from '../../../actors/coord/api/zookeeper/config/settings.ts';
-import type { Gss, GssContext } from '../../../actors/ports/actor.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { KerberosSettings } from '#actors/coord/api/zookeeper/config/settings.ts';
+import type { Gss, GssContext } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { GssError, type GssLibrary, type Handle, loadGssLibrary } from './library.ts';
 
 export interface ServiceKey {

@@ -3,7 +3,7 @@
  * that handles their pointers; callers get opaque handles, and must delete each context.
  */
 import { createRequire } from 'node:module';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 type Koffi = typeof import('koffi');
 type Type = string | ReturnType<Koffi['pointer']> | ReturnType<Koffi['out']>;

@@ -1,11 +1,11 @@
 /** Test fixtures: a sample chart, and a process in which it is inspected. */
 import { setup } from 'xstate';
-import { Lifecycle } from '../../../actors/core/lifecycle.ts';
-import type { Transport } from '../../../actors/ports/actor.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
-import { type VirtualTransport, VirtualWorld } from '../../../actors/testing/virtual-world.ts';
-import type { InspectionEvent } from '../../../protocol/cluster/inspection-api.ts';
-import { decode, encode } from '../../../protocol/core/codec.ts';
+import { Lifecycle } from '#actors/core/lifecycle.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import { type VirtualTransport, VirtualWorld } from '#actors/testing/virtual-world.ts';
+import type { InspectionEvent } from '#protocol/cluster/inspection-api.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
 import { ProcessInspection } from '../process-inspection.ts';
 
 export const doorMachine = setup({

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Http } from '../../../actors/ports/actor.ts';
-import { reservePort } from '../../../tests/support/nats-server.ts';
+import type { Http } from '#actors/ports/actor.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { openHttp } from './http.ts';
 
 const MIB = 1024 * 1024;

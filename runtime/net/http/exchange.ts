@@ -8,8 +8,8 @@ import type {
   HttpStream,
   HttpStreamHandlers,
   HttpUpload,
-} from '../../../actors/ports/actor.ts';
-import { getBodyChunks, textResponse } from '../../../actors/shared/http/responses.ts';
+} from '#actors/ports/actor.ts';
+import { getBodyChunks, textResponse } from '#actors/shared/http/responses.ts';
 import { sumLengths, tryGzip } from './gzip.ts';
 import { type MemoryBudget, TurnLimiter } from './limits.ts';
 

@@ -2,13 +2,9 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { HttpRequest } from '../../../actors/ports/actor.ts';
-import {
-  type ClientAnswer,
-  type HttpClient,
-  httpConformance,
-} from '../../../tests/conformance/http.ts';
-import { reservePort } from '../../../tests/support/nats-server.ts';
+import type { HttpRequest } from '#actors/ports/actor.ts';
+import { type ClientAnswer, type HttpClient, httpConformance } from '#tests/conformance/http.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { openHttp } from './http.ts';
 
 const http = openHttp();

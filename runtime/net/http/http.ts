@@ -2,8 +2,8 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Http, HttpAddress, HttpRequest, HttpUpload } from '../../../actors/ports/actor.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import type { Http, HttpAddress, HttpRequest, HttpUpload } from '#actors/ports/actor.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { openFilesMax } from '../../process/process-info.ts';
 import { getTcpEnds } from '../tcp-ends.ts';
 import { ARRIVAL_TIMEOUT_MS, type Budgets, Exchange } from './exchange.ts';

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
-import { startNatsServer } from '../../../tests/support/nats-server.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import { startNatsServer } from '#tests/support/nats-server.ts';
 import { AnonymousProbe } from '../../nats/anonymous-probe.ts';
 import { followNatsAnonymousAccess } from './settings.ts';
 

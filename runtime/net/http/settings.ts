@@ -1,6 +1,6 @@
 /** Derives the HTTP listen address and access rules of a master or agent from its options. */
 
-import type { HttpSettings } from '../../../actors/shared/http/server.ts';
+import type { HttpSettings } from '#actors/shared/http/server.ts';
 import { readCredentials } from '../../auth/credentials.ts';
 import type { AnonymousProbe } from '../../nats/anonymous-probe.ts';
 import type { ProcessConfig } from '../../process/config.ts';

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import { openHttpTls } from './tls-identity.ts';
 
 test('an issued certificate is replaced when the host gets another name', async () => {

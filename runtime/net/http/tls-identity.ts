@@ -5,9 +5,9 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
-import type { Logger } from '../../../actors/ports/actor.ts';
-import { isLoopback } from '../../../actors/shared/http/server.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import { isLoopback } from '#actors/shared/http/server.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import {
   generateHttpsKey,
   isRenewalDue,

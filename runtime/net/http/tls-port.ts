@@ -1,7 +1,7 @@
 /** Serves TLS and plaintext on one HTTP port, and decides who may use plaintext. */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
-import { isLoopback } from '../../../actors/shared/http/server.ts';
+import { isLoopback } from '#actors/shared/http/server.ts';
 import { getTcpEnds } from '../tcp-ends.ts';
 import type { ConnectionLimiter } from './limits.ts';
 

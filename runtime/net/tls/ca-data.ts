@@ -5,7 +5,7 @@
  */
 
 import { X509Certificate } from 'node:crypto';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 /** Returns the concatenated DER certificates of a PEM bundle in base64. */
 export function encodeCaData(pem: string): string {

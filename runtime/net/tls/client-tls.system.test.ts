@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { SecureClientSettings } from '../../../actors/coord/api/zookeeper/config/settings.ts';
-import { silentLog } from '../../../actors/testing/silent-log.ts';
-import { type Authority, createAuthority, type Keys } from '../../../tests/support/certificates.ts';
-import { reservePort } from '../../../tests/support/nats-server.ts';
+import type { SecureClientSettings } from '#actors/coord/api/zookeeper/config/settings.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import { type Authority, createAuthority, type Keys } from '#tests/support/certificates.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { openTcp } from '../tcp.ts';
 import { openClientTls } from './client-tls.ts';
 

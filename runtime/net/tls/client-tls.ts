@@ -5,8 +5,8 @@
 
 import { Socket } from 'node:net';
 import { createSecureContext, TLSSocket, type TlsOptions } from 'node:tls';
-import type { SecureClientSettings } from '../../../actors/coord/api/zookeeper/config/settings.ts';
-import type { Logger } from '../../../actors/ports/actor.ts';
+import type { SecureClientSettings } from '#actors/coord/api/zookeeper/config/settings.ts';
+import type { Logger } from '#actors/ports/actor.ts';
 import { readFileStamp } from './renewal.ts';
 import { buildTlsServerOptions, listTlsFiles } from './server-options.ts';
 

@@ -1,7 +1,7 @@
 /** The lifetime and renewal of the cluster's certificates (decision 79). */
 import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const DAY_MS = 86_400_000;
 const DEFAULT_DAYS = 90;

@@ -2,13 +2,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { SecureClientSettings } from '../../../actors/coord/api/zookeeper/config/settings.ts';
+import type { SecureClientSettings } from '#actors/coord/api/zookeeper/config/settings.ts';
 import {
   createAuthority,
   createPkcs12TrustStore,
   type Keys,
   storePassword,
-} from '../../../tests/support/certificates.ts';
+} from '#tests/support/certificates.ts';
 import { toOpenSslCipher } from './cipher-suites.ts';
 import { buildTlsServerOptions, listTlsFiles } from './server-options.ts';
 

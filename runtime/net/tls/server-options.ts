@@ -8,8 +8,8 @@ import { createSecureContext, type SecureContextOptions, type TlsOptions } from 
 import type {
   SecureClientSettings,
   StoreSettings,
-} from '../../../actors/coord/api/zookeeper/config/settings.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+} from '#actors/coord/api/zookeeper/config/settings.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { toOpenSslCipher } from './cipher-suites.ts';
 import { LegacyEncryptionError, readPkcs12Certificates } from './pkcs12-certificates.ts';
 

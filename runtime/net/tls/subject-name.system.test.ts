@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Authority, createAuthority } from '../../../tests/support/certificates.ts';
+import { type Authority, createAuthority } from '#tests/support/certificates.ts';
 import { formatSubjectName } from './subject-name.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-subjects-'));

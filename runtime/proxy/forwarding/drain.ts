@@ -3,7 +3,7 @@
  * its signal and are never closed, idle ones leave before the signal, and lasting ones are closed
  * shortly after it.
  */
-import type { UnlistedEndpoint } from '../../../protocol/services/catalog.ts';
+import type { UnlistedEndpoint } from '#protocol/services/catalog.ts';
 import type { Activity } from '../observers/observer.ts';
 
 /** After the signal, the server has this long to close its lasting connections itself. */

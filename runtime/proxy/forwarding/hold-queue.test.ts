@@ -2,8 +2,8 @@ import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
-import { reservePort } from '../../../tests/support/nats-server.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import {
   controlClock,
   fetchText,

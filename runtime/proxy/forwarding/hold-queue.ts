@@ -1,5 +1,5 @@
 /** Holds the clients of one port for a bounded time, while the catalog expects an instance. */
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Rejection, Traffic } from './traffic.ts';
 
 const RETRY_MS = 250;

@@ -1,6 +1,6 @@
 /** The metrics and the log of one service, shared by all of its ports. */
-import type { Logger } from '../../../actors/ports/actor.ts';
-import type { Endpoint, ProxyMetrics } from '../../../protocol/services/catalog.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import type { Endpoint, ProxyMetrics } from '#protocol/services/catalog.ts';
 
 /** Each warning is logged at most this often, with the number of its occurrences. */
 const WARNING_INTERVAL_MS = 10_000;

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import type { AddressInfo, Server } from 'node:net';
 import { onTestFinished, vi } from 'vitest';
-import type { CatalogEntry } from '../../../protocol/services/catalog.ts';
-import { reservePort } from '../../../tests/support/nats-server.ts';
+import type { CatalogEntry } from '#protocol/services/catalog.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 import { createLogger } from '../../basics/log.ts';
 import { ProxyServer } from '../proxy-server.ts';
 

@@ -13,8 +13,8 @@ import {
   RECORD_OVERHEAD_BYTES,
   type TaskRecord,
   type Watermark,
-} from '../../../actors/ports/history-store.ts';
-import { assertFormat, formatVersions } from '../../../protocol/core/formats.ts';
+} from '#actors/ports/history-store.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import {
   CHECKSUM_SCHEMA,
   computeChecksum,

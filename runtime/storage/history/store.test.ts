@@ -5,14 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { MemoryHistory } from '../../../actors/framework/tasks/history/memory-store.ts';
+import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
 import {
   estimateRecordBytes,
   type HistoryChange,
   type HistoryQuery,
   type HistoryStore,
   type TaskRecord,
-} from '../../../actors/ports/history-store.ts';
+} from '#actors/ports/history-store.ts';
 import { copyNewestHistory } from './copy.ts';
 import { HISTORY_FILE, HistoryDatabase } from './database.ts';
 import { SqliteHistory } from './store.ts';

@@ -5,7 +5,7 @@
 import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import type { Logger, SaveCallback } from '../../../actors/ports/actor.ts';
+import type { Logger, SaveCallback } from '#actors/ports/actor.ts';
 import type {
   Columns,
   HistoryChange,
@@ -14,8 +14,8 @@ import type {
   HistoryStore,
   HistorySummary,
   ListPosition,
-} from '../../../actors/ports/history-store.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+} from '#actors/ports/history-store.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { getProgramArgs } from '../../process/programs.ts';
 import { DamagedRecordError } from './checksums.ts';
 import {

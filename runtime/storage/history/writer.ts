@@ -3,7 +3,7 @@
  * session.
  */
 import { parentPort, workerData } from 'node:worker_threads';
-import type { HistoryChange, HistorySummary } from '../../../actors/ports/history-store.ts';
+import type { HistoryChange, HistorySummary } from '#actors/ports/history-store.ts';
 import { type DatabaseFailure, HistoryDatabase, toDatabaseFailure } from './database.ts';
 
 /** The worker posts one result per change. */

@@ -2,16 +2,16 @@
  * The checkers' view of the agents: their attributes from the simulation, their allocations from
  * the znodes.
  */
-import { getAttribute } from '../../../actors/master/scheduling/placement/constraints.ts';
-import type { AgentId } from '../../../protocol/core/ids.ts';
-import type { Constraint } from '../../../protocol/resources/constraints.ts';
+import { getAttribute } from '#actors/master/scheduling/placement/constraints.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
 import {
   addResources,
   isNegative,
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import { TASKS } from '../../oracles/launch-changes.ts';
 import type { SchedulingOracle } from '../../oracles/scheduling-oracle.ts';

@@ -7,7 +7,7 @@
  * The first promise assumes equal priorities and no guarantees. Later reservations have none,
  * because an earlier one may move to their agents.
  */
-import type { ExplainReply } from '../../../protocol/tasks/task-views.ts';
+import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import type { Violations } from '../../core/violations.ts';
 
 export type Amounts = Readonly<Record<'cpus' | 'mem' | 'gpus', number>>;

@@ -2,7 +2,7 @@
  * Checks each launch at the slot that commits it: its role and the role's ancestors stay within
  * their quota, its `unique` and `atMost` constraints hold, and its agent is not under maintenance.
  */
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { Violations } from '../../core/violations.ts';
 import { TASKS } from '../../oracles/launch-changes.ts';
 import type { LiveLaunch, SchedulingOracle } from '../../oracles/scheduling-oracle.ts';

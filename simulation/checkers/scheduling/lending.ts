@@ -8,8 +8,8 @@
  *
  * The process oracle checks that only cpus are oversubscribed, and backfill.ts the reservations.
  */
-import type { TaskNode, TaskStateNode } from '../../../actors/framework/tasks/model/task-codec.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { CheckerName, Violations } from '../../core/violations.ts';
 
 export interface LendingRules {

@@ -1,7 +1,7 @@
 /** Tests the checks of operator commands with hand-made leader states and replies. */
 import { expect, test } from 'vitest';
-import type { AgentEntry } from '../../../protocol/cluster/agent-api.ts';
-import type { RoleView } from '../../../protocol/cluster/role-api.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
+import type { RoleView } from '#protocol/cluster/role-api.ts';
 import { SchedulingOracle } from '../../oracles/scheduling-oracle.ts';
 import type { CommandName } from '../../records/operator-records.ts';
 import { World } from '../../world/world.ts';

@@ -2,8 +2,8 @@
  * Checks that an acknowledged operator command is committed by the time of its reply, stays
  * committed, and is followed by the final leader.
  */
-import type { AgentReplies } from '../../../protocol/cluster/agent-api.ts';
-import type { PolicyReplies, RoleReplies } from '../../../protocol/cluster/role-api.ts';
+import type { AgentReplies } from '#protocol/cluster/agent-api.ts';
+import type { PolicyReplies, RoleReplies } from '#protocol/cluster/role-api.ts';
 import type { Violations } from '../../core/violations.ts';
 import type { SchedulingOracle } from '../../oracles/scheduling-oracle.ts';
 import type { OperatorCommand } from '../../records/operator-records.ts';

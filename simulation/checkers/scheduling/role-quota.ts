@@ -9,10 +9,10 @@ import {
   type Tally,
   tally,
   toQuantities,
-} from '../../../protocol/resources/quantities.ts';
-import type { ResourceRequest, Resources } from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
-import { parseQuota } from '../../../protocol/resources/role-quota.ts';
+} from '#protocol/resources/quantities.ts';
+import type { ResourceRequest, Resources } from '#protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import { parseQuota } from '#protocol/resources/role-quota.ts';
 import type { LiveLaunch, SchedulingOracle } from '../../oracles/scheduling-oracle.ts';
 
 /** The role and its ancestors, outermost first: `a`, `a/b`. */

@@ -3,8 +3,8 @@
  * to starve a role of its guarantee.
  */
 import { expect, test } from 'vitest';
-import type { LaunchNode } from '../../../actors/master/model/launch.ts';
-import { submitRequest } from '../../../protocol/tasks/task-request.ts';
+import type { LaunchNode } from '#actors/master/model/launch.ts';
+import { submitRequest } from '#protocol/tasks/task-request.ts';
 import type { Violation } from '../../core/violations.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import { type NamedRequest, SchedulingOracle } from '../../oracles/scheduling-oracle.ts';

@@ -7,20 +7,20 @@
  *
  * The checks are conservative and skip cases that they cannot decide.
  */
-import { Constraints } from '../../../actors/master/scheduling/placement/constraints.ts';
-import { computeFraction } from '../../../actors/master/scheduling/policies/capacity.ts';
-import { DEFAULT_SETTINGS, type Role } from '../../../actors/master/scheduling/roles/role.ts';
-import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
+import { Constraints } from '#actors/master/scheduling/placement/constraints.ts';
+import { computeFraction } from '#actors/master/scheduling/policies/capacity.ts';
+import { DEFAULT_SETTINGS, type Role } from '#actors/master/scheduling/roles/role.ts';
+import { Roles } from '#actors/master/scheduling/roles/roles.ts';
 import {
   add,
   type Quantities,
   subtract,
   type Tally,
   toQuantities,
-} from '../../../protocol/resources/quantities.ts';
-import { addResources, fits, type Resources } from '../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../protocol/resources/role-names.ts';
-import { parseQuota } from '../../../protocol/resources/role-quota.ts';
+} from '#protocol/resources/quantities.ts';
+import { addResources, fits, type Resources } from '#protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import { parseQuota } from '#protocol/resources/role-quota.ts';
 import { WALL_START_MS } from '../../core/clock.ts';
 import type { CheckerName, Violations } from '../../core/violations.ts';
 import type { AgentNode } from '../../nodes/agent.ts';

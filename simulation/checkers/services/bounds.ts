@@ -3,7 +3,7 @@
  * planner.ts) against the processes that really run. The tree only says when the count has changed,
  * when an instance was retired, and which failures the master could know of.
  */
-import { PER_AGENT } from '../../../protocol/services/service-spec.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type { Violations } from '../../core/violations.ts';
 import {
   getTaskId,

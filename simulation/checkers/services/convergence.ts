@@ -1,8 +1,8 @@
 /** Describes how a service differs from what its user has asked for. Without faults, that must end. */
-import type { Service } from '../../../actors/framework/services/model/records.ts';
-import { SERVICES_PATH } from '../../../protocol/services/instance-znode.ts';
-import { PER_AGENT } from '../../../protocol/services/service-spec.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import type { Service } from '#actors/framework/services/model/records.ts';
+import { SERVICES_PATH } from '#protocol/services/instance-znode.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import {
   getTaskId,

@@ -1,7 +1,7 @@
 /** Compares the discovery znodes and the proxies' catalogs with the processes that really run. */
-import { decode } from '../../../protocol/core/codec.ts';
-import { SERVICES_PATH } from '../../../protocol/services/instance-znode.ts';
-import { baseName, parentPath, treePaths } from '../../../protocol/znodes/paths.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { SERVICES_PATH } from '#protocol/services/instance-znode.ts';
+import { baseName, parentPath, treePaths } from '#protocol/znodes/paths.ts';
 import type { Message } from '../../network/server.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import { CLUSTER } from '../../nodes/node.ts';

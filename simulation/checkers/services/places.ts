@@ -2,7 +2,7 @@
  * Checks that instances keep their places beside a full batch queue (decision 90), against the
  * processes that really run. Only cpus are scarce.
  */
-import type { Instance } from '../../../actors/framework/services/model/records.ts';
+import type { Instance } from '#actors/framework/services/model/records.ts';
 import type { Violations } from '../../core/violations.ts';
 import { getTaskId, isServing, type ServiceOracle } from '../../oracles/service-oracle.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';

@@ -1,5 +1,5 @@
 /** Checks that preemption takes instances only as a last resort, and one at a time (decision 90). */
-import type { Instance } from '../../../actors/framework/services/model/records.ts';
+import type { Instance } from '#actors/framework/services/model/records.ts';
 import type { Violations } from '../../core/violations.ts';
 import { getTaskId, type ServiceOracle } from '../../oracles/service-oracle.ts';
 

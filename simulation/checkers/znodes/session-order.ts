@@ -2,8 +2,8 @@
  * Checks that each session's writes are applied exactly once and in the order of their sequence
  * numbers. It tracks every session independently from the applied slots.
  */
-import type { Applied } from '../../../actors/coord/znodes/model/contract.ts';
-import type { ErrorCode } from '../../../protocol/core/errors.ts';
+import type { Applied } from '#actors/coord/znodes/model/contract.ts';
+import type { ErrorCode } from '#protocol/core/errors.ts';
 import type { Violations } from '../../core/violations.ts';
 import type { AppliedSlot } from '../../oracles/log-oracle.ts';
 

@@ -4,21 +4,16 @@
  * framework that is offered it keeps it. If the frameworks have tasks, there is no placeholder:
  * each launches one task on its offer and returns the rest.
  */
-import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
-import { type Allocation, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
-import type { Placement } from '../../../actors/master/scheduling/placement/request.ts';
-import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
-import { selectVictims } from '../../../actors/master/scheduling/preemption/victims.ts';
-import { DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';
-import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
-import type { AgentId, FrameworkId } from '../../../protocol/core/ids.ts';
-import { fromAmounts } from '../../../protocol/resources/quantities.ts';
-import {
-  contains,
-  getAmount,
-  NOTHING,
-  type Resources,
-} from '../../../protocol/resources/resources.ts';
+import { Allocator } from '#actors/master/scheduling/allocator/allocator.ts';
+import { type Allocation, Ledger } from '#actors/master/scheduling/ledger/ledger.ts';
+import type { Placement } from '#actors/master/scheduling/placement/request.ts';
+import { policies } from '#actors/master/scheduling/policies/policies.ts';
+import { selectVictims } from '#actors/master/scheduling/preemption/victims.ts';
+import { DEFAULT_SETTINGS } from '#actors/master/scheduling/roles/role.ts';
+import { Roles } from '#actors/master/scheduling/roles/roles.ts';
+import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
+import { fromAmounts } from '#protocol/resources/quantities.ts';
+import { contains, getAmount, NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import { FAILED, PASSED, type ScenarioResult, type StepResult } from '../report/results.ts';
 import type { Decision, MesosScenario, RecordedOffer } from './scenario.ts';
 

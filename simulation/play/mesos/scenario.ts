@@ -3,7 +3,7 @@
  * freed agent.
  */
 import { z } from 'zod';
-import { validateRoleName } from '../../../protocol/resources/role-names.ts';
+import { validateRoleName } from '#protocol/resources/role-names.ts';
 
 /** Amounts by resource name; mem and disk are in MB. */
 const amounts = z.record(z.string(), z.number().min(0));

@@ -3,8 +3,8 @@ import {
   DEFAULT_SETTINGS,
   type Quota,
   type RoleSettings,
-} from '../../../actors/master/scheduling/roles/role.ts';
-import { fromAmounts, type Quantities } from '../../../protocol/resources/quantities.ts';
+} from '#actors/master/scheduling/roles/role.ts';
+import { fromAmounts, type Quantities } from '#protocol/resources/quantities.ts';
 import { type Capacity, getParentQueue } from './scenario.ts';
 import type { App, YarnState } from './yarn-state.ts';
 

@@ -2,16 +2,16 @@
  * Runs our ledger and allocator under the `capacity` policy in place of YARN. Each step starts from
  * YARN's recorded state and returns our decisions.
  */
-import { Allocator } from '../../../actors/master/scheduling/allocator/allocator.ts';
-import { type Allocation, Ledger } from '../../../actors/master/scheduling/ledger/ledger.ts';
-import type { Placement } from '../../../actors/master/scheduling/placement/request.ts';
-import { computeFraction } from '../../../actors/master/scheduling/policies/capacity.ts';
-import { policies } from '../../../actors/master/scheduling/policies/policies.ts';
-import { selectVictims } from '../../../actors/master/scheduling/preemption/victims.ts';
-import { type Account, DEFAULT_SETTINGS } from '../../../actors/master/scheduling/roles/role.ts';
-import { Roles } from '../../../actors/master/scheduling/roles/roles.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../../protocol/core/ids.ts';
-import { NOTHING, type Resources } from '../../../protocol/resources/resources.ts';
+import { Allocator } from '#actors/master/scheduling/allocator/allocator.ts';
+import { type Allocation, Ledger } from '#actors/master/scheduling/ledger/ledger.ts';
+import type { Placement } from '#actors/master/scheduling/placement/request.ts';
+import { computeFraction } from '#actors/master/scheduling/policies/capacity.ts';
+import { policies } from '#actors/master/scheduling/policies/policies.ts';
+import { selectVictims } from '#actors/master/scheduling/preemption/victims.ts';
+import { type Account, DEFAULT_SETTINGS } from '#actors/master/scheduling/roles/role.ts';
+import { Roles } from '#actors/master/scheduling/roles/roles.ts';
+import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import { NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import { getAppRole, getMinAllocation, getQueueRole, toRoleSettings } from './queues.ts';
 import type { Act } from './scenario.ts';
 import {

@@ -1,7 +1,7 @@
 /** Schema of a recorded scenario of YARN's CapacityScheduler. */
 import { z } from 'zod';
-import type { Quota } from '../../../actors/master/scheduling/roles/role.ts';
-import { fromAmounts } from '../../../protocol/resources/quantities.ts';
+import type { Quota } from '#actors/master/scheduling/roles/role.ts';
+import { fromAmounts } from '#protocol/resources/quantities.ts';
 
 /** Memory in MB, and cpus. */
 const size = { mem: z.number().positive(), cpus: z.number().min(0) };

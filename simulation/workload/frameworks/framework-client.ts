@@ -3,19 +3,14 @@
  * requests resources, acknowledges late and reconciles. Its durable state is in `FrameworkRecords`.
  */
 
-import { type AgentOffers, byAgent } from '../../../actors/framework/sdk/agent-offers.ts';
-import { NatsLink } from '../../../actors/framework/sdk/nats-link.ts';
-import { Scheduler, type TaskInfoInput } from '../../../actors/framework/sdk/scheduler.ts';
-import type { Actor, Ports } from '../../../actors/ports/actor.ts';
-import type { Offer, TaskStatus } from '../../../protocol/frameworks/framework-events.ts';
-import { fromMesos, omitRevocable, toMesos } from '../../../protocol/resources/mesos-resources.ts';
-import {
-  contains,
-  countPorts,
-  NOTHING,
-  type Resources,
-} from '../../../protocol/resources/resources.ts';
-import { isFinal } from '../../../protocol/tasks/task-states.ts';
+import { type AgentOffers, byAgent } from '#actors/framework/sdk/agent-offers.ts';
+import { NatsLink } from '#actors/framework/sdk/nats-link.ts';
+import { Scheduler, type TaskInfoInput } from '#actors/framework/sdk/scheduler.ts';
+import type { Actor, Ports } from '#actors/ports/actor.ts';
+import type { Offer, TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { fromMesos, omitRevocable, toMesos } from '#protocol/resources/mesos-resources.ts';
+import { contains, countPorts, NOTHING, type Resources } from '#protocol/resources/resources.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { FrameworkRecords } from '../../records/framework-records.ts';
 import { generateTask } from './framework-task.ts';

@@ -1,7 +1,7 @@
 /** Generates random tasks for the simulated framework. */
-import type { AgentOffers } from '../../../actors/framework/sdk/agent-offers.ts';
-import type { TaskInfoInput } from '../../../actors/framework/sdk/scheduler.ts';
-import { taskInfo } from '../../../actors/framework/sdk/task-info.ts';
+import type { AgentOffers } from '#actors/framework/sdk/agent-offers.ts';
+import type { TaskInfoInput } from '#actors/framework/sdk/scheduler.ts';
+import { taskInfo } from '#actors/framework/sdk/task-info.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { FrameworkTask } from '../../records/framework-records.ts';
 import { taskEnvironment } from '../../records/task-records.ts';

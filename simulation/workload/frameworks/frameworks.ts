@@ -2,7 +2,7 @@
  * Workload of an external framework, with one or two instances under one id, and the checks of its
  * tasks.
  */
-import type { Resources } from '../../../protocol/resources/resources.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import { checkDismissals, checkFrameworkTasks } from '../../checkers/framework-tasks.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
 import type { LaunchOracle } from '../../oracles/launch-oracle.ts';

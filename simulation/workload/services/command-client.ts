@@ -1,7 +1,7 @@
 /** A client that sends the commands of each queue in order, and retries each until it is answered. */
-import { RequestMultiplexer } from '../../../actors/client/request-multiplexer.ts';
-import type { Actor, Ports } from '../../../actors/ports/actor.ts';
-import { encode } from '../../../protocol/core/codec.ts';
+import { RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
+import type { Actor, Ports } from '#actors/ports/actor.ts';
+import { encode } from '#protocol/core/codec.ts';
 import { CLUSTER } from '../../nodes/node.ts';
 import { retryableCodes } from '../operator-client.ts';
 

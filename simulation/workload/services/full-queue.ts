@@ -4,9 +4,9 @@
  * A third service waits for the database's room, and must never get it.
  * Like the backfill workload, it has its own masters and agents.
  */
-import type { InjectedBugs } from '../../../actors/core/injected-bugs.ts';
-import type { MasterActor } from '../../../actors/master/master.ts';
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { MasterActor } from '#actors/master/master.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { PlacesChecker } from '../../checkers/services/places.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { Profile } from '../../faults/profile.ts';

@@ -3,10 +3,10 @@
  * revocable attempts. Beside them a role claims its guarantee, and a service is updated. Both need
  * memory that revocable attempts hold, and at times use all cpus of their host, so that those starve.
  */
-import type { InjectedBugs } from '../../../actors/core/injected-bugs.ts';
-import type { MasterActor } from '../../../actors/master/master.ts';
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { MasterActor } from '#actors/master/master.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { LendingChecker } from '../../checkers/scheduling/lending.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { Profile } from '../../faults/profile.ts';

@@ -3,8 +3,8 @@
  * one with tasks of one cpu, and one with tasks that need a whole agent. Each release of the service
  * has a `beforeDeploy`, which may fail.
  */
-import type { InjectedBugs } from '../../../actors/core/injected-bugs.ts';
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { BeforeDeployChecker } from '../../checkers/services/before-deploy.ts';
 import { PreemptionChecker } from '../../checkers/services/preemption.ts';
 import type { SeededRandom } from '../../core/random.ts';

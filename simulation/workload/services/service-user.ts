@@ -1,5 +1,5 @@
 /** The user of one service, who changes it at random without waiting for its deployments. */
-import { PER_AGENT, type ServiceInput } from '../../../protocol/services/service-spec.ts';
+import { PER_AGENT, type ServiceInput } from '#protocol/services/service-spec.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import {
   CONFIG_FILE,

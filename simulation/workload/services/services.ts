@@ -2,7 +2,7 @@
  * Workload of two services, whose users change them while instances crash and an agent is drained.
  * After the faults, each must converge three times: as it is, after a good release, and after removal.
  */
-import { treePaths } from '../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { BoundsChecker } from '../../checkers/services/bounds.ts';
 import { findDivergence } from '../../checkers/services/convergence.ts';
 import { DiscoveryChecker } from '../../checkers/services/discovery.ts';

@@ -3,7 +3,7 @@
  * again: with a master, without one, or with one that dies meanwhile. Each time, all instances must
  * come back, and none may have counted as crashed.
  */
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { StoppingChecker } from '../../checkers/services/stopping.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { type ClusterNode, makeClientNode } from '../../nodes/node.ts';

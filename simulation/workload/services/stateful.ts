@@ -2,7 +2,7 @@
  * Workload of a database with volumes and of a singleton. Their owner updates them and grows the
  * volumes, while directories are wiped and an agent is marked as gone. Both must run in the end.
  */
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { StatefulChecker } from '../../checkers/services/stateful.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { type ClusterNode, makeClientNode } from '../../nodes/node.ts';

@@ -1,7 +1,7 @@
 /** Reads all of the workload's znodes linearizably at the end of a run. */
 
-import { SessionClient } from '../../../actors/client/session/session-client.ts';
-import type { Actor, Ports } from '../../../actors/ports/actor.ts';
+import { SessionClient } from '#actors/client/session/session-client.ts';
+import type { Actor, Ports } from '#actors/ports/actor.ts';
 import type { FinalTree } from '../../records/znode-history.ts';
 
 export class FinalReader implements Actor {

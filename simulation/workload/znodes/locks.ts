@@ -5,12 +5,12 @@
  * coord that is partitioned together with them.
  */
 
-import type { ContenderHandle } from '../../../actors/client/recipes/contender.ts';
-import { createElection } from '../../../actors/client/recipes/election.ts';
-import { type ContenderFactory, createLock } from '../../../actors/client/recipes/lock.ts';
-import { createSemaphore } from '../../../actors/client/recipes/semaphore.ts';
-import { SessionClient } from '../../../actors/client/session/session-client.ts';
-import type { Actor, Ports } from '../../../actors/ports/actor.ts';
+import type { ContenderHandle } from '#actors/client/recipes/contender.ts';
+import { createElection } from '#actors/client/recipes/election.ts';
+import { type ContenderFactory, createLock } from '#actors/client/recipes/lock.ts';
+import { createSemaphore } from '#actors/client/recipes/semaphore.ts';
+import { SessionClient } from '#actors/client/session/session-client.ts';
+import type { Actor, Ports } from '#actors/ports/actor.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
 import type { World } from '../../world/world.ts';

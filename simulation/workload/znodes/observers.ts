@@ -2,9 +2,9 @@
  * Workload that adds the non-voting coords as observers by reconfiguration, and waits until all
  * members know them.
  */
-import { encodePeerMessage } from '../../../actors/coord/peers/peer-messages.ts';
-import type { MemberId, Slot } from '../../../protocol/core/ids.ts';
-import { createSubjects } from '../../../protocol/nats/subjects.ts';
+import { encodePeerMessage } from '#actors/coord/peers/peer-messages.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import { Lifetime } from '../../core/lifetime.ts';
 import { SimulatedConnection } from '../../network/connection.ts';
 import { type CoordNode, getCoordStatus } from '../../nodes/coord.ts';

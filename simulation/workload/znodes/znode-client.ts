@@ -4,14 +4,10 @@
  * multis on a pair of znodes, sequential and ephemeral creates, reads and watches.
  */
 
-import type { Result } from '../../../actors/client/contract.ts';
-import { SessionClient } from '../../../actors/client/session/session-client.ts';
-import type { Actor, Ports } from '../../../actors/ports/actor.ts';
-import type {
-  StatBody,
-  ZnodeRequest,
-  ZnodeRequestName,
-} from '../../../protocol/znodes/znode-api.ts';
+import type { Result } from '#actors/client/contract.ts';
+import { SessionClient } from '#actors/client/session/session-client.ts';
+import type { Actor, Ports } from '#actors/ports/actor.ts';
+import type { StatBody, ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { ClientOperation, History, HistoryEntry } from '../../records/znode-history.ts';
 import { workloadPaths } from '../../records/znode-paths.ts';

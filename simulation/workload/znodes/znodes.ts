@@ -1,6 +1,6 @@
 /** Workload of znode clients over NATS and TCP, and the checks of their history. */
 
-import type { Actor } from '../../../actors/ports/actor.ts';
+import type { Actor } from '#actors/ports/actor.ts';
 import { checkAcknowledgedWrites } from '../../checkers/znodes/acknowledged-writes.ts';
 import { checkClientOrder } from '../../checkers/znodes/client-order.ts';
 import { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';

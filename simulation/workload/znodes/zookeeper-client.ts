@@ -3,15 +3,11 @@
  * clients, so that the checkers also verify consistency between the two APIs.
  */
 
-import {
-  createBody,
-  readBody,
-  setBody,
-} from '../../../actors/coord/api/zookeeper/testing/frames.ts';
-import { JuteReader, type JuteWriter } from '../../../actors/coord/api/zookeeper/wire/jute.ts';
-import { opcodes } from '../../../actors/coord/api/zookeeper/wire/opcodes.ts';
-import { ByteView } from '../../../actors/coord/codec/byte-view.ts';
-import type { Actor, Ports, TcpConnection, TcpHandlers } from '../../../actors/ports/actor.ts';
+import { createBody, readBody, setBody } from '#actors/coord/api/zookeeper/testing/frames.ts';
+import { JuteReader, type JuteWriter } from '#actors/coord/api/zookeeper/wire/jute.ts';
+import { opcodes } from '#actors/coord/api/zookeeper/wire/opcodes.ts';
+import { ByteView } from '#actors/coord/codec/byte-view.ts';
+import type { Actor, Ports, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
 import type { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { ClientOperation, History, HistoryEntry } from '../../records/znode-history.ts';

@@ -8,10 +8,10 @@ import {
   header,
   parseConnectResponse,
   request,
-} from '../../../actors/coord/api/zookeeper/testing/frames.ts';
-import type { JuteWriter } from '../../../actors/coord/api/zookeeper/wire/jute.ts';
-import { opcodes, specialXids } from '../../../actors/coord/api/zookeeper/wire/opcodes.ts';
-import type { Ports, TcpConnection, TcpHandlers } from '../../../actors/ports/actor.ts';
+} from '#actors/coord/api/zookeeper/testing/frames.ts';
+import type { JuteWriter } from '#actors/coord/api/zookeeper/wire/jute.ts';
+import { opcodes, specialXids } from '#actors/coord/api/zookeeper/wire/opcodes.ts';
+import type { Ports, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
 import type { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
 import type { SeededRandom } from '../../core/random.ts';
 

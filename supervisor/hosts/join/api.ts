@@ -4,8 +4,8 @@
  */
 
 import { z } from 'zod';
-import type { Keyring } from '../../../protocol/auth/keyring.ts';
-import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
+import type { Keyring } from '#protocol/auth/keyring.ts';
+import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
 import type { Secrets } from '../../config/data-directory.ts';
 import type { TrustBundles } from '../model/enrollment.ts';
 import { serverSchema } from '../model/registry.ts';

@@ -1,5 +1,5 @@
 /** The CAs of a host that has the cluster's secrets. This module is slow to load. */
-import { CertificateAuthority } from '../../../runtime/net/tls/authority.ts';
+import { CertificateAuthority } from '#runtime/net/tls/authority.ts';
 import type { Secrets } from '../../config/data-directory.ts';
 import { getKeyring } from '../../config/keyring.ts';
 import type { TrustBundles } from '../model/enrollment.ts';

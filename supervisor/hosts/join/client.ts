@@ -1,7 +1,7 @@
 /** The join API client of an enrolled host, and the membership status that it polls for. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
 import { type Enrollment, getTlsPaths } from '../model/enrollment.ts';
 import { getHostPorts } from '../model/ports.ts';

@@ -5,8 +5,8 @@
 import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect, type TLSSocket } from 'node:tls';
-import { type ErrorBody, MesozooError } from '../../../protocol/core/errors.ts';
-import { decodePublicKey, fingerprintKey } from '../../../runtime/net/tls/host-key.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import { decodePublicKey, fingerprintKey } from '#runtime/net/tls/host-key.ts';
 import { formatHostPort } from '../model/ports.ts';
 import type { JoinApiMethod, JoinApiReplies, JoinApiRequest } from './api.ts';
 

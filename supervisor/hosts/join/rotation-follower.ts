@@ -1,6 +1,6 @@
 /** Takes an agent-only host through the phases of a rotation, or past those that it has missed. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Keyring } from '../../../protocol/auth/keyring.ts';
+import type { Keyring } from '#protocol/auth/keyring.ts';
 import { SETTLE_MS } from '../../config/keyring.ts';
 import { Reconciler } from '../../core/reconciler.ts';
 import type { JoinApiClient } from './client.ts';

@@ -5,10 +5,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { TLSSocket } from 'node:tls';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { toValidationError } from '../../../protocol/core/validation.ts';
-import { encodePublicKey } from '../../../runtime/net/tls/host-key.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
+import { encodePublicKey } from '#runtime/net/tls/host-key.ts';
 import {
   type JoinApiMethod,
   type JoinApiReplies,

@@ -3,7 +3,7 @@
  * removed from the cluster may conceal that (decision 80).
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Enrollment } from '../model/enrollment.ts';
 import type { Server } from '../model/registry.ts';
 import { type HostStatus, hostStatusSchema, LONG_POLL_MS } from './api.ts';

@@ -5,9 +5,9 @@
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
-import { hostName } from '../../../protocol/cluster/host-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { getCurrentAccount } from '../../../runtime/auth/current-account.ts';
+import { hostName } from '#protocol/cluster/host-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { type DataDirectory, keyringSchema } from '../../config/data-directory.ts';
 import { formatNatsUrls } from './ports.ts';
 import { serverSchema } from './registry.ts';

@@ -1,5 +1,5 @@
 /** The ports and addresses on which a host with a coord or master serves other hosts. */
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { probePort } from '../../config/port-probe.ts';
 import type { Server } from './registry.ts';
 

@@ -5,10 +5,10 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { describeUpgrade, upgradeSchema } from './upgrade-record.ts';
 
 /**

@@ -4,10 +4,10 @@
  * continues if one of them dies.
  */
 
-import type { AgentEntry, AgentReplies } from '../../../protocol/cluster/agent-api.ts';
-import type { HostView } from '../../../protocol/cluster/host-api.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { AgentEntry, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import type { HostView } from '#protocol/cluster/host-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { removeMember } from '../../coords/change.ts';
 import { type Host, isAgentOnHost } from '../model/registry.ts';
 

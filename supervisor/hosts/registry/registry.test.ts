@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { hostAddress, hostName } from '../../../protocol/cluster/host-api.ts';
-import { formatJoinToken, parseJoinToken } from '../../../protocol/cluster/join-token.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
+import { formatJoinToken, parseJoinToken } from '#protocol/cluster/join-token.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { findSurplusCoords } from '../local-coords.ts';
 import { deriveHostName } from '../model/enrollment.ts';
 import {

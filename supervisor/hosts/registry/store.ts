@@ -3,21 +3,14 @@
  * write the znode, so every update is a compare-and-set on its version.
  */
 
-import type { CoordClient } from '../../../actors/client/contract.ts';
-import { systemAcl } from '../../../actors/client/system-acl.ts';
-import { type Keyring, type SecretSource, toSystemDigest } from '../../../protocol/auth/keyring.ts';
-import {
-  decodeClusterVersion,
-  isOlderMinorRelease,
-} from '../../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { treePaths } from '../../../protocol/znodes/paths.ts';
-import type {
-  ZnodeReplies,
-  ZnodeRequest,
-  ZnodeRequestName,
-} from '../../../protocol/znodes/znode-api.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import { systemAcl } from '#actors/client/system-acl.ts';
+import { type Keyring, type SecretSource, toSystemDigest } from '#protocol/auth/keyring.ts';
+import { decodeClusterVersion, isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { Reporter } from '../../core/reporter.ts';
 import { type HostRegistry, registrySchema } from '../model/registry.ts';
 import { findOrder, type Order, type Report } from '../model/upgrade-record.ts';

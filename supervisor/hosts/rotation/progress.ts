@@ -1,8 +1,8 @@
 /** The progress of a rotation in the host registry, with a pure function for every change. */
 import { initialTransition, transition } from 'xstate';
-import { type RotationEvent, rotationMachine } from '../../../machines/supervisor/rotation.ts';
-import type { RotationView } from '../../../protocol/cluster/host-api.ts';
-import { assert } from '../../../protocol/core/errors.ts';
+import { type RotationEvent, rotationMachine } from '#machines/supervisor/rotation.ts';
+import type { RotationView } from '#protocol/cluster/host-api.ts';
+import { assert } from '#protocol/core/errors.ts';
 import {
   getRotationStep,
   type Host,

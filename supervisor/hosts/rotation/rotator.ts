@@ -4,11 +4,11 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { deriveHostSecret } from '../../../actors/shared/auth/seal.ts';
-import { type Keyring, mapKeyring } from '../../../protocol/auth/keyring.ts';
-import type { HostRequest } from '../../../protocol/cluster/host-api.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { Connection } from '../../../runtime/nats/client-connection.ts';
+import { deriveHostSecret } from '#actors/shared/auth/seal.ts';
+import { type Keyring, mapKeyring } from '#protocol/auth/keyring.ts';
+import type { HostRequest } from '#protocol/cluster/host-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import {
   generateSecret,
   listSecretOverrides,

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { decodeBootstrap } from '../../../actors/coord/log/identity.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
+import { decodeBootstrap } from '#actors/coord/log/identity.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
 import { bootstrapCluster, type CoordDisk } from './bootstrap.ts';
 
 let root: string;

@@ -15,11 +15,11 @@ import {
   type Bootstrap,
   decodeBootstrap,
   encodeBootstrap,
-} from '../../../actors/coord/log/identity.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import type { MemberId } from '../../../protocol/core/ids.ts';
-import { toExitCode } from '../../../runtime/process/exit-codes.ts';
-import { openFileStorage, TEMPORARY_PREFIX } from '../../../runtime/storage/files.ts';
+} from '#actors/coord/log/identity.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
+import { toExitCode } from '#runtime/process/exit-codes.ts';
+import { openFileStorage, TEMPORARY_PREFIX } from '#runtime/storage/files.ts';
 import { DataDirectory } from '../../config/data-directory.ts';
 import { listEntries } from '../../config/mount-points.ts';
 import { completeReplacements, STAGING } from '../../config/replacement.ts';

@@ -7,8 +7,8 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fchmodSync, openSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { toExitCode } from '../../../runtime/process/exit-codes.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { toExitCode } from '#runtime/process/exit-codes.ts';
 
 const names = ['COORD', 'MASTER', 'AGENT', 'CLIENT', 'SYSTEM', 'ROUTE'] as const;
 /** The ports on which docker-compose.yml publishes the three NATS servers. */

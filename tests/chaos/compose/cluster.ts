@@ -16,9 +16,9 @@ import {
   getContainerRuntimeClient,
   type StartedDockerComposeEnvironment,
 } from 'testcontainers';
-import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
-import { createLogger } from '../../../runtime/basics/log.ts';
-import { type ConnectedTransport, connectTransport } from '../../../runtime/nats/nats.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { type ConnectedTransport, connectTransport } from '#runtime/nats/nats.ts';
 import { pause, RETRY_TIMEOUT_MS, requestJson } from '../../cluster/harness.ts';
 import { reservePublishedPorts } from './published-ports.ts';
 import { Service } from './service.ts';

@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { writeSecrets } from '../../../supervisor/install/compose/secrets.ts';
+import { writeSecrets } from '#supervisor/install/compose/secrets.ts';
 import { reservePublishedPorts } from './published-ports.ts';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));

@@ -1,7 +1,7 @@
 /** Disk faults: a coord's disk is wiped while the coord is down, or fills up. */
 
-import { MesozooError } from '../../../protocol/core/errors.ts';
-import { toExitCode } from '../../../runtime/process/exit-codes.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { toExitCode } from '#runtime/process/exit-codes.ts';
 import { type ContainerCluster, coords } from '../compose/cluster.ts';
 import { exitCodes, exitsWith, type Fault, type InjectedFault } from './fault.ts';
 

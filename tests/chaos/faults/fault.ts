@@ -2,7 +2,7 @@
  * The interface of a fault. Every fault is injected under load, healed after a while, and checked
  * in the same way.
  */
-import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import type { ContainerCluster, ContainerExit } from '../compose/cluster.ts';
 
 export interface Fault {

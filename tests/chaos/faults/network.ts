@@ -2,8 +2,8 @@
  * Network faults: a coord is disconnected from the network, or a firewall drops its packets in one
  * or both directions.
  */
-import type { SeededRandom } from '../../../simulation/core/random.ts';
-import { which } from '../../../supervisor/core/programs.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
+import { which } from '#supervisor/core/programs.ts';
 import { type ContainerCluster, coords } from '../compose/cluster.ts';
 import type { Direction } from '../compose/service.ts';
 import type { Fault, InjectedFault } from './fault.ts';

@@ -3,8 +3,8 @@
  * ready before `resume` is called. The service stays between rounds, so each replaces the last one's.
  */
 import type { NatsConnection } from 'nats';
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
-import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { pause, RETRY_TIMEOUT_MS, requestJson } from '../../cluster/harness.ts';
 import { agents, type ContainerCluster } from '../compose/cluster.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, test } from 'vitest';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { type AgentLoss, checkRuns, parseRuns, type Run } from './runs.ts';
 
 const finished = (overrides: object = {}) =>

@@ -2,8 +2,8 @@
  * Compares the runs that tasks have recorded themselves with the outcomes that the cluster reports.
  */
 
-import { isFinal, type TaskState } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 
 /** One run of a task, as recorded by its process. */
 export interface Run {

@@ -2,7 +2,7 @@
  * Time series of writes and task starts, for the downtime of each fault and for the report's
  * charts.
  */
-import { median } from '../../../bench/load/histogram.ts';
+import { median } from '#bench/load/histogram.ts';
 import type { LoadObserver } from '../../cluster/load.ts';
 
 const SECOND_MS = 1000;

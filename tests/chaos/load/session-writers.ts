@@ -4,9 +4,9 @@
  * counter must be between the last acknowledged and the last requested value.
  */
 
-import { type CoordSession, connect } from '../../../actors/client/session/async.ts';
-import type { Ports } from '../../../actors/ports/actor.ts';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { type CoordSession, connect } from '#actors/client/session/async.ts';
+import type { Ports } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { pause } from '../../cluster/harness.ts';
 import type { LoadObserver } from '../../cluster/load.ts';
 

@@ -1,5 +1,5 @@
 /** Summarizes a run: lines for the terminal, and rows for the report's table. */
-import { median } from '../../../bench/load/histogram.ts';
+import { median } from '#bench/load/histogram.ts';
 import type { SkippedFault } from '../faults/table.ts';
 import type { RoundResult } from '../runner/round.ts';
 import type { RunResult } from '../runner/run.ts';

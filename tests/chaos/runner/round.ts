@@ -6,12 +6,12 @@
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
-import type { ClusterState } from '../../../protocol/cluster/cluster-api.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { systemClock } from '../../../runtime/basics/clock.ts';
-import { createLogger } from '../../../runtime/basics/log.ts';
-import { systemRandom } from '../../../runtime/basics/random.ts';
-import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import { Load } from '../../cluster/load.ts';
 import { Publisher } from '../../cluster/publisher.ts';

@@ -3,7 +3,7 @@
  * aborted if the cluster does not recover.
  */
 import { performance } from 'node:perf_hooks';
-import { SeededRandom } from '../../../simulation/core/random.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import type { ContainerCluster } from '../compose/cluster.ts';
 import type { Fault } from '../faults/fault.ts';
 import { listSkippedFaults, type SkippedFault } from '../faults/table.ts';

@@ -2,9 +2,9 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { commandsDirectory } from '../../../cli/slurm/command.ts';
-import type { Login } from '../../../protocol/auth/logins.ts';
-import { connectCluster } from '../../../runtime/nats/client-connection.ts';
+import { commandsDirectory } from '#cli/slurm/command.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { startCluster, type TestCluster } from '../harness.ts';
 
 let cluster: TestCluster;

@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { commandsDirectory } from '../../../cli/slurm/command.ts';
-import { sbatch } from '../../../cli/slurm/commands/sbatch.ts';
-import { readOptions } from '../../../cli/slurm/getopt.ts';
-import { buildLaunchFields } from '../../../cli/slurm/prologue.ts';
-import { planLogin } from '../../../cli/slurm/request/login.ts';
-import { readLimits } from '../../../cli/slurm/resource-limits.ts';
+import { commandsDirectory } from '#cli/slurm/command.ts';
+import { sbatch } from '#cli/slurm/commands/sbatch.ts';
+import { readOptions } from '#cli/slurm/getopt.ts';
+import { buildLaunchFields } from '#cli/slurm/prologue.ts';
+import { planLogin } from '#cli/slurm/request/login.ts';
+import { readLimits } from '#cli/slurm/resource-limits.ts';
 
 const UID = 4242;
 const SCRIPT = `#!/bin/bash

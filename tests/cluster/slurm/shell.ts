@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
-import { commandsDirectory } from '../../../cli/slurm/command.ts';
+import { commandsDirectory } from '#cli/slurm/command.ts';
 import { startCluster, type TestCluster } from '../harness.ts';
 
 const FUNCTIONS = `set -e -o pipefail; exec 2>&1

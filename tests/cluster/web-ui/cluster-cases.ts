@@ -1,7 +1,7 @@
 /** Browser tests of the cluster views: Overview, Agents, Roles, Frameworks, Quorum and Znodes. */
 import { expect, onTestFinished, test } from 'vitest';
-import type { AgentReplies } from '../../../protocol/cluster/agent-api.ts';
-import { formatWebUiUrl } from '../../../supervisor/logins/login-files.ts';
+import type { AgentReplies } from '#protocol/cluster/agent-api.ts';
+import { formatWebUiUrl } from '#supervisor/logins/login-files.ts';
 import { type Fixture, testOptions } from './fixture.ts';
 
 export function clusterCases(fixture: () => Fixture): void {

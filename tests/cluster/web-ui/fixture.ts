@@ -1,6 +1,6 @@
 /** The fixture that the cases of tests/cluster/web-ui.system.test.ts share: one cluster and one browser. */
-import type { ClusterPage } from '../../../web/testing/cluster-page.ts';
-import type { PageSettings } from '../../../web/testing/page.ts';
+import type { ClusterPage } from '#web/testing/cluster-page.ts';
+import type { PageSettings } from '#web/testing/page.ts';
 import type { TestCluster } from '../harness.ts';
 
 export interface Fixture {

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import { type ClientOptions, WebSocket } from 'ws';
-import { limits } from '../../../protocol/core/limits.ts';
-import { rejectedCode } from '../../../web/model/inspector-protocol.ts';
-import { closeCodes, type Session } from '../../../web/model/relay-protocol.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { rejectedCode } from '#web/model/inspector-protocol.ts';
+import { closeCodes, type Session } from '#web/model/relay-protocol.ts';
 import { longTimeout } from '../harness.ts';
 import { type Fixture, testOptions } from './fixture.ts';
 

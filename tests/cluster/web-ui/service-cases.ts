@@ -3,9 +3,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
-import { formatWebUiUrl } from '../../../supervisor/logins/login-files.ts';
-import type { ClusterPage } from '../../../web/testing/cluster-page.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { formatWebUiUrl } from '#supervisor/logins/login-files.ts';
+import type { ClusterPage } from '#web/testing/cluster-page.ts';
 import { reservePort } from '../../support/nats-server.ts';
 import { type Fixture, testOptions } from './fixture.ts';
 

@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Page } from 'puppeteer-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
-import type { ExplainReply, TaskView } from '../../../protocol/tasks/task-views.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { SearchReply } from '#protocol/tasks/task-search.ts';
+import type { ExplainReply, TaskView } from '#protocol/tasks/task-views.ts';
 import { type Fixture, testOptions } from './fixture.ts';
 
 const commandDirectory = join(import.meta.dirname, '../../../cli');

@@ -12,8 +12,8 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { programSources } from '../../../runtime/process/programs.ts';
-import { which } from '../../../supervisor/core/programs.ts';
+import { programSources } from '#runtime/process/programs.ts';
+import { which } from '#supervisor/core/programs.ts';
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, '../../..');

@@ -2,7 +2,7 @@
  * Generates a client's random operations from the seed, on only a few registers so that clients
  * contend.
  */
-import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import type { Round } from '../checker/run-record.ts';
 
 export type Intent =

@@ -1,17 +1,13 @@
 /** A client with a session over NATS: sets, conditional sets and linearizable reads. */
 
-import type { Result } from '../../../actors/client/contract.ts';
-import { SessionClient } from '../../../actors/client/session/session-client.ts';
-import type {
-  ZnodeReplies,
-  ZnodeRequest,
-  ZnodeRequestName,
-} from '../../../protocol/znodes/znode-api.ts';
-import { systemClock } from '../../../runtime/basics/clock.ts';
-import { createLogger } from '../../../runtime/basics/log.ts';
-import { systemRandom } from '../../../runtime/basics/random.ts';
-import { type ConnectedTransport, connectTransport } from '../../../runtime/nats/nats.ts';
-import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { Result } from '#actors/client/contract.ts';
+import { SessionClient } from '#actors/client/session/session-client.ts';
+import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
+import { type ConnectedTransport, connectTransport } from '#runtime/nats/nats.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import type { Write } from '../checker/history.ts';
 import type { Round, RunRecord } from '../checker/run-record.ts';

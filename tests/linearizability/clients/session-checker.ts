@@ -2,7 +2,7 @@
  * Checks a session's guarantees beyond linearizability: zxids never decrease, a watch event arrives
  * before any reply that shows its change, and sequence numbers increase.
  */
-import { parseSequence } from '../../../actors/client/recipes/wait-queue.ts';
+import { parseSequence } from '#actors/client/recipes/wait-queue.ts';
 import type { RunRecord } from '../checker/run-record.ts';
 
 export class SessionChecker {

@@ -3,7 +3,7 @@
  * reads are linearizable by default. The `definite` flag of an error is trusted, and so tested.
  */
 import { ErrorCode, type NatsConnection, NatsError } from 'nats';
-import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import { pause, requestJson } from '../../cluster/harness.ts';
 import type { Round, RunRecord } from '../checker/run-record.ts';
 import { type Intent, Intents, SEQUENTIAL_PARENT } from './intents.ts';

@@ -1,5 +1,5 @@
 /** A client of ZooKeeper's protocol: sets, conditional sets and linearizable reads (`sync` and `getData` together). */
-import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import type { Address } from '../../zookeeper/wire/connection.ts';
 import { createFlags, errorNames, type Stat } from '../../zookeeper/wire/records.ts';

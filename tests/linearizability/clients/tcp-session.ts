@@ -2,7 +2,7 @@
  * A ZooKeeper session over raw frames. When its connection is lost or silent, it reconnects to
  * another member with its id and password. The outcome of outstanding requests is then unknown.
  */
-import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import { pause } from '../../cluster/harness.ts';
 import {
   type Address,

@@ -2,7 +2,7 @@
  * Injects seeded random faults into a real cluster: it kills, pauses and partitions coords, and
  * kills nats-server. Faults overlap, so that at times no majority is available.
  */
-import type { SeededRandom } from '../../../simulation/core/random.ts';
+import type { SeededRandom } from '#simulation/core/random.ts';
 import { pause, type TestCluster } from '../../cluster/harness.ts';
 import type { RunRecord } from '../checker/run-record.ts';
 

@@ -2,7 +2,7 @@
  * Runs TCP and NATS clients against a real quorum under faults, and checks each round's history for
  * linearizability.
  */
-import { SeededRandom } from '../../../simulation/core/random.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import { pause, type TestCluster } from '../../cluster/harness.ts';
 import { create, exists, sync } from '../../zookeeper/wire/requests.ts';
 import { check } from '../checker/check.ts';

@@ -3,19 +3,19 @@
  * and, in a terminal, `terminal.1`.
  */
 
-import type { AgentOptions } from '../../../actors/agent/model/options.ts';
-import { AgentWorld } from '../../../actors/agent/testing/world.ts';
+import type { AgentOptions } from '#actors/agent/model/options.ts';
+import { AgentWorld } from '#actors/agent/testing/world.ts';
 import type {
   Http,
   HttpHead,
   HttpReply,
   HttpStreamHandlers,
   HttpUploadHandlers,
-} from '../../../actors/ports/actor.ts';
-import { getBodyChunks } from '../../../actors/shared/http/responses.ts';
-import { deriveContainerId } from '../../../actors/shared/scheduler/container-status.ts';
-import { assert } from '../../../protocol/core/errors.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
+} from '#actors/ports/actor.ts';
+import { getBodyChunks } from '#actors/shared/http/responses.ts';
+import { deriveContainerId } from '#actors/shared/scheduler/container-status.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { normalizeRequest, type Request, TestResponse } from '../http-response.ts';
 
 type HttpHandler = Parameters<Http['listen']>[1];

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import { launchMessage } from '../../../actors/agent/testing/world.ts';
-import type { AttemptId } from '../../../protocol/core/ids.ts';
-import { limits } from '../../../protocol/core/limits.ts';
+import { launchMessage } from '#actors/agent/testing/world.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { AgentApiWorld, toContainerId } from './api-world.ts';
 import { attachInput, call, readOutput, resizeCall, stdinCall } from './calls.ts';
 

@@ -3,13 +3,13 @@
  * anonymously, as an unrelated user and as a permitted user.
  */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { containerCalls } from '../../../actors/agent/api/operator/containers.ts';
-import { fileCalls } from '../../../actors/agent/api/operator/files.ts';
-import { readingCalls } from '../../../actors/agent/api/operator/reads.ts';
-import type { TaskFiles } from '../../../actors/ports/task-files.ts';
-import { derivePassword } from '../../../actors/shared/auth/user-password.ts';
-import { EndToEndCluster } from '../../../actors/testing/end-to-end-cluster.ts';
-import { pack } from '../../../protocol/core/codec.ts';
+import { containerCalls } from '#actors/agent/api/operator/containers.ts';
+import { fileCalls } from '#actors/agent/api/operator/files.ts';
+import { readingCalls } from '#actors/agent/api/operator/reads.ts';
+import type { TaskFiles } from '#actors/ports/task-files.ts';
+import { derivePassword } from '#actors/shared/auth/user-password.ts';
+import { EndToEndCluster } from '#actors/testing/end-to-end-cluster.ts';
+import { pack } from '#protocol/core/codec.ts';
 import { normalizeRequest, type Request } from '../http-response.ts';
 import { callHandler, toContainerId } from './api-world.ts';
 import { attachInput, call, stdinCall } from './calls.ts';

@@ -1,5 +1,5 @@
 /** Builds requests for an agent's `/api/v1`, in the form that Mesos clients send. */
-import { toRecord } from '../../../protocol/mesos/codec/recordio.ts';
+import { toRecord } from '#protocol/mesos/codec/recordio.ts';
 import type { Request, TestResponse } from '../http-response.ts';
 
 export function call(type: string, payload?: object): Request {

@@ -4,8 +4,8 @@
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
-import { enums } from '../../../protocol/mesos/schema/agent.ts';
+import { encodeMessage, PROTOBUF_TYPE } from '#protocol/mesos/codec/codec.ts';
+import { enums } from '#protocol/mesos/schema/agent.ts';
 import type { Json, Request, TestResponse } from '../http-response.ts';
 import { AgentApiWorld, toContainerId } from './api-world.ts';
 import { attachInput, call, resizeCall, stdinCall } from './calls.ts';

@@ -4,7 +4,7 @@
  * tested in tests/executors/.
  */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
+import { fromJson } from '#protocol/mesos/codec/json-reader.ts';
 import type { Json, TestResponse } from '../http-response.ts';
 import { type Server, VirtualCluster } from '../virtual-cluster.ts';
 

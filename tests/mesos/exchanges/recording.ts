@@ -1,6 +1,6 @@
 /** The file format of a recorded exchange (see README.md), and facts inferred from a recording. */
 import { z } from 'zod';
-import { MesozooError } from '../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Json } from '../http-response.ts';
 
 const headers = z.record(z.string(), z.string());

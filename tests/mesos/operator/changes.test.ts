@@ -4,7 +4,7 @@
  */
 
 import { expect, test } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   failOver,
   HttpFramework,

@@ -3,8 +3,8 @@
  * nothing.
  */
 import { expect, test } from 'vitest';
-import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
-import { SeededRandom } from '../../../simulation/core/random.ts';
+import { fromJson } from '#protocol/mesos/codec/json-reader.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import type { Json, Request } from '../http-response.ts';
 import { mutate, type Pick } from '../mutation.ts';
 import { failOver, HttpFramework, launch, scalars, task } from '../scheduler/frameworks.ts';

@@ -4,12 +4,12 @@
  */
 
 import { expect, test } from 'vitest';
-import { Snapshot } from '../../../actors/master/api/http/views/snapshot.ts';
-import { localCaller } from '../../../actors/master/testing/local-caller.ts';
-import { limits } from '../../../protocol/core/limits.ts';
-import { decodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
-import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
-import { writeJson } from '../../../protocol/mesos/codec/json-writer.ts';
+import { Snapshot } from '#actors/master/api/http/views/snapshot.ts';
+import { localCaller } from '#actors/master/testing/local-caller.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { decodeMessage, PROTOBUF_TYPE } from '#protocol/mesos/codec/codec.ts';
+import { fromJson } from '#protocol/mesos/codec/json-reader.ts';
+import { writeJson } from '#protocol/mesos/codec/json-writer.ts';
 import type { Json } from '../http-response.ts';
 import {
   failOver,

@@ -1,6 +1,6 @@
 /** Scheduler calls as real frameworks send them, and rejections that no recording covers. */
 import { describe, expect, test } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { VirtualCluster } from '../virtual-cluster.ts';
 import {
   group,

@@ -1,8 +1,8 @@
 /** A test framework with the same interface over HTTP and NATS, and builders for its calls. */
-import { NatsLink } from '../../../actors/framework/sdk/nats-link.ts';
-import { inboxPrefixes } from '../../../protocol/nats/subjects.ts';
-import { CLUSTER } from '../../../simulation/nodes/node.ts';
-import { SimulatedProcess } from '../../../simulation/world/process.ts';
+import { NatsLink } from '#actors/framework/sdk/nats-link.ts';
+import { inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { CLUSTER } from '#simulation/nodes/node.ts';
+import { SimulatedProcess } from '#simulation/world/process.ts';
 import type { Json, TestResponse } from '../http-response.ts';
 import type { VirtualCluster } from '../virtual-cluster.ts';
 

@@ -2,9 +2,9 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encodeMessage, PROTOBUF_TYPE } from '../../../protocol/mesos/codec/codec.ts';
-import { fromJson } from '../../../protocol/mesos/codec/json-reader.ts';
-import { SeededRandom } from '../../../simulation/core/random.ts';
+import { encodeMessage, PROTOBUF_TYPE } from '#protocol/mesos/codec/codec.ts';
+import { fromJson } from '#protocol/mesos/codec/json-reader.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import type { Json } from '../http-response.ts';
 import { mutate, type Pick } from '../mutation.ts';
 import { VirtualCluster } from '../virtual-cluster.ts';

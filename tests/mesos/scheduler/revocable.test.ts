@@ -1,8 +1,8 @@
 /** Revocable offers and tasks, on an agent whose 2 cpus belong to a task that hardly uses them. */
 import { describe, expect, test } from 'vitest';
-import { byAgent } from '../../../actors/framework/sdk/agent-offers.ts';
-import { taskInfo } from '../../../actors/framework/sdk/task-info.ts';
-import { CLUSTER } from '../../../simulation/nodes/node.ts';
+import { byAgent } from '#actors/framework/sdk/agent-offers.ts';
+import { taskInfo } from '#actors/framework/sdk/task-info.ts';
+import { CLUSTER } from '#simulation/nodes/node.ts';
 import type { Json } from '../http-response.ts';
 import { type Server, VirtualCluster } from '../virtual-cluster.ts';
 import {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { unpackSample } from '../../../supervisor/migration/testing/samples.ts';
+import { unpackSample } from '#supervisor/migration/testing/samples.ts';
 import { WireConnection } from '../../zookeeper/wire/connection.ts';
 import { openShell } from '../shell.ts';
 

@@ -2,7 +2,7 @@
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { unpackSample } from '../../../supervisor/migration/testing/samples.ts';
+import { unpackSample } from '#supervisor/migration/testing/samples.ts';
 import { ZooKeeperClient } from '../../cluster/zookeeper-client.ts';
 import { reservePort } from '../../support/nats-server.ts';
 import { ensureJars } from '../../zookeeper/support/maven.ts';

@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { findAddonDirectories, packInstallation } from '../../../supervisor/install/archives.ts';
+import { findAddonDirectories, packInstallation } from '#supervisor/install/archives.ts';
 
 const COMMITS = {
   '1.0.0': 'f6744b8a7908c18c8222beb7bc757e9e0b561d20',

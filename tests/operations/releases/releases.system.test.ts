@@ -3,9 +3,9 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { TaskState } from '../../../protocol/tasks/task-states.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
-import { releaseVersion } from '../../../runtime/process/version.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { releaseVersion } from '#runtime/process/version.ts';
 import { openShell } from '../shell.ts';
 
 const fixtures = globSync('*[0-9].tgz', { cwd: import.meta.dirname });

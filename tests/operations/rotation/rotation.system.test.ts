@@ -1,6 +1,6 @@
 /** The commands of docs/guides/certificates-and-secrets.md, on one host under load. */
 import { expect, onTestFinished, test } from 'vitest';
-import { ZooKeeperReader } from '../../../supervisor/migration/zookeeper-reader.ts';
+import { ZooKeeperReader } from '#supervisor/migration/zookeeper-reader.ts';
 import { openShell } from '../shell.ts';
 import {
   connectTo,

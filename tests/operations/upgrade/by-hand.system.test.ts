@@ -1,7 +1,7 @@
 /** Upgrades from the real release 1.1.0 by a restart, where no supervisor takes orders. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { startNatsServer, testSecrets } from '../../support/nats-server.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '../releases/build.ts';
 import { openShell } from '../shell.ts';

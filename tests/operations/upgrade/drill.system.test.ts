@@ -3,9 +3,9 @@
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { releaseVersion } from '../../../runtime/process/version.ts';
-import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
-import { findLocalCluster } from '../../../supervisor/coords/local.ts';
+import { releaseVersion } from '#runtime/process/version.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { findLocalCluster } from '#supervisor/coords/local.ts';
 import { ZooKeeperClient } from '../../cluster/zookeeper-client.ts';
 import { create } from '../../zookeeper/wire/requests.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '../releases/build.ts';

@@ -2,11 +2,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '../../../protocol/core/cluster-version.ts';
-import { version } from '../../../runtime/process/version.ts';
-import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
-import { findLocalCluster } from '../../../supervisor/coords/local.ts';
-import { isAlive, signalProcess } from '../../../supervisor/core/process-identity.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { version } from '#runtime/process/version.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { findLocalCluster } from '#supervisor/coords/local.ts';
+import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
 import { openShell } from '../shell.ts';
 import { type Shell, startLoad } from './load.ts';
 import { buildRelease } from './release.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { buildArchives, getArchivesDirectory } from '../../../supervisor/install/archives.ts';
+import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 
 const run = promisify(execFile);
 

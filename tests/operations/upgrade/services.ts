@@ -2,8 +2,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
-import type { ServiceStatus, ServiceSummary } from '../../../protocol/services/service-views.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import type { ServiceStatus, ServiceSummary } from '#protocol/services/service-views.ts';
 import type { Shell } from './load.ts';
 
 /** Reaches the program as it is, because the file does not set `interpolate`. */

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import {
   longMasterSessionEnv,
   pause,

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { listGuideSteps } from '../../guide-steps.ts';
 
 const root = resolve(import.meta.dirname, '../../..');

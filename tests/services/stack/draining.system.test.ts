@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { controlClock, startProxy } from '../../../runtime/proxy/testing/fixture.ts';
+import { controlClock, startProxy } from '#runtime/proxy/testing/fixture.ts';
 import { findPostgresDirectory } from '../../prerequisites/debian.ts';
 import { isListening, reservePort } from '../../support/nats-server.ts';
 

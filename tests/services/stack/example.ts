@@ -1,7 +1,7 @@
 /** What the drill and the soak run both need to deploy examples/stack/ and to order from it. */
 import { chmodSync, copyFileSync, cpSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { which } from '../../../supervisor/core/programs.ts';
+import { which } from '#supervisor/core/programs.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from '../../prerequisites/debian.ts';
 import { ensureStackPackages } from '../../support/python.ts';
 

@@ -5,7 +5,7 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { openShell } from '../../operations/shell.ts';
 import { findPostgresDirectory } from '../../prerequisites/debian.ts';
 import { reservePort } from '../../support/nats-server.ts';

@@ -15,11 +15,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import type { ServiceInput } from '../../../protocol/services/service-spec.ts';
-import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
-import { DataDirectory } from '../../../supervisor/config/data-directory.ts';
-import { signalProcess } from '../../../supervisor/core/process-identity.ts';
-import { which } from '../../../supervisor/core/programs.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { signalProcess } from '#supervisor/core/process-identity.ts';
+import { which } from '#supervisor/core/programs.ts';
 import { findPostgresDirectory } from '../../prerequisites/debian.ts';
 import { reserveLowPortOffset, reservePort } from '../../support/nats-server.ts';
 

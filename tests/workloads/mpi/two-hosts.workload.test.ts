@@ -1,7 +1,7 @@
 import { symlinkSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { commandsDirectory } from '../../../cli/slurm/command.ts';
-import { quoteShellWord } from '../../../protocol/core/shell-quote.ts';
+import { commandsDirectory } from '#cli/slurm/command.ts';
+import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { ensureLatestNats } from '../../hosts/latest-nats.ts';
 import { natsPrograms } from '../../hosts/nats-programs.ts';
 import { Network } from '../../hosts/network.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
-import { encodeCaData } from '../../../runtime/net/tls/ca-data.ts';
+import { encodeCaData } from '#runtime/net/tls/ca-data.ts';
 import { createCommandRunners } from '../../cluster/command-runner.ts';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { createAuthority } from '../../support/certificates.ts';

@@ -1,7 +1,7 @@
 /** The short form of the Spark tests; `npm run test:workloads` has the rest. */
 import { userInfo } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { startCluster } from '../../cluster/harness.ts';
 import { ensureSpark } from './distribution.ts';
 import { SUMS, startDriver } from './driver.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { NatsConnection } from 'nats';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { longMasterSessionEnv, startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { reservePort } from '../../support/nats-server.ts';
 import { ensureSpark, SPARK_3, SPARK_4 } from './distribution.ts';

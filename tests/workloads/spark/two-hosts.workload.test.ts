@@ -1,8 +1,8 @@
 import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ensureJar } from '../../../cli/spark/jar.ts';
-import type { TaskView } from '../../../protocol/tasks/task-views.ts';
+import { ensureJar } from '#cli/spark/jar.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { natsPrograms } from '../../hosts/nats-programs.ts';
 import { Network } from '../../hosts/network.ts';
 import { ensureSpark } from './distribution.ts';

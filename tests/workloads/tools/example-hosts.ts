@@ -5,8 +5,8 @@
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
-import { commandsDirectory } from '../../../cli/slurm/command.ts';
-import { quoteShellWord } from '../../../protocol/core/shell-quote.ts';
+import { commandsDirectory } from '#cli/slurm/command.ts';
+import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { listGuideSteps } from '../../guide-steps.ts';
 import { natsPrograms } from '../../hosts/nats-programs.ts';
 import { Network } from '../../hosts/network.ts';

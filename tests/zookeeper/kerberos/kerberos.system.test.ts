@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readZooCfgFile } from '../../../supervisor/config/zoo-cfg-file.ts';
+import { readZooCfgFile } from '#supervisor/config/zoo-cfg-file.ts';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { openSession } from '../session.ts';
 import { javaShell } from '../support/java-shell.ts';

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { which } from '../../../supervisor/core/programs.ts';
+import { which } from '#supervisor/core/programs.ts';
 import { UNPACKED_ROOT } from '../../prerequisites/debian.ts';
 import { reservePort } from '../../support/nats-server.ts';
 

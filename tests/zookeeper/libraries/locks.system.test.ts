@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { limits } from '../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { InteractiveProcess } from '../support/interactive.ts';
 import { curatorClassPath, python } from '../support/third-party-clients.ts';

@@ -1,9 +1,9 @@
 /** The state that the handlers of the agent's HTTP API work on. */
 
-import type { AgentMessages } from '../../../../protocol/agents/messages.ts';
-import type { ContainerId } from '../../../../protocol/tasks/spec/container-info.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
-import type { RoutedRequest } from '../../../shared/http/routes.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import type { RoutedRequest } from '#actors/shared/http/routes.ts';
+import type { AgentMessages } from '#protocol/agents/messages.ts';
+import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
 import type { AttemptHistory } from '../../attempts/attempt-history.ts';
 import type { AttemptManager } from '../../attempts/attempt-manager.ts';
 import type { ConsoleRegistry } from '../../exec/console-registry.ts';

@@ -2,9 +2,10 @@
  * Limits the number of concurrent streams, each of which buffers data for as long as its client
  * wants.
  */
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { HttpResponse } from '../../../ports/actor.ts';
-import { textResponse } from '../../../shared/http/responses.ts';
+
+import type { HttpResponse } from '#actors/ports/actor.ts';
+import { textResponse } from '#actors/shared/http/responses.ts';
+import { limits } from '#protocol/core/limits.ts';
 
 /** The bytes buffered for one reader before its source is paused. */
 export const WINDOW_BYTES = 128 * 1024;

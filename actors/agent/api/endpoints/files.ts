@@ -2,12 +2,13 @@
  * The `/files/…` endpoints, which serve sandboxes. They ignore `jsonp`, which would let any web
  * page read the files.
  */
-import { countCompleteUtf8Bytes } from '../../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { HttpReply, HttpRequest, HttpResponse } from '../../../ports/actor.ts';
-import type { FileAccessError, SandboxPiece } from '../../../ports/sandbox-files.ts';
-import type { Route } from '../../../shared/http/routes.ts';
+
+import type { HttpReply, HttpRequest, HttpResponse } from '#actors/ports/actor.ts';
+import type { FileAccessError, SandboxPiece } from '#actors/ports/sandbox-files.ts';
+import type { Route } from '#actors/shared/http/routes.ts';
+import { countCompleteUtf8Bytes } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { AgentContext, ContextFactory } from '../context/context.ts';
 import { WINDOW_BYTES } from '../context/stream-slots.ts';
 import { fileErrorResponse, joinPath, locate, sandboxPaths } from '../views/sandbox-paths.ts';

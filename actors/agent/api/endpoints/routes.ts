@@ -1,8 +1,8 @@
 /** Mesos' pre-v1 endpoints, which most tools poll. */
-import type { HttpRequest } from '../../../ports/actor.ts';
-import { processRoutes } from '../../../shared/http/process-routes.ts';
-import { jsonResponse, textResponse } from '../../../shared/http/responses.ts';
-import type { Route } from '../../../shared/http/routes.ts';
+import type { HttpRequest } from '#actors/ports/actor.ts';
+import { processRoutes } from '#actors/shared/http/process-routes.ts';
+import { jsonResponse, textResponse } from '#actors/shared/http/responses.ts';
+import type { Route } from '#actors/shared/http/routes.ts';
 import type { AgentContext, ContextFactory, ServerContext } from '../context/context.ts';
 import { flagsView, metricsView } from '../views/agent.ts';
 import { type ContainerView, containersView } from '../views/containers.ts';

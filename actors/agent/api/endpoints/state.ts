@@ -1,12 +1,13 @@
 /** `/state`: the agent, and its frameworks with their executors and tasks. */
+
+import { AGENT_CAPABILITIES, versionInfo } from '#actors/shared/http/version.ts';
 import {
   toLegacyAttributes,
   toLegacyResources,
   toLegacyTask,
-} from '../../../../protocol/mesos/codec/legacy-format.ts';
-import { toMesosRole, toWireResources } from '../../../../protocol/mesos/resource-format.ts';
-import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
-import { AGENT_CAPABILITIES, versionInfo } from '../../../shared/http/version.ts';
+} from '#protocol/mesos/codec/legacy-format.ts';
+import { toMesosRole, toWireResources } from '#protocol/mesos/resource-format.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
 import type { AgentContext } from '../context/context.ts';
 import { agentInfoView, flagsView } from '../views/agent.ts';
 import {

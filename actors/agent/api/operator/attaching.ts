@@ -1,9 +1,10 @@
 /** Helpers for the calls that attach to a container's streams. */
-import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { windowSize } from '../../../../protocol/tasks/spec/task-info.ts';
-import type { HttpResponse } from '../../../ports/actor.ts';
-import { textResponse } from '../../../shared/http/responses.ts';
+
+import type { HttpResponse } from '#actors/ports/actor.ts';
+import { textResponse } from '#actors/shared/http/responses.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { windowSize } from '#protocol/tasks/spec/task-info.ts';
 import type { Console } from '../../exec/console.ts';
 import { formatContainerId } from '../../exec/console-registry.ts';
 import type { AgentContext } from '../context/context.ts';

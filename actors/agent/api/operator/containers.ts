@@ -1,9 +1,10 @@
 /** The calls that launch, await, signal and remove containers; each has an older name with NESTED in it. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { getSignalName, toWaitStatus } from '../../../../protocol/mesos/wait-status.ts';
-import { taskSignals } from '../../../../protocol/tasks/spec/signals.ts';
-import { emptyResponse, textResponse } from '../../../shared/http/responses.ts';
+
+import { emptyResponse, textResponse } from '#actors/shared/http/responses.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { getSignalName, toWaitStatus } from '#protocol/mesos/wait-status.ts';
+import { taskSignals } from '#protocol/tasks/spec/signals.ts';
 import type { Console } from '../../exec/console.ts';
 import { formatContainerId, type NestedCommand } from '../../exec/console-registry.ts';
 import { findAttachable, notFound, parseTerminalSize } from './attaching.ts';

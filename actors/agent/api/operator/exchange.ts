@@ -2,17 +2,18 @@
  * One request to `/api/v1`, and its content negotiation. Unlike Mesos' other APIs this one streams
  * in both directions, with two extra headers.
  */
+
+import type { HttpReply, HttpRequest, HttpResponse } from '#actors/ports/actor.ts';
+import { accepts, expecting, messageResponse } from '#actors/shared/http/calls.ts';
+import { methodNotAllowed, textResponse } from '#actors/shared/http/responses.ts';
 import {
   isMediaType,
   JSON_TYPE,
   type MediaType,
   PROTOBUF_TYPE,
   RECORDIO_TYPE,
-} from '../../../../protocol/mesos/codec/codec.ts';
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import type { HttpReply, HttpRequest, HttpResponse } from '../../../ports/actor.ts';
-import { accepts, expecting, messageResponse } from '../../../shared/http/calls.ts';
-import { methodNotAllowed, textResponse } from '../../../shared/http/responses.ts';
+} from '#protocol/mesos/codec/codec.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { AgentContext } from '../context/context.ts';
 
 const EITHER = `${JSON_TYPE} or ${PROTOBUF_TYPE}`;

@@ -1,6 +1,7 @@
 /** The operator API calls that read sandbox files. */
-import { limits } from '../../../../protocol/core/limits.ts';
-import { textResponse } from '../../../shared/http/responses.ts';
+
+import { textResponse } from '#actors/shared/http/responses.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { fileErrorResponse, joinPath, locate } from '../views/sandbox-paths.ts';
 import { type CallHandlers, respond } from './exchange.ts';
 

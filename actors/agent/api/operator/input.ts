@@ -2,12 +2,13 @@
  * ATTACH_CONTAINER_INPUT: the request body is a stream of records, and the first names the
  * container. The response is sent when the body ends.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { RECORDIO_TYPE } from '../../../../protocol/mesos/codec/codec.ts';
-import { RecordReader } from '../../../../protocol/mesos/codec/recordio.ts';
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import type { HttpResponse, HttpUploadHandlers, Timer } from '../../../ports/actor.ts';
-import { emptyResponse, textResponse } from '../../../shared/http/responses.ts';
+
+import type { HttpResponse, HttpUploadHandlers, Timer } from '#actors/ports/actor.ts';
+import { emptyResponse, textResponse } from '#actors/shared/http/responses.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { RECORDIO_TYPE } from '#protocol/mesos/codec/codec.ts';
+import { RecordReader } from '#protocol/mesos/codec/recordio.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { Console } from '../../exec/console.ts';
 import { WINDOW_BYTES } from '../context/stream-slots.ts';
 import { findAttachable, parseTerminalSize } from './attaching.ts';

@@ -1,8 +1,8 @@
 /** Streams a container's output as ProcessIO records until it exits. */
 
-import { RECORDIO_TYPE } from '../../../../protocol/mesos/codec/codec.ts';
-import type { ContainerId } from '../../../../protocol/tasks/spec/container-info.ts';
-import { openRecords } from '../../../shared/http/record-stream.ts';
+import { openRecords } from '#actors/shared/http/record-stream.ts';
+import { RECORDIO_TYPE } from '#protocol/mesos/codec/codec.ts';
+import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
 import type { Console, Reader } from '../../exec/console.ts';
 import { WINDOW_BYTES } from '../context/stream-slots.ts';
 import type { Exchange } from './exchange.ts';

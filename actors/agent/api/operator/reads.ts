@@ -1,9 +1,10 @@
 /** The operator API calls that read the agent's state, and the logging level calls. */
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { requirePermission } from '../../../shared/auth/caller.ts';
-import { systemMetrics } from '../../../shared/http/process-routes.ts';
-import { emptyResponse } from '../../../shared/http/responses.ts';
-import { versionInfo } from '../../../shared/http/version.ts';
+
+import { requirePermission } from '#actors/shared/auth/caller.ts';
+import { systemMetrics } from '#actors/shared/http/process-routes.ts';
+import { emptyResponse } from '#actors/shared/http/responses.ts';
+import { versionInfo } from '#actors/shared/http/version.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { AgentContext } from '../context/context.ts';
 import { agentInfoView, flagsView, metricsView } from '../views/agent.ts';
 import { containersView } from '../views/containers.ts';

@@ -1,8 +1,9 @@
 /** The agent's operator API, `/api/v1`: decodes a call and dispatches it to its handler. */
-import { type ErrorCode, MesozooError } from '../../../../protocol/core/errors.ts';
-import { RECORDIO_TYPE } from '../../../../protocol/mesos/codec/codec.ts';
-import { statusResponse, textResponse } from '../../../shared/http/responses.ts';
-import type { Route } from '../../../shared/http/routes.ts';
+
+import { statusResponse, textResponse } from '#actors/shared/http/responses.ts';
+import type { Route } from '#actors/shared/http/routes.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { RECORDIO_TYPE } from '#protocol/mesos/codec/codec.ts';
 import type { ContextFactory } from '../context/context.ts';
 import { containerCalls } from './containers.ts';
 import { type CallHandlers, type Exchange, negotiateMediaTypes } from './exchange.ts';

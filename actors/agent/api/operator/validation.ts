@@ -1,12 +1,12 @@
 /** Stateless validation of operator API calls. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { decodeMessage, type MediaType } from '../../../../protocol/mesos/codec/codec.ts';
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { validateMesosId } from '../../../../protocol/mesos/name-validation.ts';
-import { messages } from '../../../../protocol/mesos/schema/agent.ts';
-import { expecting } from '../../../shared/http/calls.ts';
+import { expecting } from '#actors/shared/http/calls.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { decodeMessage, type MediaType } from '#protocol/mesos/codec/codec.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { validateMesosId } from '#protocol/mesos/name-validation.ts';
+import { messages } from '#protocol/mesos/schema/agent.ts';
 import type { Call } from './exchange.ts';
 
 /** Both limits are Mesos'. */

@@ -1,9 +1,9 @@
 /** The agent's info, flags and metrics in Mesos' formats. */
 
-import { formatDuration } from '../../../../protocol/mesos/durations.ts';
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { formatMesosResources } from '../../../../protocol/mesos/resource-format.ts';
-import { toMesos, toMesosAttributes } from '../../../../protocol/resources/mesos-resources.ts';
+import { formatDuration } from '#protocol/mesos/durations.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { formatMesosResources } from '#protocol/mesos/resource-format.ts';
+import { toMesos, toMesosAttributes } from '#protocol/resources/mesos-resources.ts';
 import { RECOVERY_TIMEOUT } from '../../executors/custom/translation.ts';
 import { defaultAgentTiming } from '../../model/options.ts';
 import type { AgentContext, ServerContext } from '../context/context.ts';

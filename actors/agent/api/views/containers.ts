@@ -1,11 +1,11 @@
 /** The running containers and their current usage, in Mesos' format. */
 
-import { toLegacyResources } from '../../../../protocol/mesos/codec/legacy-format.ts';
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
 import {
   buildContainerStatus,
   deriveContainerId,
-} from '../../../shared/scheduler/container-status.ts';
+} from '#actors/shared/scheduler/container-status.ts';
+import { toLegacyResources } from '#protocol/mesos/codec/legacy-format.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { AttemptRecord } from '../../attempts/attempt-history.ts';
 import { toCgroupLimits } from '../../launch/cgroup-limits.ts';
 import type { AgentContext } from '../context/context.ts';

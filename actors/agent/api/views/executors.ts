@@ -3,13 +3,13 @@
  * no such process exists here.
  */
 
-import type { AttemptId } from '../../../../protocol/core/ids.ts';
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { redactExecutorSettings } from '../../../../protocol/mesos/redaction.ts';
-import { toWireResources } from '../../../../protocol/mesos/resource-format.ts';
-import { DEFAULT_ROLE } from '../../../../protocol/resources/role-names.ts';
-import type { ContainerId } from '../../../../protocol/tasks/spec/container-info.ts';
-import { deriveContainerId } from '../../../shared/scheduler/container-status.ts';
+import { deriveContainerId } from '#actors/shared/scheduler/container-status.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { redactExecutorSettings } from '#protocol/mesos/redaction.ts';
+import { toWireResources } from '#protocol/mesos/resource-format.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
 import type { AttemptRecord } from '../../attempts/attempt-history.ts';
 
 /** Launch messages do not describe the bundled framework. */

@@ -2,11 +2,12 @@
  * Resolves requested paths to sandboxes. Both the real path and the path that Mesos would use are
  * accepted.
  */
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { HttpResponse } from '../../../ports/actor.ts';
-import type { FileAccessError, SandboxFiles, SandboxPath } from '../../../ports/sandbox-files.ts';
-import { textResponse } from '../../../shared/http/responses.ts';
-import { deriveContainerId } from '../../../shared/scheduler/container-status.ts';
+
+import type { HttpResponse } from '#actors/ports/actor.ts';
+import type { FileAccessError, SandboxFiles, SandboxPath } from '#actors/ports/sandbox-files.ts';
+import { textResponse } from '#actors/shared/http/responses.ts';
+import { deriveContainerId } from '#actors/shared/scheduler/container-status.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { AttemptRecord } from '../../attempts/attempt-history.ts';
 import type { AgentContext } from '../context/context.ts';
 import { type ExecutorView, groupByExecutor } from './executors.ts';

@@ -1,10 +1,11 @@
 /** Converts an attempt to Mesos' Task, with the statuses that this agent created. */
-import type { Mesos } from '../../../../protocol/mesos/messages.ts';
-import { redactTaskSettings } from '../../../../protocol/mesos/redaction.ts';
-import { toWireResources } from '../../../../protocol/mesos/resource-format.ts';
-import { toWireStatus } from '../../../../protocol/mesos/status-format.ts';
-import { buildContainerStatus } from '../../../shared/scheduler/container-status.ts';
-import { deriveStatusUuid } from '../../../shared/scheduler/status-uuid.ts';
+
+import { buildContainerStatus } from '#actors/shared/scheduler/container-status.ts';
+import { deriveStatusUuid } from '#actors/shared/scheduler/status-uuid.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { redactTaskSettings } from '#protocol/mesos/redaction.ts';
+import { toWireResources } from '#protocol/mesos/resource-format.ts';
+import { toWireStatus } from '#protocol/mesos/status-format.ts';
 import type { AttemptRecord } from '../../attempts/attempt-history.ts';
 import type { ExecutorView } from './executors.ts';
 

@@ -1,15 +1,15 @@
 /** Runs the agent on fake ports. The test plays the executor on the HTTP API. */
 import { hash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { encode } from '../../../../protocol/core/codec.ts';
-import type { AttemptId } from '../../../../protocol/core/ids.ts';
+import type { Http, HttpReply } from '#actors/ports/actor.ts';
+import type { Inspection, WatchableActor } from '#actors/ports/inspection.ts';
+import { encode } from '#protocol/core/codec.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import {
   EXECUTOR_PATH,
   type ExecutorEvent,
   executorInfo,
-} from '../../../../protocol/frameworks/executor-api.ts';
-import type { Http, HttpReply } from '../../../ports/actor.ts';
-import type { Inspection, WatchableActor } from '../../../ports/inspection.ts';
+} from '#protocol/frameworks/executor-api.ts';
 import { AgentWorld, launchMessage } from '../../testing/world.ts';
 
 const caller = { framework_id: { value: 'fw' }, executor_id: { value: 'e' } };

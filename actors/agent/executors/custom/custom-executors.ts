@@ -4,10 +4,10 @@
  * implements the protocol with one executor.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { AttemptId } from '../../../../protocol/core/ids.ts';
-import type { ExecutorCall } from '../../../../protocol/frameworks/executor-api.ts';
-import { isFinal } from '../../../../protocol/tasks/task-states.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import type { ExecutorCall } from '#protocol/frameworks/executor-api.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import { type Attempt, isLive } from '../../model/attempt.ts';
 import type { Status, Verdict } from '../../model/status.ts';
 import type { ProcessBackedExecutor } from '../contract.ts';

@@ -1,21 +1,21 @@
 /** One custom executor: its statechart, its subscription and its tasks. */
 
-import { deliveryMachine } from '../../../../machines/agent/delivery.ts';
-import { executorMachine } from '../../../../machines/agent/executor.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { AttemptId } from '../../../../protocol/core/ids.ts';
+import { Lifecycle } from '#actors/core/lifecycle.ts';
+import type { Clock, TcpEnds } from '#actors/ports/actor.ts';
+import type { Inspection } from '#actors/ports/inspection.ts';
+import { deriveContainerId } from '#actors/shared/scheduler/container-status.ts';
+import { deliveryMachine } from '#machines/agent/delivery.ts';
+import { executorMachine } from '#machines/agent/executor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type {
   ExecutorCall,
   ExecutorEvent,
   ExecutorStatus,
   MesosAgentInfo,
-} from '../../../../protocol/frameworks/executor-api.ts';
-import { addResources, NOTHING } from '../../../../protocol/resources/resources.ts';
-import { isFinal, type TaskReason } from '../../../../protocol/tasks/task-states.ts';
-import { Lifecycle } from '../../../core/lifecycle.ts';
-import type { Clock, TcpEnds } from '../../../ports/actor.ts';
-import type { Inspection } from '../../../ports/inspection.ts';
-import { deriveContainerId } from '../../../shared/scheduler/container-status.ts';
+} from '#protocol/frameworks/executor-api.ts';
+import { addResources, NOTHING } from '#protocol/resources/resources.ts';
+import { isFinal, type TaskReason } from '#protocol/tasks/task-states.ts';
 import type { Journal } from '../../checkpoint/journal.ts';
 import { type Attempt, isLive } from '../../model/attempt.ts';
 import type { AttemptLookup } from '../../model/attempt-control.ts';

@@ -2,8 +2,9 @@
  * The interface between the HTTP executor API, which only decodes calls and encodes events, and the
  * agent's custom executors.
  */
-import type { ExecutorCall, ExecutorEvent } from '../../../../protocol/frameworks/executor-api.ts';
-import type { TcpEnds } from '../../../ports/actor.ts';
+
+import type { TcpEnds } from '#actors/ports/actor.ts';
+import type { ExecutorCall, ExecutorEvent } from '#protocol/frameworks/executor-api.ts';
 
 /** The events of one subscription. */
 export interface EventStream {

@@ -1,14 +1,7 @@
 /** Translates between the executor API and attempts: tasks, environment variables and statuses. */
-import type {
-  ExecutorProgram,
-  ExecutorStatus,
-} from '../../../../protocol/frameworks/executor-api.ts';
-import {
-  getTaskGraceMs,
-  type TaskInfo,
-  taskInfo,
-} from '../../../../protocol/tasks/spec/task-info.ts';
-import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
+import type { ExecutorProgram, ExecutorStatus } from '#protocol/frameworks/executor-api.ts';
+import { getTaskGraceMs, type TaskInfo, taskInfo } from '#protocol/tasks/spec/task-info.ts';
+import { UNLIMITED } from '#protocol/tasks/spec/task-limits.ts';
 import { withVariables } from '../../launch/launch-spec.ts';
 import type { Status, Verdict } from '../../model/status.ts';
 import type { AssignedTask } from '../../model/task.ts';

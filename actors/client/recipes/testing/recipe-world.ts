@@ -2,10 +2,11 @@
  * Test fixture for the recipes: simulated client processes with sessions, against real coords in
  * virtual time.
  */
-import { SimulatedProcess } from '../../../../simulation/world/process.ts';
-import { CLUSTER, Cluster } from '../../../coord/testing/cluster.ts';
-import type { HostedPorts } from '../../../core/host.ts';
-import type { Actor } from '../../../ports/actor.ts';
+
+import { CLUSTER, Cluster } from '#actors/coord/testing/cluster.ts';
+import type { HostedPorts } from '#actors/core/host.ts';
+import type { Actor } from '#actors/ports/actor.ts';
+import { SimulatedProcess } from '#simulation/world/process.ts';
 import type { CoordClientOptions } from '../../contract.ts';
 import { SessionClient } from '../../session/session-client.ts';
 import type { RecipeDeps } from '../common.ts';

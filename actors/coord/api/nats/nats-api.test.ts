@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { decode, encode } from '../../../../protocol/core/codec.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { ZnodeRequestName } from '../../../../protocol/znodes/znode-api.ts';
-import { GOOD_DISK } from '../../../../simulation/world/disk.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
+import { GOOD_DISK } from '#simulation/world/disk.ts';
 import {
   type Body,
   type Client,

@@ -5,20 +5,15 @@
  * session owner's own subject, which changes each time that coord starts.
  */
 
-import type { SecretSource } from '../../../../protocol/auth/keyring.ts';
-import {
-  decode,
-  detectFormat,
-  type PayloadFormat,
-  toJsonData,
-} from '../../../../protocol/core/codec.ts';
-import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Subjects } from '../../../../protocol/nats/subjects.ts';
-import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
-import { type ZnodeRequestName, znodeRequests } from '../../../../protocol/znodes/znode-api.ts';
-import type { Delivery, Logger, Ports, Subscription } from '../../../ports/actor.ts';
+import type { Delivery, Logger, Ports, Subscription } from '#actors/ports/actor.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import { decode, detectFormat, type PayloadFormat, toJsonData } from '#protocol/core/codec.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
+import type { TreeEvent } from '#protocol/znodes/operations.ts';
+import { type ZnodeRequestName, znodeRequests } from '#protocol/znodes/znode-api.ts';
 import type { WatchTable } from '../../znodes/model/contract.ts';
 import { createWatchTable } from '../../znodes/sessions/watches.ts';
 import type { ClientApi, Readiness, ReconfigRules, SessionEnd } from '../client-api.ts';

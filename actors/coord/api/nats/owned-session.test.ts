@@ -1,13 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { decode } from '../../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type {
-  MemberId,
-  SessionId,
-  SessionIncarnation,
-  Zxid,
-} from '../../../../protocol/core/ids.ts';
-import type { Transport } from '../../../ports/actor.ts';
+import type { Transport } from '#actors/ports/actor.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
 import type { OperationDone } from '../../replication/forwarding.ts';
 import type { Quorum } from '../quorum.ts';
 import { OwnedSession } from './owned-session.ts';

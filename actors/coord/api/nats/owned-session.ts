@@ -5,15 +5,11 @@
  * If the client numbers its writes, a write that arrives out of order waits briefly for the missing
  * ones. A duplicate number is submitted again, and `apply` returns the cached reply.
  */
-import type { PayloadFormat } from '../../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId, SessionIncarnation, Zxid } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type {
-  Identity,
-  OperationResult,
-  WriteOperation,
-} from '../../../../protocol/znodes/operations.ts';
+import type { PayloadFormat } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Identity, OperationResult, WriteOperation } from '#protocol/znodes/operations.ts';
 import type { Quorum } from '../quorum.ts';
 import type { PendingRequest } from './pending-request.ts';
 

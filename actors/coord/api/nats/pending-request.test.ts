@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { decode, type PayloadFormat } from '../../../../protocol/core/codec.ts';
-import type { Delivery, Transport } from '../../../ports/actor.ts';
+import type { Delivery, Transport } from '#actors/ports/actor.ts';
+import { decode, type PayloadFormat } from '#protocol/core/codec.ts';
 import { PendingRequestTable } from './pending-request.ts';
 
 const published: { readonly subject: string; readonly payload: Uint8Array }[] = [];

@@ -5,11 +5,12 @@
  * with TIMEOUT if it was submitted to the quorum and may still be applied, and with UNAVAILABLE if
  * it was not.
  */
-import { decodeUtf8, encode, type PayloadFormat } from '../../../../protocol/core/codec.ts';
-import { type ErrorBody, MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { isInbox } from '../../../../protocol/nats/subjects.ts';
-import type { Delivery, Transport } from '../../../ports/actor.ts';
+
+import type { Delivery, Transport } from '#actors/ports/actor.ts';
+import { decodeUtf8, encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { isInbox } from '#protocol/nats/subjects.ts';
 
 /** Space reserved in a message for the subject and headers. */
 const HEADROOM_BYTES = 4096;

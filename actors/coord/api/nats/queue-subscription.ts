@@ -2,14 +2,15 @@
  * This coord's subscriptions to the NATS queue group that distributes requests among the coords. It
  * is subscribed only while it can serve them.
  */
-import { describeSubject } from '../../../../protocol/nats/subject-table.ts';
-import { queues, type Subjects } from '../../../../protocol/nats/subjects.ts';
+
+import type { Delivery, Endpoint, Ports, Subscription } from '#actors/ports/actor.ts';
+import { describeSubject } from '#protocol/nats/subject-table.ts';
+import { queues, type Subjects } from '#protocol/nats/subjects.ts';
 import {
   sessionRequests,
   type ZnodeRequestName,
   znodeRequests,
-} from '../../../../protocol/znodes/znode-api.ts';
-import type { Delivery, Endpoint, Ports, Subscription } from '../../../ports/actor.ts';
+} from '#protocol/znodes/znode-api.ts';
 import type { Readiness } from '../client-api.ts';
 import type { SessionRequestName } from './validation.ts';
 

@@ -1,9 +1,9 @@
 /** Serves reads from this coord's local state, and sets their watches. */
-import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Identity } from '../../../../protocol/znodes/operations.ts';
-import type { ZnodeReplies, ZnodeRequestName } from '../../../../protocol/znodes/znode-api.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
+import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { WorkScheduler } from '../../timing/work-scheduler.ts';
 import type { WatchTable, ZnodeState } from '../../znodes/model/contract.ts';
 import { costsUs } from '../../znodes/model/steps.ts';

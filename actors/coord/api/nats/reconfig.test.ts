@@ -1,6 +1,6 @@
 /** Membership changes over NATS follow the rules and the reply of ZooKeeper's `reconfig`. */
 import { describe, expect, it } from 'vitest';
-import { digestId } from '../../../client/system-acl.ts';
+import { digestId } from '#actors/client/system-acl.ts';
 import { type Client, Cluster, errorCode, errorMessage, subjects } from '../../testing/cluster.ts';
 import { allLines, serverLine } from '../../testing/reconfiguring.ts';
 import { developmentDefaults } from '../zookeeper/config/settings.ts';

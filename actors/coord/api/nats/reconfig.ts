@@ -1,7 +1,7 @@
 /** The `reconfig` request over NATS, with the same rules and reply as in ZooKeeper's protocol. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { Identity } from '../../../../protocol/znodes/operations.ts';
-import { CONFIG_PATH } from '../../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import type { ReconfigRules } from '../client-api.ts';
 import { superIdentity } from '../identities.ts';
 import type { Quorum } from '../quorum.ts';

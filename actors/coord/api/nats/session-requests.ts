@@ -1,14 +1,14 @@
 /** Handles the requests that open, attach, ping and close sessions. */
 
-import { isRetired, type SecretSource } from '../../../../protocol/auth/keyring.ts';
-import type { PayloadFormat } from '../../../../protocol/core/codec.ts';
-import { assert, type ErrorBody, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId, SessionIncarnation } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { isInbox } from '../../../../protocol/nats/subjects.ts';
-import type { OperationResult } from '../../../../protocol/znodes/operations.ts';
-import type { SessionReplies } from '../../../../protocol/znodes/znode-api.ts';
-import type { Ports } from '../../../ports/actor.ts';
+import type { Ports } from '#actors/ports/actor.ts';
+import { isRetired, type SecretSource } from '#protocol/auth/keyring.ts';
+import type { PayloadFormat } from '#protocol/core/codec.ts';
+import { assert, type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { isInbox } from '#protocol/nats/subjects.ts';
+import type { OperationResult } from '#protocol/znodes/operations.ts';
+import type { SessionReplies } from '#protocol/znodes/znode-api.ts';
 import { ANONYMOUS, toIdentities } from '../identities.ts';
 import type { Quorum } from '../quorum.ts';
 import { OwnedSession } from './owned-session.ts';

@@ -1,10 +1,11 @@
 /** The sessions that this coord owns, with their watches. Publishes their events. */
-import { encode } from '../../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
-import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
-import type { SessionEvent } from '../../../../protocol/znodes/znode-api.ts';
-import type { Transport } from '../../../ports/actor.ts';
+
+import type { Transport } from '#actors/ports/actor.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
+import type { TreeEvent } from '#protocol/znodes/operations.ts';
+import type { SessionEvent } from '#protocol/znodes/znode-api.ts';
 import { mayNotify } from '../../znodes/model/acl.ts';
 import type { Applied, WatchTable } from '../../znodes/model/contract.ts';
 import type { OwnedSession } from './owned-session.ts';

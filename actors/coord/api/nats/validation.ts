@@ -1,14 +1,14 @@
 /** Validates client requests, once, at the API boundary. Each error names the offending field. */
 import type { z } from 'zod';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { validatePath } from '../../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { validatePath } from '#protocol/znodes/paths.ts';
 import {
   ownerPing,
   sessionRequests,
   type ZnodeRequestName,
   znodeRequests,
-} from '../../../../protocol/znodes/znode-api.ts';
+} from '#protocol/znodes/znode-api.ts';
 
 export type ZnodeBody<Name extends ZnodeRequestName> = z.output<(typeof znodeRequests)[Name]>;
 export type AnyZnodeBody = { [Name in ZnodeRequestName]: ZnodeBody<Name> }[ZnodeRequestName];

@@ -1,12 +1,12 @@
 /** Converts a validated write request into a log operation, and its result into a reply. */
-import { assert, type ErrorBody } from '../../../../protocol/core/errors.ts';
-import type { Zxid } from '../../../../protocol/core/ids.ts';
+import { assert, type ErrorBody } from '#protocol/core/errors.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
 import type {
   OperationResult,
   WriteOperation,
   ZnodeOperation,
-} from '../../../../protocol/znodes/operations.ts';
-import type { ZnodeReplies, ZnodeRequestName } from '../../../../protocol/znodes/znode-api.ts';
+} from '#protocol/znodes/operations.ts';
+import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import { OPEN_ACL } from '../identities.ts';
 import type { AnyZnodeBody, MultiOperationBody, ZnodeBody } from './validation.ts';
 

@@ -5,7 +5,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { scaleRuns } from '../../../../tests/long-form.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import {
   connectRequest,
   createBody,

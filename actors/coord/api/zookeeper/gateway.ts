@@ -3,10 +3,7 @@
  * tree, sessions, watches and ACLs as NATS clients.
  */
 
-import type { SecretSource } from '../../../../protocol/auth/keyring.ts';
-import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
-import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type {
   Clock,
   Gss,
@@ -16,9 +13,12 @@ import type {
   Tcp,
   TcpAddress,
   TcpConnection,
-} from '../../../ports/actor.ts';
-import { answerProbe, PROBE_PATHS, type Probes } from '../../../shared/http/probes.ts';
-import type { MetricFamily } from '../../../shared/prometheus.ts';
+} from '#actors/ports/actor.ts';
+import { answerProbe, PROBE_PATHS, type Probes } from '#actors/shared/http/probes.ts';
+import type { MetricFamily } from '#actors/shared/prometheus.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
+import type { TreeEvent } from '#protocol/znodes/operations.ts';
 import { mayNotify } from '../../znodes/model/acl.ts';
 import type { WatchTable } from '../../znodes/model/contract.ts';
 import { createWatchTable } from '../../znodes/sessions/watches.ts';

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import type { DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import { connectRequest, createBody, readBody, request } from './testing/frames.ts';
 import { GatewayWorld } from './testing/gateway-world.ts';
 import { createFlags, opcodes } from './wire/opcodes.ts';

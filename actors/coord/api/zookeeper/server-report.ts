@@ -1,6 +1,7 @@
 /** Builds the `ServerReport` of a coord on demand. */
-import type { MemberId, SessionId } from '../../../../protocol/core/ids.ts';
-import type { Clock } from '../../../ports/actor.ts';
+
+import type { Clock } from '#actors/ports/actor.ts';
+import type { MemberId, SessionId } from '#protocol/core/ids.ts';
 import type { SessionView, ZnodeState } from '../../znodes/model/contract.ts';
 import type { GatewaySettings } from './config/settings.ts';
 import type { ClientConnection } from './connection/connection.ts';

@@ -8,9 +8,10 @@
  *
  * In Raft's terms a ballot is a term, a slot is a log index, and `decidedUpTo` is the commit index.
  */
-import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../../protocol/znodes/operations.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import type { QuorumMessage } from './messages.ts';
 
 /** The content of a slot. The core interprets only configurations. */

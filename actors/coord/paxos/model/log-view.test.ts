@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Ballot, Slot } from '../../../../protocol/core/ids.ts';
+import type { Ballot, Slot } from '#protocol/core/ids.ts';
 import { coveredUpTo, mergeRanges } from '../roles/promises.ts';
 import { reportedBytes, splitIntoChunks } from './chunks.ts';
 import type { Value } from './contract.ts';

@@ -3,8 +3,8 @@
  * are shared, never copied; old ones that are decided and durable are evicted. Plain data, changed
  * only by the functions in this file.
  */
-import { type Ballot, NO_BALLOT, type Slot } from '../../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../../protocol/znodes/operations.ts';
+import { type Ballot, NO_BALLOT, type Slot } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import type { StoredValue, Value } from './contract.ts';
 import { sameServers } from './quorum.ts';
 

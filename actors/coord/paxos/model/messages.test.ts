@@ -1,10 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import {
-  type DiskId,
-  type MemberId,
-  makeBallot,
-  type Slot,
-} from '../../../../protocol/core/ids.ts';
+import { type DiskId, type MemberId, makeBallot, type Slot } from '#protocol/core/ids.ts';
 import { type Accept, decodeQuorumMessage, encodeQuorumMessage } from './messages.ts';
 
 const from = 2 as MemberId;

@@ -4,12 +4,8 @@
  * Any message may be lost, duplicated, delayed or reordered, so each carries the ballot, slot or
  * round that it refers to.
  */
-import { type Ballot, ballotMember, type Slot } from '../../../../protocol/core/ids.ts';
-import type {
-  Configuration,
-  QuorumMember,
-  QuorumObserver,
-} from '../../../../protocol/znodes/operations.ts';
+import { type Ballot, ballotMember, type Slot } from '#protocol/core/ids.ts';
+import type { Configuration, QuorumMember, QuorumObserver } from '#protocol/znodes/operations.ts';
 import { decodeError } from '../../codec/bytes.ts';
 import {
   ballot,

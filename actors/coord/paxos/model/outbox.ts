@@ -2,12 +2,7 @@
  * Output of the core. A message that depends on a save is deferred until the token of the preceding
  * records is saved. This also applies to a member's own vote.
  */
-import {
-  type Ballot,
-  ballotMember,
-  type MemberId,
-  type Slot,
-} from '../../../../protocol/core/ids.ts';
+import { type Ballot, ballotMember, type MemberId, type Slot } from '#protocol/core/ids.ts';
 import type { LogRecord, PaxosOutput } from './contract.ts';
 import type { QuorumMessage } from './messages.ts';
 import { majoritySize } from './quorum.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { DiskId, MemberId } from '../../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../../protocol/znodes/operations.ts';
+import type { DiskId, MemberId } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import { countVotes, isMajority, majoritySize, reachedByMajority } from './quorum.ts';
 
 const of = (...pairs: [number, string][]) =>

@@ -2,9 +2,10 @@
  * Quorum arithmetic. A member's vote counts only if it comes from the disk listed in the
  * configuration.
  */
-import type { DiskId, MemberId } from '../../../../protocol/core/ids.ts';
-import type { Configuration, QuorumObserver } from '../../../../protocol/znodes/operations.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { DiskId, MemberId } from '#protocol/core/ids.ts';
+import type { Configuration, QuorumObserver } from '#protocol/znodes/operations.ts';
 
 /** The members that voted, each with the disk that stored the vote. */
 export type Votes = ReadonlyMap<MemberId, DiskId>;

@@ -9,8 +9,8 @@ import {
   type MemberId,
   NO_BALLOT,
   type Slot,
-} from '../../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../../protocol/znodes/operations.ts';
+} from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import type {
   ConfirmationPurpose,
   CoordinatorLifecycle,

@@ -1,5 +1,5 @@
 /** Loads values that were evicted from memory. */
-import { assert } from '../../../../protocol/core/errors.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { Value } from './contract.ts';
 import type { LogEntry } from './log-view.ts';
 import type { Context } from './state.ts';

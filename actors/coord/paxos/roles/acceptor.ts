@@ -7,13 +7,8 @@
  * proposed under its ballot, so it may report the entry once it votes (decision 16).
  */
 
-import { assert } from '../../../../protocol/core/errors.ts';
-import {
-  type Ballot,
-  ballotMember,
-  type MemberId,
-  type Slot,
-} from '../../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import { type Ballot, ballotMember, type MemberId, type Slot } from '#protocol/core/ids.ts';
 import { splitIntoChunks } from '../model/chunks.ts';
 import { entriesBetween, type LogEntry, maybeSameValue } from '../model/log-view.ts';
 import type { Accept, Prepare } from '../model/messages.ts';

@@ -2,7 +2,7 @@
  * Changes to an acceptor's durable state, its promise and its accepted values. Each change emits a
  * log record.
  */
-import type { Ballot, Slot } from '../../../../protocol/core/ids.ts';
+import type { Ballot, Slot } from '#protocol/core/ids.ts';
 import type { Value } from '../model/contract.ts';
 import { putEntry } from '../model/log-view.ts';
 import { record } from '../model/outbox.ts';

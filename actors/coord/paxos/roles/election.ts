@@ -2,7 +2,7 @@
  * Election timing: starts and abandons candidacies. A candidacy is a pre-vote (pre-vote.ts)
  * followed by Paxos phase 1 (prepare.ts).
  */
-import type { Ballot } from '../../../../protocol/core/ids.ts';
+import type { Ballot } from '#protocol/core/ids.ts';
 import { send } from '../model/outbox.ts';
 import type { Context } from '../model/state.ts';
 import { sendPreVote, startPreVote } from './pre-vote.ts';

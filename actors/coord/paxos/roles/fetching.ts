@@ -1,5 +1,5 @@
 /** Requests decided entries that this member lacks, from one peer at a time. */
-import type { MemberId, Slot } from '../../../../protocol/core/ids.ts';
+import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import { heldBallots } from '../model/log-view.ts';
 import { send } from '../model/outbox.ts';
 import type { Context } from '../model/state.ts';

@@ -2,7 +2,7 @@
  * Heartbeats, and the leader's side of the read index. If a majority acknowledges a heartbeat round
  * that was sent after a read arrived, no greater ballot can have decided anything before that read.
  */
-import type { Slot } from '../../../../protocol/core/ids.ts';
+import type { Slot } from '#protocol/core/ids.ts';
 import type { ConfirmationPurpose } from '../model/contract.ts';
 import type { Commit, Heartbeat, HeartbeatAcknowledged } from '../model/messages.ts';
 import { send, sendCommitIndex } from '../model/outbox.ts';

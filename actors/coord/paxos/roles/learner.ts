@@ -3,8 +3,8 @@
  * order. A slot is learned from the leader's commit index, by counting votes, or by fetching it.
  */
 
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { Ballot, MemberId, Slot } from '../../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { Ballot, MemberId, Slot } from '#protocol/core/ids.ts';
 import { type LogEntry, markDecided, maybeSameValue } from '../model/log-view.ts';
 import type { Accepted, ReportedEntry } from '../model/messages.ts';
 import { isMajority } from '../model/quorum.ts';

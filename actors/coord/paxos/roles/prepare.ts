@@ -1,10 +1,5 @@
 /** Paxos phase 1 at the candidate: sends the prepare, and requests the missing parts of promises. */
-import {
-  ballotCounter,
-  type MemberId,
-  makeBallot,
-  type Slot,
-} from '../../../../protocol/core/ids.ts';
+import { ballotCounter, type MemberId, makeBallot, type Slot } from '#protocol/core/ids.ts';
 import type { Promised, Refused } from '../model/messages.ts';
 import { send, sendAfterSave } from '../model/outbox.ts';
 import type { Candidacy, Context } from '../model/state.ts';

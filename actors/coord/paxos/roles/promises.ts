@@ -1,7 +1,7 @@
 /**
  * A candidate's collection of promises: reassembles their chunks and merges the reported entries.
  */
-import { type DiskId, type MemberId, NO_SLOT, type Slot } from '../../../../protocol/core/ids.ts';
+import { type DiskId, type MemberId, NO_SLOT, type Slot } from '#protocol/core/ids.ts';
 import type { Promised, ReportedEntry } from '../model/messages.ts';
 import type { Context, PromiseProgress } from '../model/state.ts';
 

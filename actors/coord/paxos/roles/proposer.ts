@@ -3,8 +3,8 @@
  * new values. Each slot takes one round trip, and slots are pipelined up to the window size. The
  * leader's own vote counts once it is saved.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
-import { type Ballot, NO_SLOT, type Slot } from '../../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import { type Ballot, NO_SLOT, type Slot } from '#protocol/core/ids.ts';
 import type { Value } from '../model/contract.ts';
 import { markDecided, NOOP, valueBytes } from '../model/log-view.ts';
 import type { Accepted, AdmissionRequest, Promised } from '../model/messages.ts';

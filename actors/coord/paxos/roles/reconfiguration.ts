@@ -8,8 +8,8 @@
  * once the log up to that entry is decided and durable here. A member that becomes an observer or
  * is removed gives up its vote, and regains it in the same way (decision 16).
  */
-import type { DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../../protocol/znodes/operations.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import type { Value } from '../model/contract.ts';
 import { entriesBetween } from '../model/log-view.ts';
 import type { AdmissionRequest } from '../model/messages.ts';

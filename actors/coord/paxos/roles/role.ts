@@ -2,7 +2,7 @@
  * Role changes and election timers. Each change goes through the coordinator's statechart and
  * clears the old role's state.
  */
-import type { Ballot, MemberId, Slot } from '../../../../protocol/core/ids.ts';
+import type { Ballot, MemberId, Slot } from '#protocol/core/ids.ts';
 import { isMember, votesIn } from '../model/quorum.ts';
 import type { Context } from '../model/state.ts';
 

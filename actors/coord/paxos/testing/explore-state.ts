@@ -1,5 +1,5 @@
 /** States of the model checker (explore.ts), and the reductions that merge equivalent ones. */
-import type { Ballot, Slot } from '../../../../protocol/core/ids.ts';
+import type { Ballot, Slot } from '#protocol/core/ids.ts';
 import type { CoordinatorRole } from '../lifecycle.ts';
 import type { LogRecord, Value } from '../model/contract.ts';
 import type { QuorumMessage } from '../model/messages.ts';

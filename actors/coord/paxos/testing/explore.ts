@@ -10,9 +10,10 @@
  * input is memoized, so a step costs a few lookups. Global states are identified by their content,
  * not by the path to them.
  */
-import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../../protocol/znodes/operations.ts';
-import { type InjectedBugs, NO_INJECTED_BUGS } from '../../../core/injected-bugs.ts';
+
+import { type InjectedBugs, NO_INJECTED_BUGS } from '#actors/core/injected-bugs.ts';
+import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import { PaxosCore } from '../core.ts';
 import { CoordinatorChartValue, type CoordinatorRole } from '../lifecycle.ts';
 import type { PaxosOptions, Recovered, Value } from '../model/contract.ts';

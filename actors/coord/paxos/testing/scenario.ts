@@ -21,14 +21,15 @@
  *   snapshot 1 | install 3 from 1
  *   status | log 1
  */
+
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import {
   type Ballot,
   ballotCounter,
   ballotMember,
   type DiskId,
   type MemberId,
-} from '../../../../protocol/core/ids.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+} from '#protocol/core/ids.ts';
 import type { LogRecord, Value } from '../model/contract.ts';
 import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from '../model/messages.ts';
 import { TestMember } from './test-member.ts';

@@ -2,10 +2,11 @@
  * A Paxos member with an in-memory disk that can lose unsynced records, for scenarios and
  * randomized tests.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { Ballot, DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import type { Configuration } from '../../../../protocol/znodes/operations.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import type { Configuration } from '#protocol/znodes/operations.ts';
 import { PaxosCore } from '../core.ts';
 import { CoordinatorChartValue } from '../lifecycle.ts';
 import type { LogRecord, PaxosOptions, PaxosOutput, Recovered, Value } from '../model/contract.ts';

@@ -1,6 +1,6 @@
 /** Encoding of ACLs, shared by operations and snapshots. */
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { type ByteReader, type ByteWriter, decodeError } from '../../codec/bytes.ts';
 
 export function writeAcl(target: ByteWriter, acl: readonly AclEntry[]): void {

@@ -3,8 +3,8 @@
  * operations, then each operation (operation-codec.ts) prefixed with its length.
  */
 
-import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
-import { assertFormat, formatVersions } from '../../../../protocol/core/formats.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
 import { encodeFrames, type OperationFrames } from './operation-frames.ts';
 

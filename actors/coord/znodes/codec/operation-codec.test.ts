@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { MemberId, SessionId, SessionIncarnation } from '../../../../protocol/core/ids.ts';
-import type { Operation, ZnodeOperation } from '../../../../protocol/znodes/operations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
+import type { Operation, ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { create, multi, openAclEntries, set } from '../testing/driver.ts';
 import { decodeEntry, encodeEntry, isEntryComplete } from './entry-codec.ts';
 import { decodeOperation, encodeOperation } from './operation-codec.ts';

@@ -4,8 +4,8 @@
  * Layout: kind (1 byte), session (8), incarnation, number, tag (4), identities (a block), body.
  * Integers have variable length. The open ACL, which nearly all nodes have, takes one bit.
  */
-import { InvariantError } from '../../../../protocol/core/errors.ts';
-import type { MemberId, SessionId, SessionIncarnation } from '../../../../protocol/core/ids.ts';
+import { InvariantError } from '#protocol/core/errors.ts';
+import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import {
   type AclEntry,
   type Identity,
@@ -13,7 +13,7 @@ import {
   permissions,
   type WriteOperation,
   type ZnodeOperation,
-} from '../../../../protocol/znodes/operations.ts';
+} from '#protocol/znodes/operations.ts';
 import { EMPTY_VIEW, NO_INTERNING, type StringInterner } from '../../codec/byte-view.ts';
 import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
 import { openAcl } from '../model/acl.ts';

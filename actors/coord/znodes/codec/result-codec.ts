@@ -5,13 +5,9 @@
  * Zxids are stored relative to the operation's zxid and times relative to the entry's, mostly in
  * one to four bytes.
  */
-import {
-  type ErrorBody,
-  type ErrorCode,
-  errorCatalogue,
-} from '../../../../protocol/core/errors.ts';
-import type { SessionId, SessionIncarnation, Zxid } from '../../../../protocol/core/ids.ts';
-import type { OperationResult, Stat } from '../../../../protocol/znodes/operations.ts';
+import { type ErrorBody, type ErrorCode, errorCatalogue } from '#protocol/core/errors.ts';
+import type { SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
+import type { OperationResult, Stat } from '#protocol/znodes/operations.ts';
 import { type ByteReader, type ByteWriter, decodeError } from '../../codec/bytes.ts';
 
 const codes = {

@@ -1,12 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { validateAcl } from '../../../../protocol/znodes/acl.ts';
-import {
-  type AclEntry,
-  type Identity,
-  permissions,
-} from '../../../../protocol/znodes/operations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { validateAcl } from '#protocol/znodes/acl.ts';
+import { type AclEntry, type Identity, permissions } from '#protocol/znodes/operations.ts';
 import { create, Driver, remove, set, setAcl, type TestSession } from '../testing/driver.ts';
 import { allows, internAcl } from './acl.ts';
 

@@ -1,11 +1,11 @@
 /** Access control lists: their representation in the tree, and permission checks. */
-import { isWithin } from '../../../../protocol/core/addresses.ts';
+import { isWithin } from '#protocol/core/addresses.ts';
 import {
   type AclEntry,
   type Identity,
   permissions,
   type TreeEvent,
-} from '../../../../protocol/znodes/operations.ts';
+} from '#protocol/znodes/operations.ts';
 import { hasher } from './hash.ts';
 
 /** A valid, immutable ACL without duplicates. Equal ACLs are usually the same object. */

@@ -5,13 +5,7 @@
  * `apply` is deterministic, including its failures. The time comes from the entry, so members at
  * the same slot have equal trees. Reads are local.
  */
-import type {
-  MemberId,
-  SessionId,
-  SessionIncarnation,
-  Slot,
-  Zxid,
-} from '../../../../protocol/core/ids.ts';
+import type { MemberId, SessionId, SessionIncarnation, Slot, Zxid } from '#protocol/core/ids.ts';
 import type {
   AclEntry,
   Configuration,
@@ -19,7 +13,7 @@ import type {
   OperationResult,
   Stat,
   TreeEvent,
-} from '../../../../protocol/znodes/operations.ts';
+} from '#protocol/znodes/operations.ts';
 import type { StringInterner } from '../../codec/byte-view.ts';
 import type { ByteSink } from './data.ts';
 import type { Steps } from './steps.ts';
@@ -202,18 +196,18 @@ export interface SnapshotReader {
 export interface ZnodeStateFactory {
   empty(
     configuration: Configuration,
-    injectedBugs?: import('../../../core/injected-bugs.ts').InjectedBugs,
+    injectedBugs?: import('#actors/core/injected-bugs.ts').InjectedBugs,
   ): ZnodeState;
   /** Throws LOG_DAMAGED unless the chunks are a complete snapshot. */
   restore(
     chunks: Iterable<Uint8Array>,
-    injectedBugs?: import('../../../core/injected-bugs.ts').InjectedBugs,
+    injectedBugs?: import('#actors/core/injected-bugs.ts').InjectedBugs,
   ): ZnodeState;
   /**
    * Like `restore`, one chunk at a time: a large tree takes seconds, during which a member has
    * other work.
    */
-  beginRestore(injectedBugs?: import('../../../core/injected-bugs.ts').InjectedBugs): StateRestorer;
+  beginRestore(injectedBugs?: import('#actors/core/injected-bugs.ts').InjectedBugs): StateRestorer;
 }
 
 /** Throws LOG_DAMAGED as soon as the chunks are invalid, and is unusable afterwards. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import type { Configuration, Identity } from '../../../../protocol/znodes/operations.ts';
-import { CONFIG_PATH } from '../../../../protocol/znodes/paths.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import type { Configuration, Identity } from '#protocol/znodes/operations.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import type { ZnodeState } from '../model/contract.ts';
 import { znodeStates } from '../state-machine.ts';
 

@@ -2,9 +2,9 @@
  * `/zookeeper/config`, which lists the members in the format of ZooKeeper's dynamic configuration.
  * Only a configuration entry changes it.
  */
-import type { Zxid } from '../../../../protocol/core/ids.ts';
-import type { Configuration, TreeEvent } from '../../../../protocol/znodes/operations.ts';
-import { CONFIG_PATH } from '../../../../protocol/znodes/paths.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
+import type { Configuration, TreeEvent } from '#protocol/znodes/operations.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import { createEvent } from '../model/acl.ts';
 import type { Tree } from '../store/tree.ts';
 

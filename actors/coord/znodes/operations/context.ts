@@ -1,10 +1,6 @@
 /** The context in which one operation is executed. */
-import type { Zxid } from '../../../../protocol/core/ids.ts';
-import type {
-  Identity,
-  OperationResult,
-  TreeEvent,
-} from '../../../../protocol/znodes/operations.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
+import type { Identity, OperationResult, TreeEvent } from '#protocol/znodes/operations.ts';
 import type { Steps } from '../model/steps.ts';
 import type { Session } from '../sessions/sessions.ts';
 import type { Tree } from '../store/tree.ts';

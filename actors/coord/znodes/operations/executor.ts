@@ -1,6 +1,8 @@
 /** Decodes one operation of an entry, checks it against its session, and executes it. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId, SessionIncarnation, Zxid } from '../../../../protocol/core/ids.ts';
+
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
 import type {
   Operation,
   OperationResult,
@@ -8,8 +10,7 @@ import type {
   TreeEvent,
   WriteOperation,
   WritePart,
-} from '../../../../protocol/znodes/operations.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+} from '#protocol/znodes/operations.ts';
 import type { ByteReader } from '../../codec/bytes.ts';
 import { readOperation } from '../codec/operation-codec.ts';
 import { failure } from '../codec/result-codec.ts';

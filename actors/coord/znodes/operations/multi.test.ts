@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { permissions, type ZnodeOperation } from '../../../../protocol/znodes/operations.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { permissions, type ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { check, create, Driver, multi, remove, set, setAcl, toText } from '../testing/driver.ts';
 
 const codes = (

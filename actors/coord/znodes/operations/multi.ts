@@ -1,8 +1,8 @@
 /**
  * Executes a multi atomically and in order; each operation sees the effects of the previous ones.
  */
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { OperationResult, ZnodeOperation } from '../../../../protocol/znodes/operations.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { OperationResult, ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { failure, multiFailure } from '../codec/result-codec.ts';
 import { costsUs, type Steps } from '../model/steps.ts';
 import { type Context, NO_EVENTS } from './context.ts';

@@ -1,7 +1,7 @@
 /** Collects the parts of a large write in its session, and executes the write with the last one. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { OperationResult, WritePart } from '../../../../protocol/znodes/operations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { OperationResult, WritePart } from '#protocol/znodes/operations.ts';
 import { decodeLargeWrite } from '../codec/operation-codec.ts';
 import { failure } from '../codec/result-codec.ts';
 import { costsUs, type Steps } from '../model/steps.ts';

@@ -6,7 +6,7 @@
  * Of several quotas on one branch the deepest applies. Soft limits (`count`, `bytes`) reject
  * nothing.
  */
-import { parentPath } from '../../../../protocol/znodes/paths.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
 import type { Steps } from '../model/steps.ts';
 import { LIMITS_SUFFIX, parseQuotaPath, QUOTA_ROOT, STATS_SUFFIX } from '../store/quota-paths.ts';
 import type { Tree, Znode } from '../store/tree.ts';

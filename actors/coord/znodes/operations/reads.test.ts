@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { runAtOnce } from '../model/steps.ts';
 import { create, Driver, multi, remove } from '../testing/driver.ts';
 

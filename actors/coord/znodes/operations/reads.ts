@@ -1,14 +1,14 @@
 /** Local reads of the tree. They throw NO_NODE, NO_AUTH, or BAD_PATH for an invalid path. */
-import { type ErrorCode, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   type AclEntry,
   type Identity,
   permissions,
   type Stat,
-} from '../../../../protocol/znodes/operations.ts';
-import { validatePath } from '../../../../protocol/znodes/paths.ts';
+} from '#protocol/znodes/operations.ts';
+import { validatePath } from '#protocol/znodes/paths.ts';
 import { type Acl, allows, withoutHashes } from '../model/acl.ts';
 import type { NameWriter, ReadNode } from '../model/contract.ts';
 import { NULL_DATA } from '../model/data.ts';

@@ -1,11 +1,7 @@
 /** Session operations: open, attach to a member, and close (by the client or on expiry). */
-import type { SessionIncarnation } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type {
-  Operation,
-  OperationResult,
-  SessionOperation,
-} from '../../../../protocol/znodes/operations.ts';
+import type { SessionIncarnation } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Operation, OperationResult, SessionOperation } from '#protocol/znodes/operations.ts';
 import { failure } from '../codec/result-codec.ts';
 import type { Applied } from '../model/contract.ts';
 import { costsUs, forEachInSteps, type Steps } from '../model/steps.ts';

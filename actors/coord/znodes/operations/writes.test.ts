@@ -1,11 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { Slot } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import {
-  permissions,
-  type Stat,
-  type ZnodeOperation,
-} from '../../../../protocol/znodes/operations.ts';
+import type { Slot } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { permissions, type Stat, type ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { encodeEntry } from '../codec/entry-codec.ts';
 import { encodeOperation } from '../codec/operation-codec.ts';
 import {

@@ -3,15 +3,15 @@
  * order (PrepRequestProcessor), so that clients get the same first error.
  */
 
-import { limits } from '../../../../protocol/core/limits.ts';
-import { validateAcl } from '../../../../protocol/znodes/acl.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { validateAcl } from '#protocol/znodes/acl.ts';
 import {
   type OperationResult,
   permissions,
   TTL_MS_MAX,
   type ZnodeOperation,
-} from '../../../../protocol/znodes/operations.ts';
-import { treePaths, validatePath } from '../../../../protocol/znodes/paths.ts';
+} from '#protocol/znodes/operations.ts';
+import { treePaths, validatePath } from '#protocol/znodes/paths.ts';
 import { failure } from '../codec/result-codec.ts';
 import { allows, createEvent, internAcl } from '../model/acl.ts';
 import { dataOrNull } from '../model/data.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { SessionId, SessionIncarnation, Zxid } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { OperationResult, Stat } from '../../../../protocol/znodes/operations.ts';
+import type { SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { OperationResult, Stat } from '#protocol/znodes/operations.ts';
 import { errorBody, failure, multiFailure } from '../codec/result-codec.ts';
 import { ReplyCache } from './reply-cache.ts';
 

@@ -4,9 +4,9 @@
  * Limited in count and bytes: the oldest replies are evicted first, the latest never. Each is
  * stored as a latin1 string, which costs V8 far less than a small buffer or the decoded objects.
  */
-import type { Zxid } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { OperationResult } from '../../../../protocol/znodes/operations.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { OperationResult } from '#protocol/znodes/operations.ts';
 import { ByteReader, ByteWriter } from '../../codec/bytes.ts';
 import { readResult, writeResult } from '../codec/result-codec.ts';
 import { HashSum, hasher } from '../model/hash.ts';

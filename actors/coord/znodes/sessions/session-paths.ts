@@ -1,5 +1,5 @@
 /** A set of (session, path) pairs, indexed in both directions. */
-import type { SessionId } from '../../../../protocol/core/ids.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
 import { SegmentedMap } from '../model/segmented-map.ts';
 import { costsUs, forEachInSteps, type Steps } from '../model/steps.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { MemberId, SessionId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Operation } from '../../../../protocol/znodes/operations.ts';
+import type { MemberId, SessionId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Operation } from '#protocol/znodes/operations.ts';
 import type { Applied } from '../model/contract.ts';
 import {
   create,

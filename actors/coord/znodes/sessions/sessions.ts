@@ -5,14 +5,9 @@
  * An attach may reach the log twice, when the owner resends it to a new leader; its tag is
  * remembered, so the duplicate has no effect.
  */
-import type {
-  MemberId,
-  SessionId,
-  SessionIncarnation,
-  Zxid,
-} from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { OperationResult } from '../../../../protocol/znodes/operations.ts';
+import type { MemberId, SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { OperationResult } from '#protocol/znodes/operations.ts';
 import { HashSum, hasher } from '../model/hash.ts';
 import { ReplyCache } from './reply-cache.ts';
 

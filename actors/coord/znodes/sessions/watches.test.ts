@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TreeEvent } from '#protocol/znodes/operations.ts';
 import type { WatchKind, WatchRemoval } from '../model/contract.ts';
 import { runAtOnce, type Steps } from '../model/steps.ts';
 import { create, Driver, remove, set, testSessionId } from '../testing/driver.ts';

@@ -6,11 +6,11 @@
  * once. Persistent watches fire on all of these events and remain. Recursive watches fire on
  * creation, change and deletion of the node and its descendants, and also remain.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SessionId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { TreeEvent } from '../../../../protocol/znodes/operations.ts';
-import { parentPath } from '../../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TreeEvent } from '#protocol/znodes/operations.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
 import type { WatchKind, WatchRemoval, WatchTable } from '../model/contract.ts';
 import { runAtOnce, type Steps } from '../model/steps.ts';
 import { SessionPaths } from './session-paths.ts';

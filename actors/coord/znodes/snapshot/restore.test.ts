@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { scaleRuns } from '../../../../tests/long-form.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import type { ZnodeState } from '../model/contract.ts';
 import { znodeStates } from '../state-machine.ts';
 import { create, Driver } from '../testing/driver.ts';

@@ -2,9 +2,9 @@
  * Restores tree and sessions from a snapshot's chunks. Throws LOG_DAMAGED unless they are exactly
  * one complete snapshot.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { validatePath } from '../../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { validatePath } from '#protocol/znodes/paths.ts';
 import { ByteReader } from '../../codec/bytes.ts';
 import { Session, SessionStore } from '../sessions/sessions.ts';
 import { isProtected, type NodeRecord, Tree } from '../store/tree.ts';

@@ -3,8 +3,8 @@
  * Each consists of length, kind and body. Chunk boundaries may fall anywhere.
  */
 
-import { assert } from '../../../../protocol/core/errors.ts';
-import { assertFormat, formatVersions } from '../../../../protocol/core/formats.ts';
+import { assert } from '#protocol/core/errors.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import type {
   DiskId,
   MemberId,
@@ -12,9 +12,9 @@ import type {
   SessionIncarnation,
   Slot,
   Zxid,
-} from '../../../../protocol/core/ids.ts';
-import { validateAcl } from '../../../../protocol/znodes/acl.ts';
-import type { Configuration, QuorumMember } from '../../../../protocol/znodes/operations.ts';
+} from '#protocol/core/ids.ts';
+import { validateAcl } from '#protocol/znodes/acl.ts';
+import type { Configuration, QuorumMember } from '#protocol/znodes/operations.ts';
 import { EMPTY_VIEW } from '../../codec/byte-view.ts';
 import { type ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
 import { readAcl, writeAcl } from '../codec/acl-codec.ts';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { InvariantError, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { DiskId, MemberId, Slot } from '../../../../protocol/core/ids.ts';
-import { scaleRuns } from '../../../../tests/long-form.ts';
+import { InvariantError, MesozooError } from '#protocol/core/errors.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import type { SnapshotReader, ZnodeState } from '../model/contract.ts';
 import { znodeStates } from '../state-machine.ts';
 import { create, Driver, multi, remove, set, setAcl, type TestSession } from '../testing/driver.ts';

@@ -6,7 +6,7 @@
  * end. So nothing is listed up front, and a snapshot needs memory only for what changes while it
  * runs.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
+import { assert } from '#protocol/core/errors.ts';
 import { ByteWriter } from '../../codec/bytes.ts';
 import type { SnapshotReader } from '../model/contract.ts';
 import type { Session, SessionStore } from '../sessions/sessions.ts';

@@ -7,7 +7,7 @@
  * Large data get a buffer of their own. A reference is valid only together with the length it was
  * allocated for.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
+import { assert } from '#protocol/core/errors.ts';
 import { type ByteSink, NO_DATA, NULL_DATA } from '../model/data.ts';
 import { hasher } from '../model/hash.ts';
 import { SegmentedMap } from '../model/segmented-map.ts';

@@ -6,7 +6,7 @@
  * at once. Node numbers are reused; 0 means no node.
  */
 
-import type { SessionId } from '../../../../protocol/core/ids.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
 import type { Acl } from '../model/acl.ts';
 import { openAcl } from '../model/acl.ts';
 import type { ByteSink } from '../model/data.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { scaleRuns } from '../../../../tests/long-form.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { ByteView } from '../../codec/byte-view.ts';
 import { NO_NODE, NodeStore } from './node-store.ts';
 import { PathIndex } from './path-index.ts';

@@ -6,7 +6,7 @@
  * `Map` would be copied too, needs several times the memory, and is traced by the garbage
  * collector.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { ByteView } from '../../codec/byte-view.ts';
 import { NO_NODE, type NodeStore } from './node-store.ts';
 import { PathKey } from './path-key.ts';

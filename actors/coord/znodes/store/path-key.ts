@@ -2,7 +2,7 @@
  * A path as a lookup key: its UTF-8 bytes padded to words, so that it is hashed and compared four
  * bytes at a time.
  */
-import { limits } from '../../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { ByteView } from '../../codec/byte-view.ts';
 
 /** At most three bytes per character, plus one word of padding. */

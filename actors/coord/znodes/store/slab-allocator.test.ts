@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Zxid } from '../../../../protocol/core/ids.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
 import { runAtOnce } from '../model/steps.ts';
 import { SlabAllocator } from './slab-allocator.ts';
 import { Tree } from './tree.ts';

@@ -1,4 +1,4 @@
-import { SortedSet } from '../../../shared/sorted-set.ts';
+import { SortedSet } from '#actors/shared/sorted-set.ts';
 
 const isBefore = (a: string, b: string) => a < b;
 

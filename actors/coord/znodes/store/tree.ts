@@ -5,9 +5,9 @@
  * and `commit` each mutation records how to undo it, for multi. A running snapshot is notified
  * before a node is changed or deleted.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
-import { parentPath } from '../../../../protocol/znodes/paths.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
 import type { StringInterner } from '../../codec/byte-view.ts';
 import { type Acl, openAcl, readOnlyAcl } from '../model/acl.ts';
 import { NO_DATA } from '../model/data.ts';

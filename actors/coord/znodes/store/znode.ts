@@ -1,7 +1,7 @@
 /** A znode as a short-lived view of its row in the node store, created by each lookup. */
-import type { SessionId, Zxid } from '../../../../protocol/core/ids.ts';
-import type { Stat } from '../../../../protocol/znodes/operations.ts';
-import { CONFIG_PATH } from '../../../../protocol/znodes/paths.ts';
+import type { SessionId, Zxid } from '#protocol/core/ids.ts';
+import type { Stat } from '#protocol/znodes/operations.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import type { Acl } from '../model/acl.ts';
 import type { ByteSink } from '../model/data.ts';
 import { hasher } from '../model/hash.ts';

@@ -1,18 +1,14 @@
 /** Test helpers: a state machine, sessions in it, and builders for operations. */
-import type {
-  MemberId,
-  SessionId,
-  SessionIncarnation,
-  Slot,
-} from '../../../../protocol/core/ids.ts';
+
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { MemberId, SessionId, SessionIncarnation, Slot } from '#protocol/core/ids.ts';
 import {
   type AclEntry,
   type Identity,
   type Operation,
   permissions,
   type ZnodeOperation,
-} from '../../../../protocol/znodes/operations.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+} from '#protocol/znodes/operations.ts';
 import { encodeEntry } from '../codec/entry-codec.ts';
 import { encodeOperation } from '../codec/operation-codec.ts';
 import type { Applied, ZnodeState } from '../model/contract.ts';

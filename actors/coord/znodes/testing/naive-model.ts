@@ -9,7 +9,7 @@ import type {
   OperationResult,
   WriteOperation,
   ZnodeOperation,
-} from '../../../../protocol/znodes/operations.ts';
+} from '#protocol/znodes/operations.ts';
 import { toText } from './driver.ts';
 
 export interface ModelNode {

@@ -1,17 +1,17 @@
 /** The checks that a request to change a service must pass before anything is changed. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { requireSupportedFields } from '../../../../protocol/services/new-fields.ts';
-import { listProxiedPorts, type ServicePort } from '../../../../protocol/services/ports.ts';
+import { type Caller, requireManagePermission } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { requireSupportedFields } from '#protocol/services/new-fields.ts';
+import { listProxiedPorts, type ServicePort } from '#protocol/services/ports.ts';
 import {
   findOverlaps,
   type InstanceCount,
   PER_AGENT,
   type ServiceSpec,
   splitSpec,
-} from '../../../../protocol/services/service-spec.ts';
-import { type Caller, requireManagePermission } from '../../../shared/auth/caller.ts';
+} from '#protocol/services/service-spec.ts';
 import { checkRelations } from '../application/admission.ts';
 import { lookUpIn } from '../application/links.ts';
 import { digestPrivateFields } from '../model/definitions.ts';

@@ -1,16 +1,13 @@
 /** Admits several services as a whole: either all of them are accepted, or nothing changes. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { addResources, NOTHING } from '../../../../protocol/resources/resources.ts';
-import {
-  collectDependencies,
-  sortByDependencies,
-} from '../../../../protocol/services/dependency-order.ts';
-import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import { type ServiceSpec, splitSpec } from '../../../../protocol/services/service-spec.ts';
-import type { ServicePlan } from '../../../../protocol/services/service-views.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { addResources, NOTHING } from '#protocol/resources/resources.ts';
+import { collectDependencies, sortByDependencies } from '#protocol/services/dependency-order.ts';
+import { listProxiedPorts } from '#protocol/services/ports.ts';
+import { type ServiceSpec, splitSpec } from '#protocol/services/service-spec.ts';
+import type { ServicePlan } from '#protocol/services/service-views.ts';
 import { lookUpIn, type SettingsLookup } from '../application/links.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { getTargetVersion } from '../model/records.ts';

@@ -1,13 +1,14 @@
 /** Finds out before a deployment whether its instances can replace the running ones. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import { type InstanceCount, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
+
 import {
   ANY_PLACE_ID,
   type Assessment,
   type Release,
   type Room,
-} from '../../../client/system/service-host.ts';
+} from '#actors/client/system/service-host.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { type InstanceCount, PER_AGENT } from '#protocol/services/service-spec.ts';
 import { toCommandDemand, wasPrepared } from '../application/preparation.ts';
 import { hashTask } from '../model/definitions.ts';
 import {

@@ -1,7 +1,7 @@
 /** What a master refuses, and what it reports, while release 1.0 may still run. */
 import { beforeEach, expect, test } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '../../../../protocol/core/cluster-version.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
 
 let world: ServiceCluster;

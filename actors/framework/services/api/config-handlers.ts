@@ -1,13 +1,11 @@
 /** The handlers of the endpoints `mz.config.*`. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { MasterRequest } from '../../../../protocol/nats/endpoints.ts';
-import type {
-  ConfigChangeReply,
-  ConfigVersionView,
-} from '../../../../protocol/services/config-api.ts';
-import { type Caller, requirePermission } from '../../../shared/auth/caller.ts';
-import type { EndpointHandlers, EndpointsIn } from '../../../shared/scheduler/handlers.ts';
+
+import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';
+import type { EndpointHandlers, EndpointsIn } from '#actors/shared/scheduler/handlers.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { MasterRequest } from '#protocol/nats/endpoints.ts';
+import type { ConfigChangeReply, ConfigVersionView } from '#protocol/services/config-api.ts';
 import {
   getDeployment,
   getVersion,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { parsePrometheus } from '../../../../tests/support/prometheus.ts';
-import { formatPrometheus } from '../../../shared/prometheus.ts';
+import { formatPrometheus } from '#actors/shared/prometheus.ts';
+import { parsePrometheus } from '#tests/support/prometheus.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 test("the leader's metrics follow instances, restarts and deployments", () => {

@@ -1,6 +1,7 @@
 /** The services' Prometheus metrics. docs/reference/metrics.md lists their names. */
-import type { DeploymentState } from '../../../../protocol/services/service-views.ts';
-import type { MetricFamily } from '../../../shared/prometheus.ts';
+
+import type { MetricFamily } from '#actors/shared/prometheus.ts';
+import type { DeploymentState } from '#protocol/services/service-views.ts';
 import {
   getDeployment,
   isInCrashLoop,

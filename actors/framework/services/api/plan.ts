@@ -1,8 +1,8 @@
-import { listAutoFields, resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import type { ServiceSpec } from '../../../../protocol/services/service-spec.ts';
-import type { ServicePlan } from '../../../../protocol/services/service-views.ts';
-import type { Assessment } from '../../../client/system/service-host.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import type { Assessment } from '#actors/client/system/service-host.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { listAutoFields, resolveAuto } from '#protocol/services/auto-values.ts';
+import type { ServiceSpec } from '#protocol/services/service-spec.ts';
+import type { ServicePlan } from '#protocol/services/service-views.ts';
 import { listChanges } from '../model/definitions.ts';
 import { getTargetVersion, type Instance, isRetired, listInstances } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';

@@ -1,6 +1,6 @@
 /** Validation, dry runs and configuration, on a real master. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { Seal } from '../../../shared/auth/seal.ts';
+import { Seal } from '#actors/shared/auth/seal.ts';
 import { type FakeProcess, ServiceCluster, web } from '../testing/service-cluster.ts';
 
 let world: ServiceCluster;

@@ -1,19 +1,16 @@
 /** The handlers of the endpoints `mz.service.*`. They record what is wanted; the reconciler does it. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { MasterRequest } from '../../../../protocol/nats/endpoints.ts';
-import { formatParts } from '../../../../protocol/services/interpolation/syntax.ts';
-import type { InstanceCount, ServiceSpec } from '../../../../protocol/services/service-spec.ts';
-import type {
-  InstanceOutput,
-  ServiceChangeReply,
-} from '../../../../protocol/services/service-views.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
 import type {
   EndpointHandlers,
   EndpointsIn,
   RequestContext,
-} from '../../../shared/scheduler/handlers.ts';
+} from '#actors/shared/scheduler/handlers.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MasterRequest } from '#protocol/nats/endpoints.ts';
+import { formatParts } from '#protocol/services/interpolation/syntax.ts';
+import type { InstanceCount, ServiceSpec } from '#protocol/services/service-spec.ts';
+import type { InstanceOutput, ServiceChangeReply } from '#protocol/services/service-views.ts';
 import { explainBrokenLink } from '../application/links.ts';
 import { submitCommand } from '../application/preparation.ts';
 import { serviceChart } from '../model/charts.ts';

@@ -1,17 +1,17 @@
 /** Builds the public views of a service, as one caller may see them. */
 
-import { warnIfFilling } from '../../../../protocol/cluster/volume-usage.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import { PER_AGENT } from '../../../../protocol/services/service-spec.ts';
+import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
+import { warnIfFilling } from '#protocol/cluster/volume-usage.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { listProxiedPorts } from '#protocol/services/ports.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type {
   DeploymentView,
   InstanceView,
   ServiceStatus,
   ServiceSummary,
-} from '../../../../protocol/services/service-views.ts';
-import { type Caller, mayManage } from '../../../shared/auth/caller.ts';
+} from '#protocol/services/service-views.ts';
 import { explainBrokenLink } from '../application/links.ts';
 import { explainPreparation } from '../application/preparation.ts';
 import { listPortWarnings } from '../discovery/stable-ports.ts';

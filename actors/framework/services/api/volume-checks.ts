@@ -1,14 +1,10 @@
 /** Refuses the changes that a service's volumes would make impossible, or that would abandon its data. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
-import { fits } from '../../../../protocol/resources/resources.ts';
-import {
-  type InstanceCount,
-  listVolumes,
-  PER_AGENT,
-} from '../../../../protocol/services/service-spec.ts';
-import type { VolumeSize } from '../../../client/system/service-host.ts';
+import type { VolumeSize } from '#actors/client/system/service-host.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { resolveDefaults } from '#protocol/resources/defaults.ts';
+import { fits } from '#protocol/resources/resources.ts';
+import { type InstanceCount, listVolumes, PER_AGENT } from '#protocol/services/service-spec.ts';
 import { hashTask } from '../model/definitions.ts';
 import {
   type Definition,

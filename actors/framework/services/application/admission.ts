@@ -1,7 +1,7 @@
 /** Checks what a service needs of other services. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { findCycle } from '../../../../protocol/services/dependency-order.ts';
-import { getNetwork } from '../../../../protocol/tasks/spec/container-request.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { findCycle } from '#protocol/services/dependency-order.ts';
+import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import type { Definition } from '../model/records.ts';
 import type { ApplicationDeps } from './dependencies.ts';
 import { listLinkConstraints, resolveLink, type SettingsLookup } from './links.ts';

@@ -1,6 +1,6 @@
 /** Several services, their dependencies and `beforeDeploy`, against a real master. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { ServiceInput } from '../../../../protocol/services/service-spec.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
 
 const db = { ...web, name: 'db', count: 1, command: 'db', listen: 5432 };

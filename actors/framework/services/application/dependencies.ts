@@ -1,5 +1,5 @@
 /** Enforces `dependsOn`: when a service may start an instance, and when it may stop its instances. */
-import { findDependents } from '../../../../protocol/services/stop-policy.ts';
+import { findDependents } from '#protocol/services/stop-policy.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,

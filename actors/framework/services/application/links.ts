@@ -3,10 +3,10 @@
  * whenever a task is submitted, and an instance whose links have changed since is replaced.
  */
 
-import type { Constraint } from '../../../../protocol/resources/constraints.ts';
-import { PROXY_ATTRIBUTE } from '../../../../protocol/services/catalog.ts';
-import { listProxiedPorts, type PortSettings } from '../../../../protocol/services/ports.ts';
-import { getNetwork } from '../../../../protocol/tasks/spec/container-request.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import { PROXY_ATTRIBUTE } from '#protocol/services/catalog.ts';
+import { listProxiedPorts, type PortSettings } from '#protocol/services/ports.ts';
+import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import {
   type Definition,
   getTargetVersion,

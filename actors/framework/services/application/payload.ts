@@ -1,5 +1,5 @@
 /** Builds the encrypted payload of one task of a version. */
-import type { TaskPayload } from '../../../shared/auth/seal.ts';
+import type { TaskPayload } from '#actors/shared/auth/seal.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import type { Version } from '../model/records.ts';
 import type { ApplicationDeps } from './dependencies.ts';

@@ -2,10 +2,11 @@
  * The first two states of a deployment, in which it replaces no instance. In `waiting`, the
  * deployments of its dependencies from the same file finish. In `preparing`, `beforeDeploy` runs.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { isFinal } from '../../../../protocol/tasks/task-states.ts';
-import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
-import type { Obstacle, PlaceDemand } from '../../../client/system/service-host.ts';
+
+import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import { formatExit } from '#protocol/tasks/text/format-result.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
 import {

@@ -1,14 +1,14 @@
 /** Decides what discovery and the proxies know about a service. */
-import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
+import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
 import type {
   CatalogEntry,
   Endpoint,
   Listener,
   StopSettings,
   UnlistedEndpoint,
-} from '../../../../protocol/services/catalog.ts';
-import { findSamePort, listProxiedPorts } from '../../../../protocol/services/ports.ts';
+} from '#protocol/services/catalog.ts';
+import { findSamePort, listProxiedPorts } from '#protocol/services/ports.ts';
 import { listBridgedLinks } from '../application/links.ts';
 import {
   getTargetVersion,

@@ -1,7 +1,7 @@
 /** The members of a replicated store, on a real master whose agents have ten ports each. */
 import { beforeEach, expect, test } from 'vitest';
-import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
-import type { ServiceInput } from '../../../../protocol/services/service-spec.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { BatchWork } from '../testing/batch-work.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 

@@ -1,7 +1,7 @@
 /** Named ports, on a real master. */
 import { beforeEach, expect, test } from 'vitest';
-import { selectListenerPort } from '../../../../protocol/services/catalog.ts';
-import type { ServiceInput } from '../../../../protocol/services/service-spec.ts';
+import { selectListenerPort } from '#protocol/services/catalog.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 let world: ServiceCluster;

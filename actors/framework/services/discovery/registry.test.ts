@@ -1,9 +1,9 @@
 /** The registry against three real coords, in virtual time. */
 import { describe, expect, test } from 'vitest';
-import type { CoordClient } from '../../../client/contract.ts';
-import { discover, Registration } from '../../../client/recipes/services.ts';
-import { recipeWorld } from '../../../client/recipes/testing/recipe-world.ts';
-import { systemAcl } from '../../../client/system-acl.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import { discover, Registration } from '#actors/client/recipes/services.ts';
+import { recipeWorld } from '#actors/client/recipes/testing/recipe-world.ts';
+import { systemAcl } from '#actors/client/system-acl.ts';
 import { ServiceRegistry } from './registry.ts';
 import { getServersPath } from './traefik.ts';
 

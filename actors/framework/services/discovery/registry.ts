@@ -3,12 +3,8 @@
  * the `discover` recipe, `/traefik`, and `/config`. They are persistent, because instances outlive a
  * leader, and are written outside the leader's fenced multis, because clients can make them fail.
  */
-import type { CatalogEntry } from '../../../../protocol/services/catalog.ts';
-import {
-  CONFIG_ROOT,
-  encodeInstance,
-  SERVICES_PATH,
-} from '../../../../protocol/services/instance-znode.ts';
+import type { CatalogEntry } from '#protocol/services/catalog.ts';
+import { CONFIG_ROOT, encodeInstance, SERVICES_PATH } from '#protocol/services/instance-znode.ts';
 import { getServersPath, renderTraefik, type TraefikRoute, traefikLayout } from './traefik.ts';
 import type { TreeLayout, Znodes } from './tree-diff.ts';
 import { type MirrorDeps, TreeMirror } from './tree-mirror.ts';

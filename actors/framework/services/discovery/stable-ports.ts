@@ -2,8 +2,9 @@
  * Remembers the ports of each index that has a volume, because a replicated store keeps the
  * addresses of its members in its data (decision 94).
  */
-import { isExclusive, listVolumes } from '../../../../protocol/services/service-spec.ts';
-import type { PortClaim, ServiceHost } from '../../../client/system/service-host.ts';
+
+import type { PortClaim, ServiceHost } from '#actors/client/system/service-host.ts';
+import { isExclusive, listVolumes } from '#protocol/services/service-spec.ts';
 import {
   getPlaceId,
   listInstances,

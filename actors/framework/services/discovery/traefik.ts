@@ -3,10 +3,10 @@
  * then walks the tree one znode at a time. If a znode disappears during the walk, it drops every
  * route. So a server's slot is never deleted while its service exists: it gets weight 0, and is reused.
  */
-import { type CatalogEntry, formatHostPort } from '../../../../protocol/services/catalog.ts';
-import type { TraefikRouter } from '../../../../protocol/services/network-spec.ts';
-import { getDefaultRule } from '../../../../protocol/services/network-spec.ts';
-import { findSamePort, getTraefikPort } from '../../../../protocol/services/ports.ts';
+import { type CatalogEntry, formatHostPort } from '#protocol/services/catalog.ts';
+import type { TraefikRouter } from '#protocol/services/network-spec.ts';
+import { getDefaultRule } from '#protocol/services/network-spec.ts';
+import { findSamePort, getTraefikPort } from '#protocol/services/ports.ts';
 import { listLiveVersions, listPlacedVersions, type Service } from '../model/records.ts';
 import type { TreeLayout, Znodes } from './tree-diff.ts';
 import type { KnownTree } from './tree-scan.ts';

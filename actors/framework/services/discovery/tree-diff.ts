@@ -1,5 +1,5 @@
 /** Computes the writes that turn the known znodes of a group into the desired ones. */
-import { parentPath } from '../../../../protocol/znodes/paths.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
 import type { KnownTree } from './tree-scan.ts';
 
 /** How a public subtree is divided into groups: the znodes of one service, or of one key prefix. */

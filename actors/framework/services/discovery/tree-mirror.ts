@@ -3,11 +3,12 @@
  * first use, and then writes the differences, one multi at a time. Clients can interfere with these
  * paths, so a failed write only makes it read the subtree again.
  */
-import type { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
-import { baseName, parentPath } from '../../../../protocol/znodes/paths.ts';
-import type { CoordClient } from '../../../client/contract.ts';
-import type { Clock, Logger, Timer } from '../../../ports/actor.ts';
+
+import type { CoordClient } from '#actors/client/contract.ts';
+import type { Clock, Logger, Timer } from '#actors/ports/actor.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { baseName, parentPath } from '#protocol/znodes/paths.ts';
 import { type Change, diffGroup, type TreeLayout, type Znodes } from './tree-diff.ts';
 import { addZnode, type KnownTree, scanTree } from './tree-scan.ts';
 

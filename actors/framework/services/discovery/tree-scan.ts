@@ -2,11 +2,12 @@
  * Reads a public subtree, and tells the system's znodes from those of clients by their ACL. Unlike
  * `TreeReader`, it expects znodes that it may not read.
  */
-import type { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
-import { parentPath } from '../../../../protocol/znodes/paths.ts';
-import type { ZnodeReplies, ZnodeRequest } from '../../../../protocol/znodes/znode-api.ts';
-import type { CoordClient, Result } from '../../../client/contract.ts';
+
+import type { CoordClient, Result } from '#actors/client/contract.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
+import type { ZnodeReplies, ZnodeRequest } from '#protocol/znodes/znode-api.ts';
 
 const CONCURRENT_READS_MAX = 16;
 

@@ -1,14 +1,14 @@
 /** The three statecharts of machines/services/, with shared snapshots. */
 import type { AnyStateMachine, ContextFrom, EventFromLogic } from 'xstate';
-import { deploymentMachine } from '../../../../machines/services/deployment.ts';
-import { instanceMachine } from '../../../../machines/services/instance.ts';
-import { serviceMachine } from '../../../../machines/services/service.ts';
+import { SharedChart } from '#actors/core/shared-chart.ts';
+import { deploymentMachine } from '#machines/services/deployment.ts';
+import { instanceMachine } from '#machines/services/instance.ts';
+import { serviceMachine } from '#machines/services/service.ts';
 import type {
   DeploymentState,
   InstanceState,
   ServiceState,
-} from '../../../../protocol/services/service-views.ts';
-import { SharedChart } from '../../../core/shared-chart.ts';
+} from '#protocol/services/service-views.ts';
 
 /** These charts have no effects: the reconciler acts on their states, so a new leader just continues. */
 type StateOnlyChart<State extends string, Machine extends AnyStateMachine> = SharedChart<

@@ -1,8 +1,8 @@
 /** Gives definitions that behave alike one form, so that writing a default changes nothing. */
-import { resolveAuto, type WrittenService } from '../../../../protocol/services/auto-values.ts';
-import { getDefaultRule } from '../../../../protocol/services/network-spec.ts';
-import { getNetwork } from '../../../../protocol/tasks/spec/container-request.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import { resolveAuto, type WrittenService } from '#protocol/services/auto-values.ts';
+import { getDefaultRule } from '#protocol/services/network-spec.ts';
+import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 
 export function toComparableRequest(request: TaskRequest) {
   const { container, image, readinessCheck } = request;

@@ -1,11 +1,12 @@
 /** The dependencies of the services framework. Its instances run as tasks of the `tasks` framework. */
-import type { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { ResourcesRequest } from '../../../../protocol/frameworks/framework-api.ts';
-import type { Constraint } from '../../../../protocol/resources/constraints.ts';
-import type { RequestedResources } from '../../../../protocol/resources/defaults.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { PayloadView, TaskView } from '../../../../protocol/tasks/task-views.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
+import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { RequestedResources } from '#protocol/resources/defaults.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { PayloadView, TaskView } from '#protocol/tasks/task-views.ts';
 
 /** A task request whose files, sealed variables and secrets are encrypted in `payload`. */
 export interface TaskTemplate {

@@ -1,11 +1,11 @@
 /** Builds and compares the definitions of a service's versions. */
 import { createHash } from 'node:crypto';
-import { toWrittenReadiness } from '../../../../protocol/services/auto-values.ts';
-import type { InstanceCount } from '../../../../protocol/services/service-spec.ts';
-import type { FieldChange } from '../../../../protocol/services/service-views.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { Seal } from '../../../shared/auth/seal.ts';
-import { toCanonicalJson } from '../../../shared/canonical-json.ts';
+import type { Seal } from '#actors/shared/auth/seal.ts';
+import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
+import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
+import type { InstanceCount } from '#protocol/services/service-spec.ts';
+import type { FieldChange } from '#protocol/services/service-views.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { toComparableRequest, toComparableSettings } from './comparable.ts';
 import type { Definition } from './records.ts';
 

@@ -2,17 +2,18 @@
  * The records of the services framework. Each is stored as JSON, except for its `volatile` part,
  * which a new leader starts afresh. Times there are monotonic; all others are wall times.
  */
-import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
-import type { OrAuto } from '../../../../protocol/core/auto.ts';
-import type { InstanceCount, ServiceSettings } from '../../../../protocol/services/service-spec.ts';
+
+import type { KeptAllocation } from '#actors/client/system/service-host.ts';
+import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
+import type { OrAuto } from '#protocol/core/auto.ts';
+import type { InstanceCount, ServiceSettings } from '#protocol/services/service-spec.ts';
 import type {
   DeploymentState,
   DeploymentView,
   EndCause,
   InstanceEnd,
   InstanceFailure,
-} from '../../../../protocol/services/service-views.ts';
-import type { KeptAllocation } from '../../../client/system/service-host.ts';
+} from '#protocol/services/service-views.ts';
 import type { deploymentChart, instanceChart, serviceChart } from './charts.ts';
 import type { TaskTemplate } from './contract.ts';
 

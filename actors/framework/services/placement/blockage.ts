@@ -1,5 +1,5 @@
 /** Decides when waiting cannot give a deployment the room that it lacks (decision 90). */
-import type { Obstacle } from '../../../client/system/service-host.ts';
+import type { Obstacle } from '#actors/client/system/service-host.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { hasStaleLinks } from '../application/links.ts';
 import {

@@ -1,6 +1,7 @@
 /** Describes the room that the next task of an index needs, for its place (rollout/places.ts). */
-import type { Constraint } from '../../../../protocol/resources/constraints.ts';
-import type { PlaceDemand } from '../../../client/system/service-host.ts';
+
+import type { PlaceDemand } from '#actors/client/system/service-host.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
 import { listLinkConstraints } from '../application/links.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import type { Definition, Instance, Service, Version } from '../model/records.ts';

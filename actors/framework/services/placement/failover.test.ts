@@ -1,6 +1,6 @@
 /** Places outlast their leader, however late their agents register. Agents have 4 cpus each. */
 import { beforeEach, expect, test } from 'vitest';
-import type { FakeAgent } from '../../../master/testing/fake-agent.ts';
+import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
 import { BatchWork } from '../testing/batch-work.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 

@@ -1,6 +1,6 @@
 /** New volumes, migrations, drains and retries when no room is left. Agents have 4 cpus and 1000 MiB of disk. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { FakeAgent } from '../../../master/testing/fake-agent.ts';
+import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
 import { BatchWork } from '../testing/batch-work.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 

@@ -3,8 +3,8 @@
  * long before its deadline, and a simple count says which.
  */
 import { expect, test } from 'vitest';
-import type { ServiceInput } from '../../../../protocol/services/service-spec.ts';
-import { SeededRandom } from '../../../../simulation/core/random.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 /** The deadline is 300 s, and the fallback for batch work begins at half of that. */

@@ -1,8 +1,8 @@
 /** `singleton: true` on a real master. `bounds` counts the processes at every message. */
 import { beforeEach, expect, test } from 'vitest';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import type { FakeAgent } from '../../../master/testing/fake-agent.ts';
+import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const singleton = { count: 1, singleton: true };

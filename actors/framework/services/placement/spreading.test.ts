@@ -1,7 +1,7 @@
 /** The choice of agents for instances that crash or wait, and bulk actions, on a real master. */
 
 import { beforeEach, expect, test } from 'vitest';
-import type { AttemptId } from '../../../../protocol/core/ids.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { BatchWork } from '../testing/batch-work.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 

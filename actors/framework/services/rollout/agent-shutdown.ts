@@ -7,7 +7,7 @@ import {
   findDependents,
   SHUTDOWN_LEASE_MS,
   SHUTDOWN_SKEW_MS,
-} from '../../../../protocol/services/stop-policy.ts';
+} from '#protocol/services/stop-policy.ts';
 import { getTargetVersion, type Instance, listInstances, type Service } from '../model/records.ts';
 import type { RolloutDeps } from './instances.ts';
 

@@ -1,8 +1,8 @@
 /** Starts deployments, and decides when they have succeeded or failed (machines/services/deployment.ts). */
 
-import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
-import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import type { InstanceCount } from '../../../../protocol/services/service-spec.ts';
+import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
+import { listProxiedPorts } from '#protocol/services/ports.ts';
+import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import { hasStaleLinks } from '../application/links.ts';
 import { explainPreparation, needsBeforeDeploy } from '../application/preparation.ts';
 import { deploymentChart } from '../model/charts.ts';

@@ -1,12 +1,9 @@
 /** What a retired instance waits for before its signal. The proxies decide which work counts. */
 
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import {
-  describeOutdatedProxy,
-  formatConnectionWait,
-} from '../../../../protocol/services/catalog.ts';
-import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import type { ServiceCatalog } from '../../../client/system/service-host.ts';
+import type { ServiceCatalog } from '#actors/client/system/service-host.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { describeOutdatedProxy, formatConnectionWait } from '#protocol/services/catalog.ts';
+import { listProxiedPorts } from '#protocol/services/ports.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
   getTargetVersion,

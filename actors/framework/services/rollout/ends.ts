@@ -1,7 +1,7 @@
 /** Says why an instance is retired, and why its task has ended. */
-import type { EndCause, InstanceEnd } from '../../../../protocol/services/service-views.ts';
-import type { TaskReason } from '../../../../protocol/tasks/task-states.ts';
-import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
+import type { EndCause, InstanceEnd } from '#protocol/services/service-views.ts';
+import type { TaskReason } from '#protocol/tasks/task-states.ts';
+import { formatExit } from '#protocol/tasks/text/format-result.ts';
 import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
 import {
   getDeployment,

@@ -1,6 +1,6 @@
 /** Health with default settings, on a real master: programs that start slowly, die late or are busy. */
 import { beforeEach, expect, test } from 'vitest';
-import { HEALTH_REASON } from '../../../../protocol/tasks/check-results.ts';
+import { HEALTH_REASON } from '#protocol/tasks/check-results.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const checked = { update: { minReadySeconds: undefined } };

@@ -1,8 +1,8 @@
 /** Decides from checks, time and crashes whether an instance and its version are good (decision 92). */
-import { CRASH_LOOP_THRESHOLD } from '../../../../machines/services/instance.ts';
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import { listProxiedPorts } from '../../../../protocol/services/ports.ts';
-import type { HealthView } from '../../../../protocol/tasks/check-results.ts';
+import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { listProxiedPorts } from '#protocol/services/ports.ts';
+import type { HealthView } from '#protocol/tasks/check-results.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import {
   countUpdated,

@@ -1,10 +1,10 @@
 /** Drives each instance's statechart (machines/services/instance.ts) from its task and from time. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { AttemptId } from '../../../../protocol/core/ids.ts';
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import { SERVICE_PORTS_MAX } from '../../../../protocol/services/ports.ts';
-import { isFinal } from '../../../../protocol/tasks/task-states.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
 import type { InstanceTask, ServiceDeps } from '../model/contract.ts';

@@ -1,8 +1,8 @@
 /** Chooses the agents of a service's instances. The allocator still decides whether and when they run. */
 
-import { limits } from '../../../../protocol/core/limits.ts';
-import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
-import { addResources, fits } from '../../../../protocol/resources/resources.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { resolveDefaults } from '#protocol/resources/defaults.ts';
+import { addResources, fits } from '#protocol/resources/resources.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,

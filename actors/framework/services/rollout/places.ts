@@ -3,10 +3,10 @@
  * its successor only when the successor has room (decision 90).
  */
 
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import { collectDependencies } from '../../../../protocol/services/dependency-order.ts';
-import { listVolumes, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
-import type { Obstacle, PlaceDemand } from '../../../client/system/service-host.ts';
+import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { collectDependencies } from '#protocol/services/dependency-order.ts';
+import { listVolumes, PER_AGENT } from '#protocol/services/service-spec.ts';
 import { explainWait, getDependencies } from '../application/dependencies.ts';
 import { findCommandObstacle } from '../application/preparation.ts';
 import {

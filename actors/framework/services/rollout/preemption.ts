@@ -1,5 +1,5 @@
 /** Stops preempted instances like any other, and one at a time in the whole cluster. */
-import { findDependents } from '../../../../protocol/services/stop-policy.ts';
+import { findDependents } from '#protocol/services/stop-policy.ts';
 import { getDependencies } from '../application/dependencies.ts';
 import {
   getTargetVersion,

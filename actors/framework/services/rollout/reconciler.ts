@@ -3,8 +3,8 @@
  * next step. It acts only on stored state, so a new leader continues wherever the old one stopped.
  */
 
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import { isExclusive, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { isExclusive, PER_AGENT } from '#protocol/services/service-spec.ts';
 import {
   awaitsDeployment,
   listStoppingDependents,

@@ -2,7 +2,7 @@
  * Keeps instances spread that have to wait: for the agents after a start of the cluster, or for
  * resources. Otherwise all of them would go to the first agent that has room.
  */
-import { PER_AGENT } from '../../../../protocol/services/service-spec.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import {
   getPlaceId,
   getTargetVersion,

@@ -1,5 +1,5 @@
 /** Lets the reconciler test a deadline, and be called again for the service when it expires. */
-import type { Clock, Timer } from '../../../ports/actor.ts';
+import type { Clock, Timer } from '#actors/ports/actor.ts';
 import type { Service } from '../model/records.ts';
 
 export class ServiceTimers {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { limits } from '../../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { ConfigStore } from './config-store.ts';
 
 test('a full store accepts only changes that do not grow it, until a key is removed', () => {

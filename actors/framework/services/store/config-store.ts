@@ -1,9 +1,9 @@
 /** Holds the versions of all configuration keys. Each version is one immutable record. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { ConfigVersionView } from '../../../../protocol/services/config-api.ts';
-import type { ConfigMapping } from '../../../../protocol/services/service-spec.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { ConfigVersionView } from '#protocol/services/config-api.ts';
+import type { ConfigMapping } from '#protocol/services/service-spec.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { hashText } from '../model/definitions.ts';
 import type { ConfigPin } from '../model/records.ts';
 import { RecordDirectory } from './record-directory.ts';

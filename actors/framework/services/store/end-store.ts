@@ -1,7 +1,8 @@
 /** Persists the last end of each index of each service. Release 1.0 ignores these records. */
-import type { InstanceEnd } from '../../../../protocol/services/service-views.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import type { TreeReader } from '../../../client/tree-reader.ts';
+
+import type { TreeReader } from '#actors/client/tree-reader.ts';
+import type { InstanceEnd } from '#protocol/services/service-views.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Service } from '../model/records.ts';
 import { RecordDirectory } from './record-directory.ts';
 import { endRecord } from './record-schemas.ts';

@@ -1,9 +1,10 @@
 /** Shows the statecharts of services, their latest deployments and their instances in the inspector. */
-import { deploymentMachine } from '../../../../machines/services/deployment.ts';
-import { instanceMachine } from '../../../../machines/services/instance.ts';
-import { serviceMachine } from '../../../../machines/services/service.ts';
-import { InspectedCollection } from '../../../core/inspected-collection.ts';
-import type { Inspection } from '../../../ports/inspection.ts';
+
+import { InspectedCollection } from '#actors/core/inspected-collection.ts';
+import type { Inspection } from '#actors/ports/inspection.ts';
+import { deploymentMachine } from '#machines/services/deployment.ts';
+import { instanceMachine } from '#machines/services/instance.ts';
+import { serviceMachine } from '#machines/services/service.ts';
 import { getDeployment, type Instance, type Service } from '../model/records.ts';
 
 export function inspectServices(

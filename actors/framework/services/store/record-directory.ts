@@ -1,9 +1,9 @@
 /** Persists JSON records as the children of one znode, in the leading master's fenced multis. */
 import type { ZodType } from 'zod';
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
-import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../../client/tree-reader.ts';
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import type { TreeReader } from '#actors/client/tree-reader.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 
 export class RecordDirectory<Value> {
   /** Whether the parent znode exists. It is created with the first record, and never deleted. */

@@ -1,6 +1,6 @@
 /** A new leader survives records that it cannot read. */
 import { expect, test } from 'vitest';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const config = [

@@ -5,14 +5,14 @@
  * records that it refers to, and deleted before them, so that every prefix of the writes is valid.
  */
 
-import { isFeatureEnabled } from '../../../../protocol/core/cluster-version.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
-import { TreeReader } from '../../../client/tree-reader.ts';
-import type { PersistedChart } from '../../../core/shared-chart.ts';
-import { toCanonicalJson } from '../../../shared/canonical-json.ts';
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { TreeReader } from '#actors/client/tree-reader.ts';
+import type { PersistedChart } from '#actors/core/shared-chart.ts';
+import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import {
   type DeploymentEvent,
   deploymentChart,

@@ -4,10 +4,10 @@
  * it had in 1.1, until the next `apply` shows what the file says.
  */
 
-import { AUTO } from '../../../../protocol/core/auto.ts';
-import { resolveAuto } from '../../../../protocol/services/auto-values.ts';
-import type { ServiceSettings } from '../../../../protocol/services/service-spec.ts';
-import { SERVICE_GRACE_SECONDS } from '../../../../protocol/services/stop-policy.ts';
+import { AUTO } from '#protocol/core/auto.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import type { ServiceSettings } from '#protocol/services/service-spec.ts';
+import { SERVICE_GRACE_SECONDS } from '#protocol/services/stop-policy.ts';
 import { hashTask } from '../model/definitions.ts';
 import type { ConvertedValues, Definition, Service, Version } from '../model/records.ts';
 

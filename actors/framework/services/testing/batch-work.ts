@@ -1,6 +1,7 @@
 /** Test fixture: arrays of batch tasks beside the services of a `ServiceCluster`. They end when told. */
-import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
-import type { FakeAgent } from '../../../master/testing/fake-agent.ts';
+
+import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { FakeProcess, ServiceCluster } from './service-cluster.ts';
 
 const COMMAND = 'batch';

@@ -2,14 +2,15 @@
  * Test fixture: a real master and three fake agents that run the service `web`. An instance becomes
  * ready after 200 ms, unless its command is `crash` or `never-ready`.
  */
-import type { MasterMessages } from '../../../../protocol/agents/messages.ts';
-import type { EndpointName, MasterReply } from '../../../../protocol/nats/endpoints.ts';
-import type { StandardResources } from '../../../../protocol/resources/resources.ts';
-import type { ServiceInput } from '../../../../protocol/services/service-spec.ts';
-import type { DeploymentView, ServiceStatus } from '../../../../protocol/services/service-views.ts';
-import { READINESS_REASON } from '../../../../protocol/tasks/check-results.ts';
-import type { FakeAgent } from '../../../master/testing/fake-agent.ts';
-import { SmallCluster } from '../../../master/testing/small-cluster.ts';
+
+import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
+import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
+import type { MasterMessages } from '#protocol/agents/messages.ts';
+import type { EndpointName, MasterReply } from '#protocol/nats/endpoints.ts';
+import type { StandardResources } from '#protocol/resources/resources.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import type { DeploymentView, ServiceStatus } from '#protocol/services/service-views.ts';
+import { READINESS_REASON } from '#protocol/tasks/check-results.ts';
 
 export const web = {
   name: 'web',

@@ -1,6 +1,7 @@
 /** Relates the volumes that exist to the services and instance indexes that they belong to. */
-import { listVolumes, PER_AGENT } from '../../../../protocol/services/service-spec.ts';
-import type { VolumeClaim } from '../../../client/system/service-host.ts';
+
+import type { VolumeClaim } from '#actors/client/system/service-host.ts';
+import { listVolumes, PER_AGENT } from '#protocol/services/service-spec.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { type Definition, listLiveVersions, type Service } from '../model/records.ts';
 

@@ -1,5 +1,5 @@
 /** Prepares the volumes of an instance, and says why it must wait for them. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { getVersion, type Instance, type Obstacle, type Service } from '../model/records.ts';
 import { type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from './claims.ts';

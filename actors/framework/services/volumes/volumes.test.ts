@@ -1,6 +1,6 @@
 /** Growth, usage and loss of a service's volumes, on a real master. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { BatchWork } from '../testing/batch-work.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
 

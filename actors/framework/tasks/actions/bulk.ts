@@ -1,12 +1,12 @@
 /** Bulk actions: kills, holds, releases or changes the tasks that search/bulk-actions.ts selects. */
 
 import type { z } from 'zod';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import { findServiceName } from '../../../../protocol/tasks/service-tasks.ts';
-import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
-import type { CommitSlicer } from '../../../core/commit-slicer.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
+import type { TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
 import type { Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';

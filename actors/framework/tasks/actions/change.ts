@@ -1,15 +1,15 @@
 /** Changes the request of a waiting task, or the name, labels and times of a running one. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   normalizeDependencies,
   type TaskChanges,
   type TaskRequest,
-} from '../../../../protocol/tasks/task-request.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import { type Caller, requirePermission } from '../../../shared/auth/caller.ts';
+} from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import {
   applyChanges,

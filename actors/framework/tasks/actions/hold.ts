@@ -2,9 +2,10 @@
  * Holds or releases a waiting task. A held array starts no further elements. As in Slurm, the owner
  * cannot release a hold that an operator or a manager of the role has placed.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+
+import type { Clock } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';

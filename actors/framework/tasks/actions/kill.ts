@@ -1,8 +1,8 @@
 /** Kills and requeues tasks. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { findServiceName } from '../../../../protocol/tasks/service-tasks.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
 

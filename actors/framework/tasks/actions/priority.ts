@@ -3,9 +3,9 @@
  * go up to 0, or up to the priority that a manager has last given the task.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskChanges } from '../../../../protocol/tasks/task-request.ts';
-import { type Caller, requirePriority } from '../../../shared/auth/caller.ts';
+import { type Caller, requirePriority } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskChanges } from '#protocol/tasks/task-request.ts';
 import type { Task } from '../model/task.ts';
 import { type ChangeDeps, changeTask } from './change.ts';
 import { refuseForService } from './kill.ts';

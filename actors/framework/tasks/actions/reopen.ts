@@ -4,7 +4,7 @@
  * affected.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Archiver } from '../history/archiver.ts';
 import { validateTimes } from '../model/request.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';

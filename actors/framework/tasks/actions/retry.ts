@@ -7,25 +7,25 @@
  * can wait for the successor.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import { IndexSet, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
-import { AUTOMATIC_KEY_PREFIX } from '../../../../protocol/tasks/history-api.ts';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
+import { catchErrors } from '#actors/core/time-slicer.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import {
   type Dependency,
   SAME_ELEMENT,
   type TaskChanges,
   type TaskRequest,
-} from '../../../../protocol/tasks/task-request.ts';
-import { finalTaskStates, isFinal } from '../../../../protocol/tasks/task-states.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import type { CoordClient } from '../../../client/contract.ts';
-import type { CommitSlicer } from '../../../core/commit-slicer.ts';
-import { catchErrors } from '../../../core/time-slicer.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+} from '#protocol/tasks/task-request.ts';
+import { finalTaskStates, isFinal } from '#protocol/tasks/task-states.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { findProducers, inheritArtifacts } from '../files/files.ts';
 import type { LeaseTracker } from '../lifecycle/lease-tracker.ts';
 import type { ArrayProgress } from '../model/array-progress.ts';

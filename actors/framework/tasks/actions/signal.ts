@@ -2,9 +2,9 @@
  * Sends a signal to a running task, to every rank of a gang, or to every running element of an
  * array. Signals are not persisted.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { SignalTarget, TaskSignal } from '../../../../protocol/tasks/spec/signals.ts';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import { listLaunched } from '../lifecycle/launches.ts';
 import type { Task } from '../model/task.ts';

@@ -1,6 +1,7 @@
 /** Suspends and resumes running tasks. A suspended task keeps its resources. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { requirePermission } from '../../../shared/auth/caller.ts';
+
+import { requirePermission } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Task } from '../model/task.ts';
 import type { ChangeDeps } from './change.ts';
 

@@ -3,16 +3,16 @@
  * each request to the task's agent.
  */
 
-import { toDataField } from '../../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { outputTopic } from '../../../../protocol/nats/subjects.ts';
-import type { ExecFields } from '../../../../protocol/tasks/exec-api.ts';
-import type { OutputName } from '../../../../protocol/tasks/spec/process-settings.ts';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
-import type { AttemptView } from '../../../../protocol/tasks/task-views.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import type { Respond } from '../../../shared/scheduler/handlers.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { Respond } from '#actors/shared/scheduler/handlers.ts';
+import { toDataField } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { outputTopic } from '#protocol/nats/subjects.ts';
+import type { ExecFields } from '#protocol/tasks/exec-api.ts';
+import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { AttemptView } from '#protocol/tasks/task-views.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import { getAttempt } from '../model/earlier-attempts.ts';
 import type { Task } from '../model/task.ts';

@@ -1,7 +1,7 @@
 /** The components of the `tasks` framework that its endpoint handlers call. */
 
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
-import type { TimeSlicer } from '../../../core/time-slicer.ts';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import type { TimeSlicer } from '#actors/core/time-slicer.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { TaskIo } from '../actions/task-io.ts';
 import type { WaitRegistry } from '../completion/waits.ts';

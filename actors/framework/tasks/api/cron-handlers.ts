@@ -1,6 +1,7 @@
 /** The handlers of the endpoints `mz.cron.*`. */
-import { listJobTasks } from '../../../../protocol/tasks/cron-api.ts';
-import type { EndpointHandlers, EndpointsIn } from '../../../shared/scheduler/handlers.ts';
+
+import type { EndpointHandlers, EndpointsIn } from '#actors/shared/scheduler/handlers.ts';
+import { listJobTasks } from '#protocol/tasks/cron-api.ts';
 import type { ScheduledTask } from '../cron/store.ts';
 import type { SealedRequest } from '../model/submission.ts';
 import { authorizeSubmission } from '../queries/authorization.ts';

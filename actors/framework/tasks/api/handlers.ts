@@ -1,19 +1,19 @@
 /** The handlers of the endpoints `mz.task.*`. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { AgentId, TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Subjects } from '../../../../protocol/nats/subjects.ts';
-import { type TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { PlanReply, TaskEvent } from '../../../../protocol/tasks/task-views.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
 import type {
   BundledEndpoint,
   DeferredHandler,
   EndpointHandlers,
   EndpointsIn,
-} from '../../../shared/scheduler/handlers.ts';
+} from '#actors/shared/scheduler/handlers.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId, TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
+import { type TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { PlanReply, TaskEvent } from '#protocol/tasks/task-views.ts';
 import { scopeToCaller } from '../actions/bulk.ts';
 import { holdTask, releaseTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';

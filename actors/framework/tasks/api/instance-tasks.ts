@@ -1,9 +1,9 @@
 /** Runs the instances of services as tasks. */
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { ResourcesRequest } from '../../../../protocol/frameworks/framework-api.ts';
-import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
-import type { ResourceRequest } from '../../../../protocol/resources/resources.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import type { ResourceRequest } from '#protocol/resources/resources.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { InstanceTasks } from '../../services/model/contract.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';

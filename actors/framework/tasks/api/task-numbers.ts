@@ -1,7 +1,7 @@
 /** Lets a request name a task by its number. An id is never all digits, so the two cannot collide. */
 
-import type { TaskChanges, TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { Handler } from '../../../shared/scheduler/handlers.ts';
+import type { Handler } from '#actors/shared/scheduler/handlers.ts';
+import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskStore } from '../store/task-store.ts';
 
 /** The fields of the requests `mz.task.*` that name tasks. */

@@ -3,8 +3,8 @@
  * the task's final state, and a separate small task (sender.ts) sends it. A new leader submits any
  * sender task that is missing.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';

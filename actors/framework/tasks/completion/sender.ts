@@ -4,9 +4,9 @@
  * masters (decision 32).
  */
 
-import type { NotificationBody, TaskSummary } from '../../../../protocol/tasks/task-completion.ts';
-import { submitRequest, type TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
+import type { NotificationBody, TaskSummary } from '#protocol/tasks/task-completion.ts';
+import { submitRequest, type TaskRequest } from '#protocol/tasks/task-request.ts';
+import { formatExit } from '#protocol/tasks/text/format-result.ts';
 
 /** The submitter's proxy and CA variables. */
 const NETWORK_VARIABLES =

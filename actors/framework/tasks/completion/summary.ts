@@ -1,7 +1,7 @@
 /** Builds the summary of a task that `wait` returns and webhooks receive. */
 
-import type { TaskSummary } from '../../../../protocol/tasks/task-completion.ts';
-import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
+import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 
 /** Messages are truncated so that all summaries of one `wait` reply fit into a NATS message. */
 const MESSAGE_CHARACTERS_MAX = 300;

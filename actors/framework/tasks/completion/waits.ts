@@ -3,14 +3,14 @@
  * failover, clients repeat them.
  */
 import type { z } from 'zod';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { taskRequests } from '../../../../protocol/tasks/task-api.ts';
-import type { TaskSummary, WaitReply } from '../../../../protocol/tasks/task-completion.ts';
-import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { taskRequests } from '#protocol/tasks/task-api.ts';
+import type { TaskSummary, WaitReply } from '#protocol/tasks/task-completion.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import type { Task } from '../model/task.ts';
 import { toAuthorizedView } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';

@@ -2,7 +2,7 @@
  * Computes the due times of a cron expression. Croner is given no callback, so it sets no timers.
  */
 import { Cron } from 'croner';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const EXPECTED =
   'expected minute, hour, day, month and weekday, such as "30 2 * * mon-fri", or @hourly, @daily, @weekly, @monthly';

@@ -1,6 +1,6 @@
 /** Builds the submissions of a schedule's next run. Every leader derives the same task ids. */
-import { parseQualifiedName } from '../../../../protocol/auth/owned-names.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
+import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';

@@ -4,23 +4,15 @@
  * (decision 32).
  */
 
-import {
-  parseQualifiedName,
-  qualifyName,
-  toStoredName,
-} from '../../../../protocol/auth/owned-names.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type {
-  CronReplies,
-  ScheduleRequest,
-  ScheduleView,
-} from '../../../../protocol/tasks/cron-api.ts';
-import { isFinal } from '../../../../protocol/tasks/task-states.ts';
-import type { TreeReaderDeps } from '../../../client/tree-reader.ts';
-import { type Caller, requireManagePermission } from '../../../shared/auth/caller.ts';
-import { toCanonicalJson } from '../../../shared/canonical-json.ts';
+import type { TreeReaderDeps } from '#actors/client/tree-reader.ts';
+import { type Caller, requireManagePermission } from '#actors/shared/auth/caller.ts';
+import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
+import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { CronReplies, ScheduleRequest, ScheduleView } from '#protocol/tasks/cron-api.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import { hashRequest } from '../model/identity.ts';
 import { type Submission, toPayloadView } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';

@@ -1,12 +1,12 @@
 /** Holds the cron schedules in the leader's memory and persists them as znodes. */
 
-import { decodeStored } from '../../../../protocol/core/checks.ts';
-import type { ScheduledJobTask, ScheduleView } from '../../../../protocol/tasks/cron-api.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import { storedProgress, storedSchedule } from '../../../../protocol/znodes/stored-records.ts';
-import type { Write, WriteGroup } from '../../../client/system/bundled-framework.ts';
-import { TreeReader, type TreeReaderDeps } from '../../../client/tree-reader.ts';
+import type { Write, WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { TreeReader, type TreeReaderDeps } from '#actors/client/tree-reader.ts';
+import { decodeStored } from '#protocol/core/checks.ts';
+import type { ScheduledJobTask, ScheduleView } from '#protocol/tasks/cron-api.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { storedProgress, storedSchedule } from '#protocol/znodes/stored-records.ts';
 import type { Submission } from '../model/submission.ts';
 import { Calendar } from './calendar.ts';
 

@@ -1,18 +1,15 @@
 /** Expands the file name patterns of a request for one attempt. */
 
-import { limits } from '../../../../protocol/core/limits.ts';
-import {
-  findPlaceholders,
-  substituteValue,
-} from '../../../../protocol/tasks/arrays/array-values.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { findPlaceholders, substituteValue } from '#protocol/tasks/arrays/array-values.ts';
 import {
   fillPattern,
   findPatternLetters,
   patternValues,
-} from '../../../../protocol/tasks/spec/file-patterns.ts';
-import type { OutputFiles } from '../../../../protocol/tasks/spec/task-info.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { AttemptView } from '../../../../protocol/tasks/task-views.ts';
+} from '#protocol/tasks/spec/file-patterns.ts';
+import type { OutputFiles } from '#protocol/tasks/spec/task-info.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { AttemptView } from '#protocol/tasks/task-views.ts';
 
 /** One rank of one attempt. */
 export interface RankRun {

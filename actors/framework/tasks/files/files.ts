@@ -3,28 +3,24 @@
  * the master (decision 30).
  */
 
-import { parseJoinedHost } from '../../../../protocol/agents/agent-ids.ts';
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { parseInboxHost, type Subjects } from '../../../../protocol/nats/subjects.ts';
-import { IndexSet, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
-import type {
-  FileAccess,
-  Granted,
-  InputSource,
-} from '../../../../protocol/tasks/spec/task-files.ts';
-import type { DeclaredArtifacts } from '../../../../protocol/tasks/spec/task-info.ts';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { Seal } from '#actors/shared/auth/seal.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { parseInboxHost, type Subjects } from '#protocol/nats/subjects.ts';
+import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import type { FileAccess, Granted, InputSource } from '#protocol/tasks/spec/task-files.ts';
+import type { DeclaredArtifacts } from '#protocol/tasks/spec/task-info.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import {
   type Dependency,
   normalizeDependencies,
   SAME_ELEMENT,
-} from '../../../../protocol/tasks/task-request.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import type { Seal } from '../../../shared/auth/seal.ts';
+} from '#protocol/tasks/task-request.ts';
 import type { ArrayArtifacts } from '../model/array-progress.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';

@@ -5,20 +5,15 @@
  * even if leaders or their disks fail.
  */
 
-import { anyNumber, list, record, requireValid, table } from '../../../../protocol/core/checks.ts';
-import {
-  addUsageRecords,
-  DAY_MS,
-  type Usage,
-  type UsageRow,
-} from '../../../../protocol/tasks/history-api.ts';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import { storedTaskNumber } from '../../../../protocol/znodes/stored-records.ts';
-import type { Write } from '../../../client/system/bundled-framework.ts';
-import type { TreeReader } from '../../../client/tree-reader.ts';
-import type { Watermark } from '../../../ports/history-store.ts';
+import type { Write } from '#actors/client/system/bundled-framework.ts';
+import type { TreeReader } from '#actors/client/tree-reader.ts';
+import type { Watermark } from '#actors/ports/history-store.ts';
+import { anyNumber, list, record, requireValid, table } from '#protocol/core/checks.ts';
+import { addUsageRecords, DAY_MS, type Usage, type UsageRow } from '#protocol/tasks/history-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { storedTaskNumber } from '#protocol/znodes/stored-records.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';

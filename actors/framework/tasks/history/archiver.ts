@@ -3,9 +3,10 @@
  * own disk, waits for the other masters to replicate it, and only then deletes it from the tree. A
  * new leader repeats an incomplete batch.
  */
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import type { BundledDeps, WriteGroup } from '../../../client/system/bundled-framework.ts';
-import { TreeReader } from '../../../client/tree-reader.ts';
+
+import type { BundledDeps, WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { TreeReader } from '#actors/client/tree-reader.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
 import type { SealedPayload } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';

@@ -2,9 +2,10 @@
  * Checks whether the leader's history is complete. Produces warnings for operators, and guards
  * idempotency keys against gaps.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { HistoryView } from '../../../../protocol/tasks/history-api.ts';
-import type { KeyRecord } from '../../../ports/history-store.ts';
+
+import type { KeyRecord } from '#actors/ports/history-store.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { HistoryView } from '#protocol/tasks/history-api.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import type { Archiver, ArchiverDeps } from './archiver.ts';
 import { isUserKey } from './records.ts';

@@ -1,5 +1,5 @@
 /** An in-memory history store, for simulations and for a master without a data directory. */
-import type { SaveCallback } from '../../../ports/actor.ts';
+import type { SaveCallback } from '#actors/ports/actor.ts';
 import {
   type Columns,
   comparisons,
@@ -14,7 +14,7 @@ import {
   type ListPosition,
   type TaskRecord,
   type Watermark,
-} from '../../../ports/history-store.ts';
+} from '#actors/ports/history-store.ts';
 import { createMatcher } from '../store/filter.ts';
 
 export class MemoryHistory implements HistoryStore {

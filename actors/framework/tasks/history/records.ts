@@ -1,7 +1,7 @@
 /** Converts tasks to history records. */
 
-import { AUTOMATIC_KEY_PREFIX } from '../../../../protocol/tasks/history-api.ts';
-import type { TaskRecord } from '../../../ports/history-store.ts';
+import type { TaskRecord } from '#actors/ports/history-store.ts';
+import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import { hashRequest } from '../model/identity.ts';
 import type { SealedPayload } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';

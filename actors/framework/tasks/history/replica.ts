@@ -6,23 +6,23 @@
  */
 
 import { z } from 'zod';
-import { pack, unpack } from '../../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { assertMessageFormat, formatVersions } from '../../../../protocol/core/formats.ts';
-import type { MasterId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { createSubjects, type Subjects } from '../../../../protocol/nats/subjects.ts';
-import { taskStates } from '../../../../protocol/tasks/task-states.ts';
-import { RetentionClock } from '../../../core/retention-clock.ts';
-import { msUntilAlignedTick } from '../../../core/timer-coalescing.ts';
-import type { Ports, SaveCallback } from '../../../ports/actor.ts';
+import { RetentionClock } from '#actors/core/retention-clock.ts';
+import { msUntilAlignedTick } from '#actors/core/timer-coalescing.ts';
+import type { Ports, SaveCallback } from '#actors/ports/actor.ts';
 import {
   estimateRecordBytes,
   type HistoryRecord,
   type HistoryStore,
   type HistorySummary,
   type Watermark,
-} from '../../../ports/history-store.ts';
+} from '#actors/ports/history-store.ts';
+import { pack, unpack } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { assertMessageFormat, formatVersions } from '#protocol/core/formats.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import { taskStates } from '#protocol/tasks/task-states.ts';
 import { defaultHistoryLimits, type HistoryLimits } from './options.ts';
 
 const ANNOUNCE_INTERVAL_MS = 1_000;

@@ -1,7 +1,7 @@
 /** Tests which ended tasks are archived, and when. */
 import { expect, test } from 'vitest';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
 import { TaskStore } from '../store/task-store.ts';

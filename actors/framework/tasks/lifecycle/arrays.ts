@@ -5,12 +5,12 @@
  * ends when all have ended.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import { parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
-import type { CommitSlicer } from '../../../core/commit-slicer.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { countUncreated, formatUnsuccessful } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';

@@ -3,19 +3,19 @@
  * events of the task's statechart.
  */
 
-import type { Revocation } from '../../../../protocol/agents/revocation.ts';
-import type { AttemptId, TaskId } from '../../../../protocol/core/ids.ts';
-import type { TaskInfo } from '../../../../protocol/frameworks/framework-api.ts';
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
-import { addResources, NOTHING } from '../../../../protocol/resources/resources.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
 import type {
   LaunchHost,
   LaunchListener,
   TaskPlacement,
-} from '../../../client/system/launch-host.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
-import type { Clock } from '../../../ports/actor.ts';
+} from '#actors/client/system/launch-host.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { Revocation } from '#protocol/agents/revocation.ts';
+import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
+import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { addResources, NOTHING } from '#protocol/resources/resources.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { findProducers } from '../files/files.ts';
 import { recordChecks } from '../model/checks.ts';
 import { recordEarlierAttempt } from '../model/earlier-attempts.ts';

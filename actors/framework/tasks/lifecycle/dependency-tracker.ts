@@ -1,8 +1,8 @@
 /** Unblocks or fails tasks when their dependencies end, and pins dependencies against archival. */
 
-import { normalizeDependencies, SAME_ELEMENT } from '../../../../protocol/tasks/task-request.ts';
-import type { CommitSlicer, WeightedSteps } from '../../../core/commit-slicer.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { CommitSlicer, WeightedSteps } from '#actors/core/commit-slicer.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { normalizeDependencies, SAME_ELEMENT } from '#protocol/tasks/task-request.ts';
 import { type Condition, evaluateAll } from '../model/condition.ts';
 import { recordChanges } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';

@@ -1,10 +1,10 @@
 /** Publishes task events on the subjects of the task's owner. */
 
-import { encode } from '../../../../protocol/core/codec.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { createSubjects, type Subjects } from '../../../../protocol/nats/subjects.ts';
-import type { TaskEvent } from '../../../../protocol/tasks/task-views.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import { encode } from '#protocol/core/codec.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import type { TaskEvent } from '#protocol/tasks/task-views.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
 
 type PublisherDeps = Pick<BundledDeps, 'cluster' | 'ports' | 'afterCommit'>;

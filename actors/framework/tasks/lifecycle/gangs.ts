@@ -5,9 +5,9 @@
  * happens when rank 0 finishes.
  */
 
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
-import type { Used } from '../../../../protocol/tasks/task-views.ts';
-import type { LaunchHost } from '../../../client/system/launch-host.ts';
+import type { LaunchHost } from '#actors/client/system/launch-host.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { Used } from '#protocol/tasks/task-views.ts';
 import type { TaskEventType } from '../model/chart.ts';
 import type { Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';

@@ -1,5 +1,5 @@
 /** Passes a task's kill, time limit and suspension on to the launches of its current attempt. */
-import type { LaunchHost } from '../../../client/system/launch-host.ts';
+import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import { nanoseconds } from '../../sdk/task-info.ts';
 import { type Attempt, getKillGraceMs, type Rank, type Task } from '../model/task.ts';
 import { isLive } from './statuses.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { encode } from '../../../../protocol/core/codec.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
-import { isFinal } from '../../../../protocol/tasks/task-states.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import { SmallCluster } from '../../../master/testing/small-cluster.ts';
+import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
+import { encode } from '#protocol/core/codec.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { redactRequest } from '../queries/authorization.ts';
 
 const killed = { state: 'TASK_KILLED', reason: 'REASON_LEASE_ENDED' };

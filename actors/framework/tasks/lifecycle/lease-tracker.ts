@@ -3,13 +3,13 @@
  * attempt of another task. An array is tracked as one task.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { CoordClient } from '../../../client/contract.ts';
-import type { CommitSlicer } from '../../../core/commit-slicer.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskTransitions } from '../model/transitions.ts';
 import type { TaskStore } from '../store/task-store.ts';

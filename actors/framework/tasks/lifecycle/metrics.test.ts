@@ -1,8 +1,8 @@
 /** Tests the task scheduling delay (TSD) and the task success rate (TSR). */
 import { expect, test } from 'vitest';
-import type { AttemptId, TaskId } from '../../../../protocol/core/ids.ts';
-import { NOTHING } from '../../../../protocol/resources/resources.ts';
-import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
+import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { type TaskPhase, taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
 import { MetricsCollector } from './metrics.ts';

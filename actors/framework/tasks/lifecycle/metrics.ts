@@ -7,19 +7,19 @@
  * seconds from submission to start, with percentiles over the most recently started tasks.
  */
 
-import { add, type Tally } from '../../../../protocol/resources/quantities.ts';
-import type { Resources } from '../../../../protocol/resources/resources.ts';
-import { listRolePath } from '../../../../protocol/resources/role-names.ts';
-import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
-import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
-import type { Outcomes, TaskMetrics } from '../../../client/system/bundled-framework.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { Outcomes, TaskMetrics } from '#actors/client/system/bundled-framework.ts';
+import type { Clock } from '#actors/ports/actor.ts';
 import {
   addTo,
   SlidingWindowSums,
   type Sums,
   type TimeWindow,
-} from '../../../shared/sliding-window.ts';
+} from '#actors/shared/sliding-window.ts';
+import { add, type Tally } from '#protocol/resources/quantities.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import { listRolePath } from '#protocol/resources/role-names.ts';
+import { groupOfState } from '#protocol/tasks/task-groups.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { Task } from '../model/task.ts';
 
 /** The number of recent delays kept for the percentiles. */

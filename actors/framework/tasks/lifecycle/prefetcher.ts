@@ -2,9 +2,9 @@
  * Which tasks may be prefetched. The allocator forms the series
  * (actors/master/scheduling/series/planner.ts).
  */
-import type { AttemptId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { countPorts } from '../../../../protocol/tasks/spec/container-request.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { countPorts } from '#protocol/tasks/spec/container-request.ts';
 import type { Task } from '../model/task.ts';
 
 /**

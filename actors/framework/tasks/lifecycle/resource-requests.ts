@@ -1,10 +1,10 @@
 /** Keeps one resource request at the master for each queued task. */
 
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
-import type { LaunchHost, PlacementRequest } from '../../../client/system/launch-host.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import type { LaunchHost, PlacementRequest } from '#actors/client/system/launch-host.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { getBorrowsAfterMs, toLendingFields } from '../model/revocable.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { mayPrefetch } from './prefetcher.ts';

@@ -3,9 +3,9 @@
  * checks that arrive meanwhile share the next one.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { CoordClient } from '../../../client/contract.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 
 interface Check {
   readonly ids: readonly string[];

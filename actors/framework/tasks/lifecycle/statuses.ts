@@ -1,15 +1,11 @@
 /** Maps the master's status updates to events of the task statechart. */
 
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
-import { HEALTH_REASON } from '../../../../protocol/tasks/check-results.ts';
-import {
-  agentLossReasons,
-  refusalReasons,
-  type TaskState,
-} from '../../../../protocol/tasks/task-states.ts';
-import { withMemoryKill } from '../../../../protocol/tasks/text/format-result.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { HEALTH_REASON } from '#protocol/tasks/check-results.ts';
+import { agentLossReasons, refusalReasons, type TaskState } from '#protocol/tasks/task-states.ts';
+import { withMemoryKill } from '#protocol/tasks/text/format-result.ts';
 import type { TaskChart, TaskEventType } from '../model/chart.ts';
 import { getSubmittedTask, type Task, type TransitionDetails } from '../model/task.ts';
 

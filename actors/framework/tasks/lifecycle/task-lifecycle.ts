@@ -3,16 +3,16 @@
  * and records the new state for the tree and for subscribers.
  */
 
-import { taskMachine } from '../../../../machines/scheduling/task.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
-import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
-import type { CoordClient } from '../../../client/contract.ts';
-import type { LaunchHost } from '../../../client/system/launch-host.ts';
-import type { CommitSlicer } from '../../../core/commit-slicer.ts';
-import { InspectedCollection } from '../../../core/inspected-collection.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import type { Inspection } from '../../../ports/inspection.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import type { LaunchHost } from '#actors/client/system/launch-host.ts';
+import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
+import { InspectedCollection } from '#actors/core/inspected-collection.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { Inspection } from '#actors/ports/inspection.ts';
+import { taskMachine } from '#machines/scheduling/task.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from '../model/chart.ts';
 import { addHistory, getKillGraceMs, type Task, type TransitionDetails } from '../model/task.ts';
 import type { TaskTransitions } from '../model/transitions.ts';

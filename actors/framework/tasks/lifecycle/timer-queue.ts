@@ -1,5 +1,5 @@
 /** A timer queue with at most one deadline per item. Polling it is O(1) while nothing is due. */
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 export class TimerQueue<Item> {
   private readonly times = new Map<Item, number>();
   /** A lower bound on the earliest deadline. */

@@ -3,29 +3,22 @@
  * into a `TaskInfo` (what to run).
  */
 
-import { parseJoinedHost } from '../../../../protocol/agents/agent-ids.ts';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { TaskInfo } from '../../../../protocol/frameworks/framework-api.ts';
-import {
-  type Constraint,
-  EVERYWHERE,
-  toGroupKind,
-} from '../../../../protocol/resources/constraints.ts';
-import { DEFAULT_CPUS } from '../../../../protocol/resources/defaults.ts';
-import { toMesos } from '../../../../protocol/resources/mesos-resources.ts';
-import { NOTHING } from '../../../../protocol/resources/resources.ts';
-import {
-  containerConstraints,
-  countPorts,
-} from '../../../../protocol/tasks/spec/container-request.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import { type Constraint, EVERYWHERE, toGroupKind } from '#protocol/resources/constraints.ts';
+import { DEFAULT_CPUS } from '#protocol/resources/defaults.ts';
+import { toMesos } from '#protocol/resources/mesos-resources.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
+import { containerConstraints, countPorts } from '#protocol/tasks/spec/container-request.ts';
 import {
   buildMpiArgv,
   MPI_GUARD_VARIABLES,
   needsMpiGuard,
   STEP_PORTS,
-} from '../../../../protocol/tasks/spec/mpi.ts';
-import { UNLIMITED } from '../../../../protocol/tasks/spec/task-limits.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+} from '#protocol/tasks/spec/mpi.ts';
+import { UNLIMITED } from '#protocol/tasks/spec/task-limits.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { RequestInput } from '../../sdk/scheduler.ts';
 import { taskInfo } from '../../sdk/task-info.ts';
 import { resolveOutputFiles } from '../files/file-names.ts';

@@ -1,13 +1,9 @@
 /** The progress of a job array: which of its elements exist, and how they ended. */
 
-import { assert } from '../../../../protocol/core/errors.ts';
-import {
-  getArrayIndices,
-  IndexSet,
-  type Indices,
-} from '../../../../protocol/tasks/arrays/index-ranges.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { ArrayView, Used } from '../../../../protocol/tasks/task-views.ts';
+import { assert } from '#protocol/core/errors.ts';
+import { getArrayIndices, IndexSet, type Indices } from '#protocol/tasks/arrays/index-ranges.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { ArrayView, Used } from '#protocol/tasks/task-views.ts';
 import type { Task } from './task.ts';
 
 /**

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createActor } from 'xstate';
-import { taskMachine } from '../../../../machines/scheduling/task.ts';
+import { taskMachine } from '#machines/scheduling/task.ts';
 import { createTaskChart, type TaskEventType, taskChart } from './chart.ts';
 
 const events: TaskEventType[] = [

@@ -1,9 +1,9 @@
 /** Runs the task statechart (machines/scheduling/task.ts) with snapshots that all tasks share. */
 import type { EventFromLogic } from 'xstate';
-import { taskMachine } from '../../../../machines/scheduling/task.ts';
-import { assert } from '../../../../protocol/core/errors.ts';
-import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
-import { type ChartSnapshot, SharedChart } from '../../../core/shared-chart.ts';
+import { type ChartSnapshot, SharedChart } from '#actors/core/shared-chart.ts';
+import { taskMachine } from '#machines/scheduling/task.ts';
+import { assert } from '#protocol/core/errors.ts';
+import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 
 export type TaskEventType = EventFromLogic<typeof taskMachine>['type'];
 

@@ -1,12 +1,12 @@
 /** Records the results of health and readiness checks in a task's attempt. */
 
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import {
   formatHealth,
   type HealthView,
   hasFailedOutright,
   hasPassed,
-} from '../../../../protocol/tasks/check-results.ts';
+} from '#protocol/tasks/check-results.ts';
 import type { Task } from './task.ts';
 
 /** The ranks of a gang share this, because one znode has the messages of them all. */

@@ -1,6 +1,6 @@
 /** Evaluates one dependency of a task. */
-import { type Indices, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
-import { type Dependency, SAME_ELEMENT } from '../../../../protocol/tasks/task-request.ts';
+import { type Indices, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { type Dependency, SAME_ELEMENT } from '#protocol/tasks/task-request.ts';
 import { countUncreated } from './array-progress.ts';
 import type { Task } from './task.ts';
 

@@ -1,8 +1,8 @@
 /** Records the earlier attempts of a task: their agents, their results and their total usage. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { addUsageRecords, type Spent } from '../../../../protocol/tasks/history-api.ts';
-import type { AttemptView } from '../../../../protocol/tasks/task-views.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { addUsageRecords, type Spent } from '#protocol/tasks/history-api.ts';
+import type { AttemptView } from '#protocol/tasks/task-views.ts';
 import type { Attempt, Task } from './task.ts';
 
 /**

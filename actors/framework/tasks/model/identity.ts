@@ -3,11 +3,11 @@
  * is one, otherwise from the name.
  */
 import { createHash } from 'node:crypto';
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import type { AttemptId, TaskId } from '../../../../protocol/core/ids.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { Random } from '../../../ports/actor.ts';
-import { toCanonicalJson } from '../../../shared/canonical-json.ts';
+import type { Random } from '#actors/ports/actor.ts';
+import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { Task } from './task.ts';
 
 /**

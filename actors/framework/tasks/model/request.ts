@@ -1,18 +1,15 @@
 /** Derives and validates task requests: after a change, and for the elements of an array. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import {
-  substituteInShellCommand,
-  substituteValue,
-} from '../../../../protocol/tasks/arrays/array-values.ts';
-import { type Indices, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
-import { validateLimits } from '../../../../protocol/tasks/spec/task-limits.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { substituteInShellCommand, substituteValue } from '#protocol/tasks/arrays/array-values.ts';
+import { type Indices, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { validateLimits } from '#protocol/tasks/spec/task-limits.ts';
 import {
   type Dependency,
   SAME_ELEMENT,
   type TaskChanges,
   type TaskRequest,
-} from '../../../../protocol/tasks/task-request.ts';
+} from '#protocol/tasks/task-request.ts';
 import type { Task } from './task.ts';
 
 export function applyChanges(request: TaskRequest, changes: TaskChanges): TaskRequest {

@@ -1,7 +1,8 @@
 /** Which tasks may run on lent cpus (decision 108). */
-import { findServiceName } from '../../../../protocol/tasks/service-tasks.ts';
-import { findRevocableConflict } from '../../../../protocol/tasks/task-request.ts';
-import type { LendingFields } from '../../../client/system/launch-host.ts';
+
+import type { LendingFields } from '#actors/client/system/launch-host.ts';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
+import { findRevocableConflict } from '#protocol/tasks/task-request.ts';
 import type { Task } from './task.ts';
 
 const ATTEMPTS_WITHOUT_PAUSE = 2;

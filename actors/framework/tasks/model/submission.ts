@@ -1,8 +1,8 @@
 /** A submitted request with its encrypted payload: the environment, files and webhook URL. */
 
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { PayloadView } from '../../../../protocol/tasks/task-views.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { PayloadView } from '#protocol/tasks/task-views.ts';
 import type { ArrayArtifacts } from './array-progress.ts';
 
 export interface SealedPayload extends PayloadView {

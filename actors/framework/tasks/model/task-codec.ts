@@ -3,19 +3,19 @@
  * that was queued at once and has not changed since has no state znode.
  */
 
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import { decodeStored } from '../../../../protocol/core/checks.ts';
-import { encodeRecord } from '../../../../protocol/core/codec.ts';
-import type { AgentId, TaskId } from '../../../../protocol/core/ids.ts';
-import type { NotificationView } from '../../../../protocol/tasks/task-completion.ts';
-import type { TaskChanges, TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { TaskReason, TaskState } from '../../../../protocol/tasks/task-states.ts';
-import type { HistoryEntry } from '../../../../protocol/tasks/task-views.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import { storedTask, storedTaskState } from '../../../../protocol/znodes/stored-records.ts';
-import type { Write, WriteGroup } from '../../../client/system/bundled-framework.ts';
-import type { LaunchHost, LaunchRecord } from '../../../client/system/launch-host.ts';
+import type { Write, WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import type { LaunchHost, LaunchRecord } from '#actors/client/system/launch-host.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { decodeStored } from '#protocol/core/checks.ts';
+import { encodeRecord } from '#protocol/core/codec.ts';
+import type { AgentId, TaskId } from '#protocol/core/ids.ts';
+import type { NotificationView } from '#protocol/tasks/task-completion.ts';
+import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
+import type { HistoryEntry } from '#protocol/tasks/task-views.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { storedTask, storedTaskState } from '#protocol/znodes/stored-records.ts';
 import { type ArrayNode, ArrayProgress } from './array-progress.ts';
 import { type TaskPhase, taskChart } from './chart.ts';
 import { applyChanges, buildElementRequest } from './request.ts';

@@ -1,5 +1,5 @@
 /** The rules that a recovered task must satisfy, because its lifecycle relies on them. */
-import { compileMatcher } from '../../../../protocol/resources/constraints.ts';
+import { compileMatcher } from '#protocol/resources/constraints.ts';
 import type { TaskPhase } from './chart.ts';
 import type { Task } from './task.ts';
 import type { TaskStateNode } from './task-codec.ts';

@@ -1,6 +1,6 @@
 /** Builds the public view of a task. */
 
-import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { toArrayView } from './array-progress.ts';
 import { toAttemptView } from './earlier-attempts.ts';
 import { toPayloadView } from './submission.ts';

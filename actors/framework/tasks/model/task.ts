@@ -1,18 +1,13 @@
 /** The Task and Attempt records of the `tasks` framework. */
 
-import type { AgentId, AttemptId, TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Spent } from '../../../../protocol/tasks/history-api.ts';
-import type { NotificationView } from '../../../../protocol/tasks/task-completion.ts';
-import type { TaskChanges, TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { TaskReason } from '../../../../protocol/tasks/task-states.ts';
-import type {
-  AttemptView,
-  HistoryEntry,
-  RankView,
-  Used,
-} from '../../../../protocol/tasks/task-views.ts';
-import type { LaunchRecord } from '../../../client/system/launch-host.ts';
+import type { LaunchRecord } from '#actors/client/system/launch-host.ts';
+import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Spent } from '#protocol/tasks/history-api.ts';
+import type { NotificationView } from '#protocol/tasks/task-completion.ts';
+import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { TaskReason } from '#protocol/tasks/task-states.ts';
+import type { AttemptView, HistoryEntry, RankView, Used } from '#protocol/tasks/task-views.ts';
 import type { ArrayProgress } from './array-progress.ts';
 import type { TaskChart, TaskEventType } from './chart.ts';
 import type { Condition } from './condition.ts';

@@ -1,4 +1,4 @@
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskEventType } from './chart.ts';
 import type { Task, TransitionDetails } from './task.ts';
 

@@ -3,26 +3,26 @@
  * (decision 46).
  */
 
-import { isRoot } from '../../../../protocol/auth/accounts.ts';
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { requireSupportedTaskFields } from '../../../../protocol/services/new-fields.ts';
-import {
-  normalizeDependencies,
-  type TaskChanges,
-  type TaskRequest,
-} from '../../../../protocol/tasks/task-request.ts';
-import type { AttemptView, TaskView } from '../../../../protocol/tasks/task-views.ts';
-import { getInstanceIndex } from '../../../../protocol/tasks/text/task-label.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import {
   type Caller,
   mayManage,
   requireManagePermission,
   requirePermission,
   requirePriority,
-} from '../../../shared/auth/caller.ts';
+} from '#actors/shared/auth/caller.ts';
+import { isRoot } from '#protocol/auth/accounts.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { requireSupportedTaskFields } from '#protocol/services/new-fields.ts';
+import {
+  normalizeDependencies,
+  type TaskChanges,
+  type TaskRequest,
+} from '#protocol/tasks/task-request.ts';
+import type { AttemptView, TaskView } from '#protocol/tasks/task-views.ts';
+import { getInstanceIndex } from '#protocol/tasks/text/task-label.ts';
 import type { Task } from '../model/task.ts';
 import { toTaskView } from '../model/task-view.ts';
 import type { TaskStore } from '../store/task-store.ts';

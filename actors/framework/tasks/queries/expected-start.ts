@@ -1,8 +1,8 @@
 /** Adds the scheduler's forecast to the views of waiting tasks. */
 
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 

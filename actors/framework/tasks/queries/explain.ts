@@ -1,9 +1,9 @@
-import type { CallReplies } from '../../../../protocol/frameworks/framework-api.ts';
-import type { Requirement } from '../../../../protocol/resources/constraints.ts';
-import { containerConstraints } from '../../../../protocol/tasks/spec/container-request.ts';
-import type { ExplainReply } from '../../../../protocol/tasks/task-views.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import type { CallReplies } from '#protocol/frameworks/framework-api.ts';
+import type { Requirement } from '#protocol/resources/constraints.ts';
+import { containerConstraints } from '#protocol/tasks/spec/container-request.ts';
+import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import type { ExplainTarget, Scheduler } from '../../sdk/scheduler.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';

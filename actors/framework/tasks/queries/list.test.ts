@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import { taskRequests } from '../../../../protocol/tasks/task-api.ts';
-import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
-import { localCaller } from '../../../master/testing/local-caller.ts';
-import { comparisons, type ListPosition } from '../../../ports/history-store.ts';
+import { localCaller } from '#actors/master/testing/local-caller.ts';
+import { comparisons, type ListPosition } from '#actors/ports/history-store.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { taskRequests } from '#protocol/tasks/task-api.ts';
+import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { MemoryHistory } from '../history/memory-store.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { ArchivedTasks } from '../store/archived-tasks.ts';

@@ -1,14 +1,14 @@
 /** Lists in-memory and archived tasks in pages, ordered by id or by submission. */
 
 import type { z } from 'zod';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { TaskReplies, taskRequests } from '../../../../protocol/tasks/task-api.ts';
-import { isFinal } from '../../../../protocol/tasks/task-states.ts';
-import { comparisons, type HistoryQuery, type ListPosition } from '../../../ports/history-store.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import { comparisons, type HistoryQuery, type ListPosition } from '#actors/ports/history-store.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import { createMatcher, toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { toAuthorizedView } from './authorization.ts';

@@ -2,7 +2,7 @@
  * Columnar storage for searches. Each column of a block is contiguous in memory, which scans
  * several times faster than 100,000 objects on the heap.
  */
-import type { Columns } from '../../../ports/history-store.ts';
+import type { Columns } from '#actors/ports/history-store.ts';
 
 export const ROWS_PER_BLOCK = 1024;
 

@@ -2,12 +2,13 @@
  * Selects the targets of bulk actions. A search selects only tasks to which the action applies, and
  * counts the elements of an array. A filter counts an array as one task, unless it names the array.
  */
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
-import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
-import type { Columns } from '../../../ports/history-store.ts';
-import { type Caller, mayManage } from '../../../shared/auth/caller.ts';
+
+import type { Columns } from '#actors/ports/history-store.ts';
+import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import { applyToTargets, type BulkDeps, type BulkRequest, type Target } from '../actions/bulk.ts';
 import {
   isRetryCandidate,

@@ -1,7 +1,7 @@
 /** An order-independent hash of a search result, used to detect that the result has changed. */
-import { groupOfState, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
-import type { SearchSort } from '../../../../protocol/tasks/task-search.ts';
-import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
+import { groupOfState, stateGroups } from '#protocol/tasks/task-groups.ts';
+import type { SearchSort } from '#protocol/tasks/task-search.ts';
+import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 
 const ranks = new Map(taskStates.map((state) => [state, stateGroups.indexOf(groupOfState[state])]));
 

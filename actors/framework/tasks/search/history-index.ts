@@ -2,10 +2,11 @@
  * An in-memory search index of the archived tasks, kept while searches are active. Counting and
  * sorting 100,000 rows on disk would be too slow for search-as-you-type.
  */
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import type { Columns } from '../../../ports/history-store.ts';
+
+import type { Clock } from '#actors/ports/actor.ts';
+import type { Columns } from '#actors/ports/history-store.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';

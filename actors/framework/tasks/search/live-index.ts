@@ -2,7 +2,7 @@
  * A search index of the in-memory tasks, updated incrementally while searches are active.
  * Rebuilding it for each search would dominate the cost.
  */
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';

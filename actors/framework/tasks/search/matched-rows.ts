@@ -2,8 +2,9 @@
  * The rows that a search matched, stored as references into their blocks. Copying 100,000 objects
  * into a list and sorting it would take longer than the scan.
  */
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { Columns } from '../../../ports/history-store.ts';
+
+import type { Columns } from '#actors/ports/history-store.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { type Block, ROWS_PER_BLOCK } from './block.ts';
 
 /** A reference to one matched row. Rows that were added later have higher references. */

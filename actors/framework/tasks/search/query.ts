@@ -1,11 +1,12 @@
 /** Turns a search query or a filter into a predicate over blocks of rows. */
-import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { normalizeRole } from '../../../../protocol/resources/role-names.ts';
-import { resolveStates, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
-import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
-import type { Columns, HistoryQuery } from '../../../ports/history-store.ts';
+
+import type { Columns, HistoryQuery } from '#actors/ports/history-store.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { normalizeRole } from '#protocol/resources/role-names.ts';
+import { resolveStates, stateGroups } from '#protocol/tasks/task-groups.ts';
+import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import { mayBeId } from '../model/identity.ts';
 import { createMatcher } from '../store/filter.ts';
 import type { Block, Kind } from './block.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import { searchRequest } from '../../../../protocol/tasks/task-search.ts';
-import type { Columns } from '../../../ports/history-store.ts';
+import type { Columns } from '#actors/ports/history-store.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { searchRequest } from '#protocol/tasks/task-search.ts';
 import { BlockTable } from './block.ts';
 import { parseQuery } from './query.ts';
 import { ResultList } from './result-list.ts';

@@ -2,14 +2,11 @@
  * A sorted snapshot of a search result. A client that pages through it sees each row once, without
  * repeating the search.
  */
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import type {
-  SearchReply,
-  SearchRequest,
-  SearchSort,
-} from '../../../../protocol/tasks/task-search.ts';
-import { forEachInSteps } from '../../../core/time-slicer.ts';
-import type { Columns } from '../../../ports/history-store.ts';
+
+import { forEachInSteps } from '#actors/core/time-slicer.ts';
+import type { Columns } from '#actors/ports/history-store.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { SearchReply, SearchRequest, SearchSort } from '#protocol/tasks/task-search.ts';
 import { type Fingerprint, getStateRank } from './fingerprint.ts';
 import type { MatchedRows, RowRef } from './matched-rows.ts';
 import type { ScanResult } from './scan.ts';

@@ -1,10 +1,10 @@
 /** Builds the rows of a search reply, each with a short status text. */
 
-import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
-import { formatFailure } from '../../../../protocol/tasks/text/format-result.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { TaskRow } from '#protocol/tasks/task-search.ts';
+import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';

@@ -1,9 +1,10 @@
 /** Scans the live and history indexes in time slices, and decides which tasks match a query. */
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import { groupOfState, type StateGroup } from '../../../../protocol/tasks/task-groups.ts';
-import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
-import { forEachInSteps } from '../../../core/time-slicer.ts';
-import type { Columns } from '../../../ports/history-store.ts';
+
+import { forEachInSteps } from '#actors/core/time-slicer.ts';
+import type { Columns } from '#actors/ports/history-store.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { groupOfState, type StateGroup } from '#protocol/tasks/task-groups.ts';
+import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';

@@ -3,15 +3,15 @@
  * through (decision 52).
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import { listRolePath } from '../../../../protocol/resources/role-names.ts';
-import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task-search.ts';
-import { catchErrors, TimeSlicer } from '../../../core/time-slicer.ts';
-import type { Random, Timer } from '../../../ports/actor.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import { catchErrors, TimeSlicer } from '#actors/core/time-slicer.ts';
+import type { Random, Timer } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { listRolePath } from '#protocol/resources/role-names.ts';
+import type { SearchReply, SearchRequest } from '#protocol/tasks/task-search.ts';
 import { generateId } from '../model/identity.ts';
 import { HistoryIndex } from './history-index.ts';
 import { LiveIndex } from './live-index.ts';

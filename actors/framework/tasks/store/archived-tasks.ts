@@ -1,8 +1,8 @@
 /** Read access to the tasks in the history. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { HistoryStore } from '../../../ports/history-store.ts';
+import type { HistoryStore } from '#actors/ports/history-store.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
 import { decodeTaskState, restoreTask, type TaskStateNode } from '../model/task-codec.ts';
 

@@ -1,14 +1,14 @@
 /** Resolves, validates and describes a task's dependencies on other tasks and on array elements. */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { getArrayIndices, parseIndices } from '../../../../protocol/tasks/arrays/index-ranges.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { getArrayIndices, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import {
   type DependencyEnd,
   normalizeDependencies,
   SAME_ELEMENT,
   type TaskRequest,
-} from '../../../../protocol/tasks/task-request.ts';
-import type { ExplainReply } from '../../../../protocol/tasks/task-views.ts';
+} from '#protocol/tasks/task-request.ts';
+import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import { Condition, evaluateAll } from '../model/condition.ts';
 import { listElementWise } from '../model/request.ts';
 import type { Task } from '../model/task.ts';

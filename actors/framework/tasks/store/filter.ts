@@ -1,6 +1,7 @@
 /** Filters tasks by their index columns. Used for both in-memory and archived tasks. */
-import { compileMatcher } from '../../../../protocol/resources/constraints.ts';
-import { type Columns, comparisons, type HistoryQuery } from '../../../ports/history-store.ts';
+
+import { type Columns, comparisons, type HistoryQuery } from '#actors/ports/history-store.ts';
+import { compileMatcher } from '#protocol/resources/constraints.ts';
 import type { Task } from '../model/task.ts';
 
 export function toColumns({

@@ -3,9 +3,10 @@
  * tasks that it covers. An order is built by its first use, because a new leader should not wait
  * for it.
  */
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { HistoryQuery } from '../../../ports/history-store.ts';
-import { SortedSet } from '../../../shared/sorted-set.ts';
+
+import type { HistoryQuery } from '#actors/ports/history-store.ts';
+import { SortedSet } from '#actors/shared/sorted-set.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Task } from '../model/task.ts';
 
 const TASKS_PER_STEP = 1000;

@@ -1,8 +1,8 @@
 /** Tests the writes for the changes of one turn, and their order. */
 
 import { expect, test } from 'vitest';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { type TaskPhase, taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
 import { encodeEarlierTaskState } from '../model/task-codec-v1-0.ts';

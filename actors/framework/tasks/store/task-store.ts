@@ -2,12 +2,13 @@
  * The leader's in-memory table of waiting, running and recently ended tasks. It also tracks which
  * changes must be written to the tree.
  */
-import { assert, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { TaskId } from '../../../../protocol/core/ids.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import { type TaskState, taskStates } from '../../../../protocol/tasks/task-states.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
-import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
+
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import { withoutContent } from '../model/submission.ts';
 import { getLastNumber, type Task } from '../model/task.ts';

@@ -4,11 +4,12 @@
  * task's znode, so it survives a failover. Agents that join later are compared with the agents
  * known to have the directory.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { DirectoryFound, DirectorySearch } from '../../../client/system/bundled-framework.ts';
-import type { CommitSlicer, WeightedSteps } from '../../../core/commit-slicer.ts';
-import type { Clock } from '../../../ports/actor.ts';
+
+import type { DirectoryFound, DirectorySearch } from '#actors/client/system/bundled-framework.ts';
+import type { CommitSlicer, WeightedSteps } from '#actors/core/commit-slicer.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 
 export interface DirectoriesDeps {

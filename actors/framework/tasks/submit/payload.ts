@@ -3,10 +3,10 @@
  * their names.
  */
 import { createHash } from 'node:crypto';
-import { GANG_SECRET_VARIABLE } from '../../../../protocol/tasks/spec/mpi.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { Random } from '../../../ports/actor.ts';
-import type { Seal } from '../../../shared/auth/seal.ts';
+import type { Random } from '#actors/ports/actor.ts';
+import type { Seal } from '#actors/shared/auth/seal.ts';
+import { GANG_SECRET_VARIABLE } from '#protocol/tasks/spec/mpi.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { buildSenderVariables } from '../completion/sender.ts';
 import type { SealedRequest } from '../model/submission.ts';
 

@@ -1,6 +1,6 @@
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { PlanReply } from '../../../../protocol/tasks/task-views.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { PlanReply } from '#protocol/tasks/task-views.ts';
 import type { Scheduler } from '../../sdk/scheduler.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import { toLendingFields } from '../model/revocable.ts';

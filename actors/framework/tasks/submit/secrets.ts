@@ -2,14 +2,15 @@
  * Stores a request's secrets on the masters' disks. The task keeps only their names and the id of
  * the set.
  */
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
+
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   SECRET_NAMES_VARIABLE,
   SECRET_RECOGNISED_LENGTH,
-} from '../../../../protocol/tasks/spec/task-secrets.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
+} from '#protocol/tasks/spec/task-secrets.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { SealedPayload, SealedRequest } from '../model/submission.ts';
 import { sealPayload } from './payload.ts';
 

@@ -4,10 +4,10 @@
  * make the leader step down.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { findPlaceholders } from '../../../../protocol/tasks/arrays/array-values.ts';
-import type { TaskRequest } from '../../../../protocol/tasks/task-request.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { findPlaceholders } from '#protocol/tasks/arrays/array-values.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { listElementWise } from '../model/request.ts';
 import type { Submission } from '../model/submission.ts';
 

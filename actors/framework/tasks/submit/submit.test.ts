@@ -1,7 +1,7 @@
 /** Tests the limit on live tasks, and the equality of requests. */
 import { expect, test } from 'vitest';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { type SubmitInput, submitRequest } from '../../../../protocol/tasks/task-request.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
 import { deriveTaskId, hashRequest } from '../model/identity.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { type SubmitDeps, submitTask } from './submit.ts';

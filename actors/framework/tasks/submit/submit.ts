@@ -3,14 +3,11 @@
  * lifecycle.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import {
-  normalizeDependencies,
-  type TaskRequest,
-} from '../../../../protocol/tasks/task-request.ts';
-import type { BundledDeps } from '../../../client/system/bundled-framework.ts';
-import type { Clock, Random } from '../../../ports/actor.ts';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import type { Clock, Random } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { normalizeDependencies, type TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import { ArrayProgress } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';

@@ -2,11 +2,12 @@
  * Dispatches the HTTP requests of one leadership. As over NATS, responses wait until earlier writes
  * are committed.
  */
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { HttpReply, HttpResponse, HttpStream } from '../../../ports/actor.ts';
-import { textResponse } from '../../../shared/http/responses.ts';
-import type { RoutedRequest } from '../../../shared/http/routes.ts';
-import { handleOrReject } from '../../../shared/http/server.ts';
+
+import type { HttpReply, HttpResponse, HttpStream } from '#actors/ports/actor.ts';
+import { textResponse } from '#actors/shared/http/responses.ts';
+import type { RoutedRequest } from '#actors/shared/http/routes.ts';
+import { handleOrReject } from '#actors/shared/http/server.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { describeOrigin } from './core/authorization.ts';
 import type { LeaderContext, LeaderHandler, LeaderRoutes } from './core/context.ts';
 

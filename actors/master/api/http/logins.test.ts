@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { followedUsers } from '../../../client/testing/followed-users.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import { derivePassword } from '../../../shared/auth/user-password.ts';
+import { followedUsers } from '#actors/client/testing/followed-users.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { derivePassword } from '#actors/shared/auth/user-password.ts';
 import { MasterAuthenticator } from './logins.ts';
 
 const DIGEST = 'system:secret';

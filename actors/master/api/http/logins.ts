@@ -3,14 +3,14 @@
  * znodes.
  */
 
-import type { SecretSource } from '../../../../protocol/auth/keyring.ts';
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import type { CoordClient } from '../../../client/contract.ts';
-import { followUsers, type Users } from '../../../client/watches/known-users.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import { deriveLogins, hasPassword } from '../../../shared/auth/user-logins.ts';
-import { passwordSha256 } from '../../../shared/auth/user-password.ts';
-import type { HttpLogins } from '../../../shared/http/server.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import { followUsers, type Users } from '#actors/client/watches/known-users.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { deriveLogins, hasPassword } from '#actors/shared/auth/user-logins.ts';
+import { passwordSha256 } from '#actors/shared/auth/user-password.ts';
+import type { HttpLogins } from '#actors/shared/http/server.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 
 /**
  * How long a login waits for the first read of the users after startup. The connection limit bounds

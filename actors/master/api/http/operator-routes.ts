@@ -3,9 +3,9 @@
  * large responses.
  */
 
-import { requirePermission } from '../../../shared/auth/caller.ts';
-import { methodNotAllowed } from '../../../shared/http/responses.ts';
-import type { RoutedRequest } from '../../../shared/http/routes.ts';
+import { requirePermission } from '#actors/shared/auth/caller.ts';
+import { methodNotAllowed } from '#actors/shared/http/responses.ts';
+import type { RoutedRequest } from '#actors/shared/http/routes.ts';
 import type { AuditEvent } from '../../auth/audit-log.ts';
 import { runAudited } from './core/authorization.ts';
 import type { LeaderRoutes } from './core/context.ts';

@@ -4,9 +4,9 @@
  * subscription would lose it.
  */
 
-import { TurnBudget } from '../../../core/time-slicer.ts';
-import type { Clock } from '../../../ports/actor.ts';
-import type { RoutedRequest } from '../../../shared/http/routes.ts';
+import { TurnBudget } from '#actors/core/time-slicer.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { RoutedRequest } from '#actors/shared/http/routes.ts';
 
 /**
  * Longer than a master's session timeout: by then the master leads again or knows that it does not.

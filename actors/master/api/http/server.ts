@@ -3,22 +3,22 @@
  * where necessary.
  */
 
-import { assessHealth, type Problem } from '../../../../protocol/cluster/health.ts';
-import { createSubjects } from '../../../../protocol/nats/subjects.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import type { CoordClient, LeaderWatch } from '../../../client/contract.ts';
-import { watchLeader } from '../../../client/recipes/election.ts';
-import type { Http, HttpReply, HttpResponse } from '../../../ports/actor.ts';
-import { CoordStatusCollector } from '../../../shared/coord-status.ts';
-import { redirectTo, textResponse } from '../../../shared/http/responses.ts';
-import type { Route, RoutedRequest } from '../../../shared/http/routes.ts';
+import type { CoordClient, LeaderWatch } from '#actors/client/contract.ts';
+import { watchLeader } from '#actors/client/recipes/election.ts';
+import type { Http, HttpReply, HttpResponse } from '#actors/ports/actor.ts';
+import { CoordStatusCollector } from '#actors/shared/coord-status.ts';
+import { redirectTo, textResponse } from '#actors/shared/http/responses.ts';
+import type { Route, RoutedRequest } from '#actors/shared/http/routes.ts';
 import {
   type HttpSettings,
   isFromLoopback,
   isLoopback,
   serveHttp,
-} from '../../../shared/http/server.ts';
-import type { MetricFamily } from '../../../shared/prometheus.ts';
+} from '#actors/shared/http/server.ts';
+import type { MetricFamily } from '#actors/shared/prometheus.ts';
+import { assessHealth, type Problem } from '#protocol/cluster/health.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { decodeMasterAddress, type MasterAddress } from '../../config/master-info.ts';
 import type { LeaderRoutes, MasterContext } from './core/context.ts';
 import { prometheusDiscovery } from './endpoints/prometheus-discovery.ts';

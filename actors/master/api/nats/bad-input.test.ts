@@ -1,7 +1,7 @@
 /** Invalid requests get a clear error and change nothing. */
 import { expect, test } from 'vitest';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { deriveTaskId } from '../../../framework/tasks/model/identity.ts';
+import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { SmallCluster } from '../../testing/small-cluster.ts';
 
 const cluster = new SmallCluster();

@@ -3,13 +3,13 @@
  * leadership.
  */
 import { expect, test } from 'vitest';
-import { decode } from '../../../../protocol/core/codec.ts';
-import type { Epoch } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Clock, Delivery, Endpoint, Transport } from '../../../ports/actor.ts';
-import type { Respond } from '../../../shared/scheduler/handlers.ts';
-import { silentLog } from '../../../testing/silent-log.ts';
-import { createSubscription } from '../../../testing/subscription.ts';
+import type { Clock, Delivery, Endpoint, Transport } from '#actors/ports/actor.ts';
+import type { Respond } from '#actors/shared/scheduler/handlers.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import { createSubscription } from '#actors/testing/subscription.ts';
+import { decode } from '#protocol/core/codec.ts';
+import type { Epoch } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { forLocalAlone } from '../../testing/local-caller.ts';
 import { NatsDispatcher } from './dispatcher.ts';
 

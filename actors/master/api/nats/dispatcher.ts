@@ -7,34 +7,24 @@
  * Task requests arrive through submissions/ instead, which keeps them across a failover.
  */
 
-import { LOCAL_USER, parseOrigin, unescapeToken } from '../../../../protocol/auth/owners.ts';
-import {
-  decode,
-  detectFormat,
-  encode,
-  type PayloadFormat,
-} from '../../../../protocol/core/codec.ts';
-import { auditFrequent } from '../../../../protocol/core/endpoint.ts';
-import { type ErrorBody, MesozooError } from '../../../../protocol/core/errors.ts';
-import type { Epoch } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { rejectReservedKeys } from '../../../../protocol/core/reserved-keys.ts';
-import { type MasterEndpoint, masterEndpointList } from '../../../../protocol/nats/endpoints.ts';
-import {
-  createSubjects,
-  isInbox,
-  queues,
-  type ServiceName,
-} from '../../../../protocol/nats/subjects.ts';
-import type { TaskState } from '../../../../protocol/tasks/task-states.ts';
-import type { Clock, Delivery, Logger, Subscription, Transport } from '../../../ports/actor.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
+import type { Clock, Delivery, Logger, Subscription, Transport } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
 import type {
   DeferredHandler,
   EndpointHandlers,
   Handler,
   RawRequest,
-} from '../../../shared/scheduler/handlers.ts';
+} from '#actors/shared/scheduler/handlers.ts';
+import { LOCAL_USER, parseOrigin, unescapeToken } from '#protocol/auth/owners.ts';
+import { decode, detectFormat, encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import { auditFrequent } from '#protocol/core/endpoint.ts';
+import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import type { Epoch } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { rejectReservedKeys } from '#protocol/core/reserved-keys.ts';
+import { type MasterEndpoint, masterEndpointList } from '#protocol/nats/endpoints.ts';
+import { createSubjects, isInbox, queues, type ServiceName } from '#protocol/nats/subjects.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import { HeldRequests } from './held-requests.ts';

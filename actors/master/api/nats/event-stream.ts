@@ -2,9 +2,10 @@
  * The event stream of a framework that subscribed over NATS. Events are published to the
  * framework's inbox once all earlier writes are committed.
  */
-import { encode, type PayloadFormat } from '../../../../protocol/core/codec.ts';
-import type { FrameworkEvent } from '../../../../protocol/frameworks/framework-events.ts';
-import type { Clock, Logger, Subscription, Transport } from '../../../ports/actor.ts';
+
+import type { Clock, Logger, Subscription, Transport } from '#actors/ports/actor.ts';
+import { encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
 import { type EventStream, HEARTBEAT_SECONDS } from '../../model/event-stream.ts';
 
 /** A framework that answers no heartbeat for this long is disconnected. */

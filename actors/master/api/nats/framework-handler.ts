@@ -3,12 +3,12 @@
  * to the kernel.
  */
 
-import { getInboxPrefix, LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { FrameworkCall } from '../../../../protocol/frameworks/framework-api.ts';
-import { createSubjects, isInbox } from '../../../../protocol/nats/subjects.ts';
-import type { Caller } from '../../../shared/auth/caller.ts';
-import type { EndpointHandlers, Respond } from '../../../shared/scheduler/handlers.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import type { EndpointHandlers, Respond } from '#actors/shared/scheduler/handlers.ts';
+import { getInboxPrefix, LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FrameworkCall } from '#protocol/frameworks/framework-api.ts';
+import { createSubjects, isInbox } from '#protocol/nats/subjects.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import type { EventStream } from '../../model/event-stream.ts';
 import type { Framework } from '../../model/framework.ts';

@@ -1,7 +1,8 @@
 /** Maps every endpoint of protocol/nats/endpoints.ts to its handler. */
-import type { ClusterState, Metrics } from '../../../../protocol/cluster/cluster-api.ts';
-import type { BundledFramework } from '../../../client/system/bundled-framework.ts';
-import type { EndpointHandlers } from '../../../shared/scheduler/handlers.ts';
+
+import type { BundledFramework } from '#actors/client/system/bundled-framework.ts';
+import type { EndpointHandlers } from '#actors/shared/scheduler/handlers.ts';
+import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import { preview } from '../../operators/preview.ts';
 import { listTaskStats } from '../../relay/stats.ts';

@@ -1,7 +1,7 @@
 /** Requests that arrive together are spread over several turns, over NATS and over HTTP. */
 import { expect, test } from 'vitest';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { PendingRequestQueue } from '../http/pending-requests.ts';
 import { HeldRequests } from './held-requests.ts';
 

@@ -7,9 +7,10 @@
  * queue group. They then fail as indefinite, and only after a delay, so that the error does not
  * overtake that leader's reply.
  */
-import { limits } from '../../../../protocol/core/limits.ts';
-import { TurnBudget } from '../../../core/time-slicer.ts';
-import type { Clock, Timer } from '../../../ports/actor.ts';
+
+import { TurnBudget } from '#actors/core/time-slicer.ts';
+import type { Clock, Timer } from '#actors/ports/actor.ts';
+import { limits } from '#protocol/core/limits.ts';
 
 export interface HeldRequest {
   readonly bytes: number;

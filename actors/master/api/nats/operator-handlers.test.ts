@@ -1,12 +1,12 @@
 /** The role and policy endpoints, tested through the dispatcher with encoded requests. */
 
 import { expect, test } from 'vitest';
-import { policyRequests, roleRequests } from '../../../../protocol/cluster/role-api.ts';
-import { decode, pack } from '../../../../protocol/core/codec.ts';
-import type { Epoch } from '../../../../protocol/core/ids.ts';
-import type { Clock, Delivery, Endpoint, Transport } from '../../../ports/actor.ts';
-import { silentLog } from '../../../testing/silent-log.ts';
-import { createSubscription } from '../../../testing/subscription.ts';
+import type { Clock, Delivery, Endpoint, Transport } from '#actors/ports/actor.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
+import { createSubscription } from '#actors/testing/subscription.ts';
+import { policyRequests, roleRequests } from '#protocol/cluster/role-api.ts';
+import { decode, pack } from '#protocol/core/codec.ts';
+import type { Epoch } from '#protocol/core/ids.ts';
 import { Operators } from '../../operators/operators.ts';
 import { FakeTree } from '../../operators/testing/fake-tree.ts';
 import { createAgent, SmallMaster } from '../../scheduling/allocator/testing/small-master.ts';

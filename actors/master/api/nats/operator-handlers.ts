@@ -1,10 +1,10 @@
 /** Handlers for the endpoints that manage roles, the policy, agents, volumes and users. */
 
-import { policyNames, type RoleReplies } from '../../../../protocol/cluster/role-api.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { UserShare } from '../../../../protocol/resources/user-share.ts';
-import type { BundledFramework } from '../../../client/system/bundled-framework.ts';
-import type { EndpointHandlers, EndpointsIn } from '../../../shared/scheduler/handlers.ts';
+import type { BundledFramework } from '#actors/client/system/bundled-framework.ts';
+import type { EndpointHandlers, EndpointsIn } from '#actors/shared/scheduler/handlers.ts';
+import { policyNames, type RoleReplies } from '#protocol/cluster/role-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { UserShare } from '#protocol/resources/user-share.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { AgentController } from '../../operators/agent-controller.ts';

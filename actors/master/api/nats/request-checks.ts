@@ -1,11 +1,12 @@
 /** What the dispatcher decodes and checks before it runs the handler of a request. */
-import { decode } from '../../../../protocol/core/codec.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { toValidationError } from '../../../../protocol/core/validation.ts';
-import type { MasterEndpoint } from '../../../../protocol/nats/endpoints.ts';
-import type { Delivery } from '../../../ports/actor.ts';
-import { type Caller, requirePermission } from '../../../shared/auth/caller.ts';
+
+import type { Delivery } from '#actors/ports/actor.ts';
+import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
+import type { MasterEndpoint } from '#protocol/nats/endpoints.ts';
 
 /** `Nats-Msg-Id` is the idempotency key of a task request that has none in its body. */
 export function addMessageId(input: Record<string, unknown>, { messageId }: Delivery) {

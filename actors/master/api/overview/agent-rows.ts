@@ -1,7 +1,7 @@
 /** Summary rows of all agents, for searching, counting and the overview chart. */
 import type { z } from 'zod';
-import type { AgentState } from '../../../../protocol/cluster/agent-api.ts';
-import { sumLending } from '../../../../protocol/cluster/lending.ts';
+import type { AgentState } from '#protocol/cluster/agent-api.ts';
+import { sumLending } from '#protocol/cluster/lending.ts';
 import type {
   AgentCounts,
   AgentRow,
@@ -9,11 +9,11 @@ import type {
   OverviewReplies,
   overviewRequests,
   ResourceSummary,
-} from '../../../../protocol/cluster/overview-api.ts';
-import { agentStates } from '../../../../protocol/cluster/overview-api.ts';
-import type { Amounts } from '../../../../protocol/cluster/role-api.ts';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
+} from '#protocol/cluster/overview-api.ts';
+import { agentStates } from '#protocol/cluster/overview-api.ts';
+import type { Amounts } from '#protocol/cluster/role-api.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   add,
   fromAmounts,
@@ -21,7 +21,7 @@ import {
   type Tally,
   toAmounts,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 
 type Search = z.output<typeof overviewRequests.search>;

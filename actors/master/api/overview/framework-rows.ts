@@ -8,10 +8,10 @@ import type {
   FrameworkRow,
   OverviewReplies,
   overviewRequests,
-} from '../../../../protocol/cluster/overview-api.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { FrameworkId } from '../../../../protocol/core/ids.ts';
-import { add, tally, toAmounts, toQuantities } from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/cluster/overview-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { add, tally, toAmounts, toQuantities } from '#protocol/resources/quantities.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import type { Framework } from '../../model/framework.ts';
 import { getLaunchTaskId } from '../../relay/stats.ts';

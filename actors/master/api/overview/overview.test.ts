@@ -1,8 +1,8 @@
 /** The cluster overview and role previews, on a master with a virtual clock. */
 import { describe, expect, test } from 'vitest';
-import type { Overview, OverviewReplies } from '../../../../protocol/cluster/overview-api.ts';
-import type { RoleReplies } from '../../../../protocol/cluster/role-api.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
+import type { Overview, OverviewReplies } from '#protocol/cluster/overview-api.ts';
+import type { RoleReplies } from '#protocol/cluster/role-api.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { SmallCluster } from '../../testing/small-cluster.ts';
 import { withFramework } from '../../testing/with-framework.ts';
 

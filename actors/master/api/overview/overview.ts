@@ -1,7 +1,8 @@
 /** Builds the reply to `cluster.overview`; see protocol/cluster/overview-api.ts. */
-import type { Overview } from '../../../../protocol/cluster/overview-api.ts';
-import { toAmounts, toQuantities } from '../../../../protocol/resources/quantities.ts';
-import type { BundledFramework } from '../../../client/system/bundled-framework.ts';
+
+import type { BundledFramework } from '#actors/client/system/bundled-framework.ts';
+import type { Overview } from '#protocol/cluster/overview-api.ts';
+import { toAmounts, toQuantities } from '#protocol/resources/quantities.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import { type AgentRowCache, buildColumns, countByState, sumResources } from './agent-rows.ts';
 import { buildFrameworkRow } from './framework-rows.ts';

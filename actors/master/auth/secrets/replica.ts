@@ -4,6 +4,7 @@
  * lacks from the others (anti-entropy).
  */
 
+import type { Ports, SaveCallback, Storage } from '#actors/ports/actor.ts';
 import {
   createMessageReader,
   flag,
@@ -12,13 +13,12 @@ import {
   matching,
   numberIn,
   text,
-} from '../../../../protocol/core/checks.ts';
-import { pack, unpack } from '../../../../protocol/core/codec.ts';
-import { assertMessageFormat, formatVersions } from '../../../../protocol/core/formats.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { createSubjects } from '../../../../protocol/nats/subjects.ts';
-import { secretsIdPattern } from '../../../../protocol/tasks/spec/task-secrets.ts';
-import type { Ports, SaveCallback, Storage } from '../../../ports/actor.ts';
+} from '#protocol/core/checks.ts';
+import { pack, unpack } from '#protocol/core/codec.ts';
+import { assertMessageFormat, formatVersions } from '#protocol/core/formats.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { secretsIdPattern } from '#protocol/tasks/spec/task-secrets.ts';
 
 export interface SecretSet {
   readonly id: string;

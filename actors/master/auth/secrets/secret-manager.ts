@@ -3,15 +3,15 @@
  * refers to it, and deletes it after its last use.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { TaskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import type { CoordClient } from '../../../client/contract.ts';
-import type { SecretStorage, SecretsInUse } from '../../../client/system/bundled-framework.ts';
-import { RetentionClock } from '../../../core/retention-clock.ts';
-import type { Clock, Logger, Random, Timer } from '../../../ports/actor.ts';
-import type { Seal } from '../../../shared/auth/seal.ts';
+import type { CoordClient } from '#actors/client/contract.ts';
+import type { SecretStorage, SecretsInUse } from '#actors/client/system/bundled-framework.ts';
+import { RetentionClock } from '#actors/core/retention-clock.ts';
+import type { Clock, Logger, Random, Timer } from '#actors/ports/actor.ts';
+import type { Seal } from '#actors/shared/auth/seal.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { SecretReplica, SecretSet } from './replica.ts';
 
 export interface SecretManagerDeps {

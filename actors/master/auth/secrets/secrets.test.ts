@@ -3,13 +3,13 @@
  * values do not leak.
  */
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { encode } from '../../../../protocol/core/codec.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { TaskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
-import type { Operation } from '../../../framework/sdk/scheduler.ts';
-import { deriveHostSecret, Seal } from '../../../shared/auth/seal.ts';
-import { EndToEndCluster } from '../../../testing/end-to-end-cluster.ts';
-import { FakeStorage } from '../../../testing/fake-storage.ts';
+import type { Operation } from '#actors/framework/sdk/scheduler.ts';
+import { deriveHostSecret, Seal } from '#actors/shared/auth/seal.ts';
+import { EndToEndCluster } from '#actors/testing/end-to-end-cluster.ts';
+import { FakeStorage } from '#actors/testing/fake-storage.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { FakeAgent } from '../../testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from '../../testing/small-cluster.ts';
 

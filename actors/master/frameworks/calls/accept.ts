@@ -3,9 +3,9 @@
  * remaining resources.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { Operation } from '../../../../protocol/frameworks/operation-api.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Operation } from '#protocol/frameworks/operation-api.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { OfferSettings } from '../../config/options.ts';
 import type { Acceptance, MalformedOperation, ReservationOperation } from '../../model/calls.ts';

@@ -1,19 +1,16 @@
 /** Dispatches the calls of subscribed frameworks. */
 
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { RequestId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type {
-  FrameworkCall,
-  ResourcesRequest,
-} from '../../../../protocol/frameworks/framework-api.ts';
-import { fromMesos } from '../../../../protocol/resources/mesos-resources.ts';
-import { DEFAULT_ROLE, normalizeRole } from '../../../../protocol/resources/role-names.ts';
-import { getPolicyGraceMs } from '../../../../protocol/tasks/spec/task-info.ts';
-import type { LendingFields } from '../../../client/system/launch-host.ts';
-import { requirePermission, requirePriority } from '../../../shared/auth/caller.ts';
-import type { Respond } from '../../../shared/scheduler/handlers.ts';
+import type { LendingFields } from '#actors/client/system/launch-host.ts';
+import { requirePermission, requirePriority } from '#actors/shared/auth/caller.ts';
+import type { Respond } from '#actors/shared/scheduler/handlers.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { FrameworkCall, ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import { DEFAULT_ROLE, normalizeRole } from '#protocol/resources/role-names.ts';
+import { getPolicyGraceMs } from '#protocol/tasks/spec/task-info.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { ExecutorManager } from '../../launches/executors.ts';
 import type { LaunchLifecycle } from '../../launches/lifecycle.ts';

@@ -3,9 +3,9 @@
  * TaskInfo.
  */
 
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import { type ExecutorInfo, executorInfo } from '../../../../protocol/frameworks/executor-api.ts';
-import type { TaskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { type ExecutorInfo, executorInfo } from '#protocol/frameworks/executor-api.ts';
+import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { Launch } from '../../model/launch.ts';
 import type { Offer } from '../../model/offer.ts';
 import { type Rejection, rejectAsInvalid } from './rejections.ts';

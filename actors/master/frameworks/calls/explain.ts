@@ -1,8 +1,8 @@
 /** Handles EXPLAIN: reports why a request is pending, or why a launched task makes no progress. */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { RequestId } from '../../../../protocol/core/ids.ts';
-import type { CallReplies, FrameworkCall } from '../../../../protocol/frameworks/framework-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
+import type { CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
 import type { Framework } from '../../model/framework.ts';
 import { qualifyRequestId } from '../../model/framework.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';

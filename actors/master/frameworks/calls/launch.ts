@@ -3,14 +3,14 @@
  * starts the new launches.
  */
 
-import type { AttemptId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import { type TaskInfo, taskInfo } from '../../../../protocol/frameworks/framework-api.ts';
-import { fromMesos, omitRevocable } from '../../../../protocol/resources/mesos-resources.ts';
-import { contains, NOTHING, type Resources } from '../../../../protocol/resources/resources.ts';
-import { getImage } from '../../../../protocol/tasks/spec/container-info.ts';
-import { validateLimits } from '../../../../protocol/tasks/spec/task-limits.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { type TaskInfo, taskInfo } from '#protocol/frameworks/framework-api.ts';
+import { fromMesos, omitRevocable } from '#protocol/resources/mesos-resources.ts';
+import { contains, NOTHING, type Resources } from '#protocol/resources/resources.ts';
+import { getImage } from '#protocol/tasks/spec/container-info.ts';
+import { validateLimits } from '#protocol/tasks/spec/task-limits.ts';
 import type { LaunchLifecycle } from '../../launches/lifecycle.ts';
 import type { Framework } from '../../model/framework.ts';
 import { createAttemptId, encodeLaunch, type Launch } from '../../model/launch.ts';

@@ -4,10 +4,10 @@
  * inbox, and its messages are rejected without being decoded.
  */
 
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import type { FrameworkId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Framework } from '../../model/framework.ts';
 import type { FrameworkStore } from '../../state/framework-store.ts';
 

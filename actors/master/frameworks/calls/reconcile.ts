@@ -3,11 +3,11 @@
  * are not acknowledged.
  */
 
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
-import type { Steps } from '../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { CommitSlicer } from '../../../core/commit-slicer.ts';
-import type { Clock } from '../../../ports/actor.ts';
+import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { buildMesosStatus } from '../../launches/status-sender.ts';
 import type { Cause } from '../../model/causes.ts';
 import type { Framework } from '../../model/framework.ts';

@@ -1,6 +1,6 @@
 /** Status updates for tasks that the master rejects instead of launching. */
-import type { TaskStatus } from '../../../../protocol/frameworks/framework-events.ts';
-import type { TaskReason, TaskState } from '../../../../protocol/tasks/task-states.ts';
+import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
 import type { Cause } from '../../model/causes.ts';
 import type { Framework } from '../../model/framework.ts';
 

@@ -4,9 +4,9 @@
  * reserved disk and a persistent volume.
  */
 
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Operation } from '../../../../protocol/frameworks/operation-api.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Operation } from '#protocol/frameworks/operation-api.ts';
 import {
   getReservation,
   type MesosResource,
@@ -16,7 +16,7 @@ import {
   reservationKey,
   splitByReservation,
   toMesos,
-} from '../../../../protocol/resources/mesos-resources.ts';
+} from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
@@ -24,9 +24,9 @@ import {
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../../protocol/resources/role-names.ts';
-import { taskInfo } from '../../../../protocol/tasks/spec/task-info.ts';
+} from '#protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import { taskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { MalformedOperation, ReservationOperation } from '../../model/calls.ts';
 import type { Cause } from '../../model/causes.ts';

@@ -6,13 +6,13 @@ import {
   fromMesos,
   getReservation,
   type MesosResource,
-} from '../../../../protocol/resources/mesos-resources.ts';
+} from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
   intersectResources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import type { Launch } from '../../model/launch.ts';
 import { findUnreserved, type Offer, setRevocableCpus } from '../../model/offer.ts';
 import type { OfferManager } from '../../offers/offer-manager.ts';

@@ -3,9 +3,9 @@
  * from.
  */
 
-import { parentPath } from '../../../../protocol/znodes/paths.ts';
-import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
-import type { RecordReader } from '../../../client/tree-reader.ts';
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import type { RecordReader } from '#actors/client/tree-reader.ts';
+import { parentPath } from '#protocol/znodes/paths.ts';
 
 export class FakeTree {
   readonly nodes = new Map<string, string>([['/mesozoo', '']]);

@@ -9,9 +9,9 @@
  * go before all of this (instance-scheduler.ts).
  */
 
-import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
-import { omitGroup } from '../../../../protocol/resources/constraints.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import { omitGroup } from '#protocol/resources/constraints.ts';
 import { BackfillReservations } from '../backfill/reservations.ts';
 import { RunTimePredictor } from '../backfill/run-times.ts';
 import type { FairShare } from '../fair-share/fair-share.ts';

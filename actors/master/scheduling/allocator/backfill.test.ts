@@ -1,6 +1,6 @@
 /** Backfill: which requests may overtake one that waits for resources. */
 import { describe, expect, test } from 'vitest';
-import type { RequestId } from '../../../../protocol/core/ids.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
 import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
 
 function withLargeOnes(isStrict: boolean) {

@@ -2,9 +2,9 @@
  * The allocator's backfill (decision 63): decides which pending requests get a reservation, starts
  * them as soon as they fit, and fills the time until then with requests that end before it.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { AgentId, RequestId } from '../../../../protocol/core/ids.ts';
-import { inUnits } from '../../../../protocol/resources/quantities.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AgentId, RequestId } from '#protocol/core/ids.ts';
+import { inUnits } from '#protocol/resources/quantities.ts';
 import { AgeTracker } from '../backfill/aging.ts';
 import { UNKNOWN_TIME } from '../backfill/plan.ts';
 import { type BackfillReservations, outranks, RESERVATIONS_MAX } from '../backfill/reservations.ts';

@@ -2,8 +2,8 @@
  * An equivalence class, as in Borg: requests with identical demands share one search for agents.
  */
 
-import { canRunAs } from '../../../../protocol/auth/accounts.ts';
-import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
+import { canRunAs } from '#protocol/auth/accounts.ts';
+import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import {
   countFitting,
   dominantShare,
@@ -11,7 +11,7 @@ import {
   type Quantities,
   times,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import {
   contains,
   fits,
@@ -19,8 +19,8 @@ import {
   type ResourceRequest,
   type Resources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
-import type { Gang } from '../../../../protocol/tasks/task-request.ts';
+} from '#protocol/resources/resources.ts';
+import type { Gang } from '#protocol/tasks/task-request.ts';
 import { type Demand, getFreeFraction } from '../backfill/plan.ts';
 import type { QuotaUse } from '../ledger/instance-allocations.ts';
 import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';

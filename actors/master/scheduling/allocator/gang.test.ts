@@ -1,7 +1,7 @@
 /** Gang scheduling in the allocator. */
 import { describe, expect, it } from 'vitest';
-import type { RequestId } from '../../../../protocol/core/ids.ts';
-import type { Gang } from '../../../../protocol/tasks/task-request.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
+import type { Gang } from '#protocol/tasks/task-request.ts';
 import { type PolicyName, policyNames } from '../policies/contract.ts';
 import { createAgent, createRequest, getPlacedAgent, SmallMaster } from './testing/small-master.ts';
 

@@ -9,7 +9,7 @@ import {
   subtract,
   type Tally,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import { sumQuotaUse } from '../ledger/instance-allocations.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';

@@ -5,9 +5,9 @@
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { AgentId, FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
-import type { Constraint } from '../../../../protocol/resources/constraints.ts';
-import { fits, type Resources } from '../../../../protocol/resources/resources.ts';
+import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import { fits, type Resources } from '#protocol/resources/resources.ts';
 import type { Allocation, OpenAgent } from '../ledger/ledger.ts';
 import { Constraints, getAttribute } from '../placement/constraints.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';

@@ -2,20 +2,15 @@
  * The equivalence class of requests for service instances. Such a request lacks only what its place
  * (placement/places.ts) does not own yet, and never waits for another instance to end.
  */
-import type { AgentId } from '../../../../protocol/core/ids.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import {
   countFitting,
   inUnits,
   type Quantities,
   subtract,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
-import {
-  fits,
-  NOTHING,
-  type Resources,
-  subtractResources,
-} from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/quantities.ts';
+import { fits, NOTHING, type Resources, subtractResources } from '#protocol/resources/resources.ts';
 import { subtractOrNothing } from '../ledger/allocation.ts';
 import { type QuotaUse, sumQuotaUse, sumResources } from '../ledger/instance-allocations.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';

@@ -1,6 +1,6 @@
 /** The places of instances against offer-based frameworks and backfill. See also services/places.test.ts. */
 import { expect, test } from 'vitest';
-import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
+import { fromAmounts } from '#protocol/resources/quantities.ts';
 import { DEFAULT_SETTINGS } from '../roles/role.ts';
 import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
 

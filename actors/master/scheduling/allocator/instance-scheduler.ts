@@ -2,16 +2,17 @@
  * Serves the requests of service instances, before the policy serves any other (decision 90). A
  * request is either for a task, or for the room that a place keeps for its next task.
  */
-import type { RequestId } from '../../../../protocol/core/ids.ts';
+
+import type { Obstacle, PlaceListener, Room } from '#actors/client/system/service-host.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
 import {
   contains,
   countPorts,
   isNothing,
   NOTHING,
   type Resources,
-} from '../../../../protocol/resources/resources.ts';
-import type { Obstacle, PlaceListener, Room } from '../../../client/system/service-host.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+} from '#protocol/resources/resources.ts';
 import type { BackfillReservations } from '../backfill/reservations.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { getServiceName, type Place, type Places } from '../placement/places.ts';

@@ -3,13 +3,9 @@
  * request for all free resources of an agent.
  */
 
-import type { FrameworkId } from '../../../../protocol/core/ids.ts';
-import { type Quantities, toAmounts } from '../../../../protocol/resources/quantities.ts';
-import {
-  isNothing,
-  type Resources,
-  scalarNames,
-} from '../../../../protocol/resources/resources.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { type Quantities, toAmounts } from '#protocol/resources/quantities.ts';
+import { isNothing, type Resources, scalarNames } from '#protocol/resources/resources.ts';
 import type { BackfillReservations } from '../backfill/reservations.ts';
 import { toFilterResources } from '../ledger/by-reservation.ts';
 import type { Ledger, ResourcePool } from '../ledger/ledger.ts';

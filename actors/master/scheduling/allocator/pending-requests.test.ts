@@ -1,7 +1,7 @@
 /** No request starves, and no agent is held idle for a request that could not use it. */
 import { describe, expect, test } from 'vitest';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { fromAmounts } from '#protocol/resources/quantities.ts';
 import { policyNames } from '../policies/contract.ts';
 import { DEFAULT_SETTINGS } from '../roles/role.ts';
 import { createAgent, createRequest, getPlacedAgent, SmallMaster } from './testing/small-master.ts';

@@ -2,8 +2,8 @@
  * The allocator's pending requests, indexed by queue (framework and role), by group and by
  * equivalence class.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import type { Places } from '../placement/places.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Policy } from '../policies/contract.ts';

@@ -2,7 +2,7 @@
  * The equivalence class of promotions (decision 108): requests of revocable attempts for exactly the
  * resources in which they already run.
  */
-import { contains, type Resources } from '../../../../protocol/resources/resources.ts';
+import { contains, type Resources } from '#protocol/resources/resources.ts';
 import type { Ledger, ResourcePool } from '../ledger/ledger.ts';
 import type { Loan } from '../ledger/loans.ts';
 import type { PendingRequest } from '../placement/request.ts';

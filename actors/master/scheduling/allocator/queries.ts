@@ -2,7 +2,7 @@
  * Questions about the allocator's pending requests, for `explain`, forecasts, metrics and
  * preemption. None of them changes what the allocator will place.
  */
-import type { RequestId } from '../../../../protocol/core/ids.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
 import type { BackfillReservations } from '../backfill/reservations.ts';
 import type { ResourcePool } from '../ledger/ledger.ts';
 import { byPriority, type Policy } from '../policies/contract.ts';

@@ -1,6 +1,6 @@
 /** The order of pending requests across queues, and the queue position of one, for `explain`. */
 
-import { Heap } from '../../../shared/heap.ts';
+import { Heap } from '#actors/shared/heap.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import { byPriority, isBefore, isLess, type Policy, type Queued } from '../policies/contract.ts';
 import type { QueueEntry, RequestGroup, RequestQueue } from './request-queue.ts';

@@ -2,7 +2,7 @@
  * Enforces the quotas of roles and of the users in them, and explains which quota blocks a request.
  */
 
-import { add, findExceeded, inUnits, times } from '../../../../protocol/resources/quantities.ts';
+import { add, findExceeded, inUnits, times } from '#protocol/resources/quantities.ts';
 import { type QuotaUse, sumQuotaUse } from '../ledger/instance-allocations.ts';
 import type { Allocation, Ledger } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';

@@ -4,7 +4,7 @@
  * request needs to be examined. user-queues.ts orders the groups.
  */
 
-import { Heap } from '../../../shared/heap.ts';
+import { Heap } from '#actors/shared/heap.ts';
 import type { IndexedHeap } from '../fair-share/indexed-heap.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Policy, Queued } from '../policies/contract.ts';

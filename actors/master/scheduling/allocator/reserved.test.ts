@@ -1,7 +1,7 @@
 /** Which roles can use the reserved resources of an agent. */
 import { expect, it } from 'vitest';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import { NOTHING } from '../../../../protocol/resources/resources.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
 
 const a1 = 'a1' as AgentId;

@@ -1,5 +1,5 @@
 /** The rounds of an allocation: serves the queues in the policy's order, and records each placement. */
-import { assert } from '../../../../protocol/core/errors.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { BackfillReservations } from '../backfill/reservations.ts';
 import type { Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';

@@ -1,6 +1,6 @@
 /** The work of one allocation does not grow with the number of distinct requests. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { constraints } from '../../../../protocol/resources/constraints.ts';
+import { constraints } from '#protocol/resources/constraints.ts';
 import { EquivalenceClass } from './equivalence-class.ts';
 import { createAgent, createRequest, SmallMaster } from './testing/small-master.ts';
 

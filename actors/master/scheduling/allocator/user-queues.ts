@@ -4,7 +4,7 @@
  * policy gives it: that of the request that would be next without fair share, its *turn*.
  */
 
-import { Heap } from '../../../shared/heap.ts';
+import { Heap } from '#actors/shared/heap.ts';
 import type { FairShare } from '../fair-share/fair-share.ts';
 import { IndexedHeap } from '../fair-share/indexed-heap.ts';
 import type { UserUsage } from '../fair-share/user-usage.ts';

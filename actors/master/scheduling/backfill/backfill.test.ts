@@ -1,6 +1,6 @@
 /** Backfill by resources, time limits and predictions, on the allocator in virtual time. */
 import { describe, expect, test } from 'vitest';
-import type { AgentId, RequestId } from '../../../../protocol/core/ids.ts';
+import type { AgentId, RequestId } from '#protocol/core/ids.ts';
 import {
   createAgent,
   createRequest,

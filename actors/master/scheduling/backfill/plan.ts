@@ -11,8 +11,8 @@ import {
   type Tally,
   times,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
-import type { Gang } from '../../../../protocol/tasks/task-request.ts';
+} from '#protocol/resources/quantities.ts';
+import type { Gang } from '#protocol/tasks/task-request.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
 
 /** What backfill needs to know about a request. Its equivalence class implements this. */

@@ -9,8 +9,10 @@
  * The reservation of a service's instance withholds all that it needs, from tasks of any length. Tasks
  * usually end before their time limits, and the instance must start then.
  */
-import type { AgentId } from '../../../../protocol/core/ids.ts';
-import { inUnits, type Quantities } from '../../../../protocol/resources/quantities.ts';
+
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { inUnits, type Quantities } from '#protocol/resources/quantities.ts';
 import {
   countPorts,
   getAmount,
@@ -19,8 +21,7 @@ import {
   type Resources,
   subtractResources,
   takeRequested,
-} from '../../../../protocol/resources/resources.ts';
-import type { InjectedBugs } from '../../../core/injected-bugs.ts';
+} from '#protocol/resources/resources.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates } from '../placement/search.ts';

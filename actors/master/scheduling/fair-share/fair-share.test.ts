@@ -1,9 +1,9 @@
 /** Fair share between the users of a role, through the allocator in virtual time. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
-import { toQuantities } from '../../../../protocol/resources/quantities.ts';
-import { NOTHING } from '../../../../protocol/resources/resources.ts';
+import type { FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import { toQuantities } from '#protocol/resources/quantities.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import { type PolicyName, policyNames } from '../policies/contract.ts';

@@ -2,9 +2,9 @@
  * Fair share between the users of a role (decision 64): tracks what each user holds and has used.
  * The ledger reports every change, and allocator/user-queues.ts orders the users by their load.
  */
-import { DEFAULT_HALF_LIFE_SECONDS } from '../../../../protocol/cluster/role-api.ts';
-import type { FullQuantities, Quantities } from '../../../../protocol/resources/quantities.ts';
-import type { UserShare } from '../../../../protocol/resources/user-share.ts';
+import { DEFAULT_HALF_LIFE_SECONDS } from '#protocol/cluster/role-api.ts';
+import type { FullQuantities, Quantities } from '#protocol/resources/quantities.ts';
+import type { UserShare } from '#protocol/resources/user-share.ts';
 import type { Roles } from '../roles/roles.ts';
 import { decayUsage, type LoadObserver, type UsageContext, UserUsage } from './user-usage.ts';
 

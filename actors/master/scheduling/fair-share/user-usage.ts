@@ -3,7 +3,7 @@ import {
   dominantShare,
   type FullQuantities,
   type Quantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 
 /** A user's load counts half after waiting for this fraction of the half-life. */
 const AGE_HALF_LIVES = 0.25;

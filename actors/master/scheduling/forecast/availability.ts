@@ -6,7 +6,7 @@ import {
   subtract,
   type Tally,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import { UNKNOWN_TIME } from '../backfill/plan.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
 

@@ -3,9 +3,10 @@
  * reservation first and the others in the policy's current order, each at the first time at which
  * it fits. The allocator never reads the forecast, so it is computed only when somebody asks.
  */
-import type { RequestId } from '../../../../protocol/core/ids.ts';
-import { type Quantities, times, toQuantities } from '../../../../protocol/resources/quantities.ts';
-import { Heap } from '../../../shared/heap.ts';
+
+import { Heap } from '#actors/shared/heap.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
+import { type Quantities, times, toQuantities } from '#protocol/resources/quantities.ts';
 import type { Allocator } from '../allocator/allocator.ts';
 import type { EquivalenceClass } from '../allocator/equivalence-class.ts';
 import type { QueueEntry } from '../allocator/request-queue.ts';

@@ -1,23 +1,23 @@
 /** The ledger's records: the resource pools of agents, and the allocations in them. */
 
-import type { Account as UnixAccount } from '../../../../protocol/auth/accounts.ts';
-import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
-import { limits } from '../../../../protocol/core/limits.ts';
-import type { Reservation } from '../../../../protocol/resources/mesos-resources.ts';
+import type { Account as UnixAccount } from '#protocol/auth/accounts.ts';
+import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Reservation } from '#protocol/resources/mesos-resources.ts';
 import {
   change,
   type FullQuantities,
   isNothing,
   tally,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import {
   contains,
   isNegative,
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import type { Account } from '../roles/role.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** Splits resources by reservation: the ledger accounts for each reservation on an agent separately. */
-import type { AgentId } from '../../../../protocol/core/ids.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import {
   fromMesos,
   getReservation,
@@ -7,8 +7,8 @@ import {
   type Reservation,
   reservationKey,
   splitByReservation,
-} from '../../../../protocol/resources/mesos-resources.ts';
-import { isNothing, type Resources } from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/mesos-resources.ts';
+import { isNothing, type Resources } from '#protocol/resources/resources.ts';
 import type { Allocation, Ledger, ResourceConsumer } from './ledger.ts';
 
 const UNRESERVED_KEY = '';

@@ -5,9 +5,9 @@
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
-import { fromAmounts, toAmounts } from '../../../../protocol/resources/quantities.ts';
-import { countPorts, NOTHING, type Resources } from '../../../../protocol/resources/resources.ts';
+import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
+import { fromAmounts, toAmounts } from '#protocol/resources/quantities.ts';
+import { countPorts, NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import { DEFAULT_SETTINGS } from '../roles/role.ts';
 import { Roles } from '../roles/roles.ts';
 import { type Allocation, Ledger, type ResourcePool } from './ledger.ts';

@@ -2,8 +2,8 @@
  * The allocations of service instances. Unlike batch work they do not end by themselves, so nothing
  * may be planned on their release.
  */
-import { add, type Quantities, tally } from '../../../../protocol/resources/quantities.ts';
-import { addResources, NOTHING, type Resources } from '../../../../protocol/resources/resources.ts';
+import { add, type Quantities, tally } from '#protocol/resources/quantities.ts';
+import { addResources, NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import type { Role } from '../roles/role.ts';
 import type { Allocation, MutableAllocation, ResourcePool } from './allocation.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
-import { NOTHING, type Resources } from '../../../../protocol/resources/resources.ts';
+import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
+import { NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import { Roles } from '../roles/roles.ts';
 import { Ledger } from './ledger.ts';
 

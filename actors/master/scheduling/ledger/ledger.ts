@@ -6,10 +6,10 @@
  * Allocations on a disconnected agent remain until their tasks end, and still count against their
  * framework.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
-import type { Reservation } from '../../../../protocol/resources/mesos-resources.ts';
-import { type Quantities, toQuantities } from '../../../../protocol/resources/quantities.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
+import type { Reservation } from '#protocol/resources/mesos-resources.ts';
+import { type Quantities, toQuantities } from '#protocol/resources/quantities.ts';
 import {
   addResources,
   contains,
@@ -17,7 +17,7 @@ import {
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import { FairShare } from '../fair-share/fair-share.ts';
 import type { Account, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';

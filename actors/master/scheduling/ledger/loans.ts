@@ -3,21 +3,21 @@
  * are allocated to others but unused, and other resources that are free. No pool, role total or fair
  * share counts a loan, so the allocator decides as if there were none.
  */
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import {
   add,
   type FullQuantities,
   type Quantities,
   subtract,
   type Tally,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import {
   addResources,
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import type { Account, Role } from '../roles/role.ts';
 import type { ResourcePool } from './allocation.ts';
 

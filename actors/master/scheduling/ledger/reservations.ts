@@ -3,7 +3,9 @@
  * agent has one znode, so converting reserved disk to a volume and back is atomic.
  */
 import { z } from 'zod';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import type { RecordReader } from '#actors/client/tree-reader.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import {
   mesosResources,
   type Reservation,
@@ -11,19 +13,17 @@ import {
   reservationKey,
   splitByReservation,
   toMesos,
-} from '../../../../protocol/resources/mesos-resources.ts';
+} from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   isNothing,
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
-import { DEFAULT_ROLE } from '../../../../protocol/resources/role-names.ts';
-import type { AclEntry } from '../../../../protocol/znodes/operations.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
-import type { WriteGroup } from '../../../client/system/bundled-framework.ts';
-import type { RecordReader } from '../../../client/tree-reader.ts';
+} from '#protocol/resources/resources.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { ZnodeRecords } from '../../persistence/znode-records.ts';
 
 const volume = z.object({

@@ -1,12 +1,12 @@
 /** The pools into which the ledger divides each agent's resources: one unreserved, and one per reservation. */
-import { assert } from '../../../../protocol/core/errors.ts';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
+import { assert } from '#protocol/core/errors.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import {
   type Reservation,
   type Reserved,
   reservationKey,
-} from '../../../../protocol/resources/mesos-resources.ts';
-import { toQuantities } from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/mesos-resources.ts';
+import { toQuantities } from '#protocol/resources/quantities.ts';
 import {
   addResources,
   contains,
@@ -14,7 +14,7 @@ import {
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import type { Roles } from '../roles/roles.ts';
 import {
   type Allocation,

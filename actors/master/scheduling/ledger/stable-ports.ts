@@ -3,6 +3,8 @@
  * allocated while their instance is stopped: no offer contains them, and a task gets them only if
  * the agent has no others.
  */
+
+import type { PortClaim } from '#actors/client/system/service-host.ts';
 import {
   contains,
   intersectResources,
@@ -13,8 +15,7 @@ import {
   type Resources,
   subtractResources,
   takeRequested,
-} from '../../../../protocol/resources/resources.ts';
-import type { PortClaim } from '../../../client/system/service-host.ts';
+} from '#protocol/resources/resources.ts';
 import type { ResourcePool } from './allocation.ts';
 
 const PORT_MAX = 65_535;

@@ -1,6 +1,6 @@
 /** Totals of the ledger's allocations by role, by user and by task kind. */
 
-import { omitGroup } from '../../../../protocol/resources/constraints.ts';
+import { omitGroup } from '#protocol/resources/constraints.ts';
 import {
   add,
   isNothing,
@@ -8,7 +8,7 @@ import {
   subtract,
   type Tally,
   tally,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { FairShare } from '../fair-share/fair-share.ts';
 import type { Role } from '../roles/role.ts';
 import type { Allocation, ResourcePool } from './allocation.ts';

@@ -1,5 +1,5 @@
 /** Explains why a waiting request gets no loan, or that it could get one. */
-import { countPorts, getAmount } from '../../../../protocol/resources/resources.ts';
+import { countPorts, getAmount } from '#protocol/resources/resources.ts';
 import type { QueueEntry } from '../allocator/request-queue.ts';
 import type { Ledger, ResourcePool } from '../ledger/ledger.ts';
 import type { LendingPass, Obstacle } from './lending-pass.ts';

@@ -1,6 +1,6 @@
 /** The lending pass does a bounded amount of work in a large cluster. */
 import { expect, test } from 'vitest';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import { LendingPass } from './lending-pass.ts';
 

@@ -2,8 +2,10 @@
  * The lending pass (decision 108). After the allocator has placed all that fits, it gives loans to the
  * waiting requests that have opted in.
  */
-import { REVOCABLE_IMAGES_ATTRIBUTE } from '../../../../protocol/agents/revocation.ts';
-import type { AgentId } from '../../../../protocol/core/ids.ts';
+
+import { Heap } from '#actors/shared/heap.ts';
+import { REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import {
   fits,
   intersectResources,
@@ -13,8 +15,7 @@ import {
   type ResourceRequest,
   type Resources,
   takeRequested,
-} from '../../../../protocol/resources/resources.ts';
-import { Heap } from '../../../shared/heap.ts';
+} from '#protocol/resources/resources.ts';
 import type { Allocator } from '../allocator/allocator.ts';
 import { isServedBefore } from '../allocator/queue-position.ts';
 import type { QueueEntry, RequestGroup } from '../allocator/request-queue.ts';

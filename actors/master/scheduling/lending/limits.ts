@@ -5,7 +5,7 @@ import {
   type Quantities,
   subtract,
   type Tally,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { Allocation, Ledger } from '../ledger/ledger.ts';
 import type { Loan } from '../ledger/loans.ts';
 import type { Role } from '../roles/role.ts';

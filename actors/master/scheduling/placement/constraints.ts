@@ -1,9 +1,5 @@
 /** Evaluates a request's placement constraints against an agent, regardless of free resources. */
-import {
-  type Constraint,
-  compileMatcher,
-  EVERYWHERE,
-} from '../../../../protocol/resources/constraints.ts';
+import { type Constraint, compileMatcher, EVERYWHERE } from '#protocol/resources/constraints.ts';
 import type { OpenAgent, ResourcePool } from '../ledger/ledger.ts';
 import type { Spread } from '../ledger/totals.ts';
 

@@ -1,6 +1,6 @@
 /** Gang placement: finds agents for all ranks of a request at once. */
-import { EVERYWHERE } from '../../../../protocol/resources/constraints.ts';
-import type { Gang } from '../../../../protocol/tasks/task-request.ts';
+import { EVERYWHERE } from '#protocol/resources/constraints.ts';
+import type { Gang } from '#protocol/tasks/task-request.ts';
 import type { ResourcePool } from '../ledger/ledger.ts';
 import { type Constraints, countNear } from './constraints.ts';
 

@@ -2,7 +2,7 @@
  * The minimum that an agent must have free to be offered to offer-based frameworks: Mesos'
  * `--min_allocatable_resources`.
  */
-import { getAmount, type Resources } from '../../../../protocol/resources/resources.ts';
+import { getAmount, type Resources } from '#protocol/resources/resources.ts';
 
 /** Alternatives: resources are allocatable if they contain all amounts of one entry. */
 export type MinAllocatable = readonly Readonly<Record<string, number>>[];

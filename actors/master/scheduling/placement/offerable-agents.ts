@@ -3,7 +3,7 @@
  * cursor, and sees an agent again when that gains free resources. Full agents are unlinked for all
  * cursors at once, so 1,000 frameworks do not each scan 10,000 full agents.
  */
-import type { Resources } from '../../../../protocol/resources/resources.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import type { ResourcePool } from '../ledger/ledger.ts';
 
 /** A list node. The last node is an empty sentinel, which the next appended agent fills. */

@@ -9,7 +9,7 @@ import {
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import { sumResources } from '../ledger/instance-allocations.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import type { InstanceRequest } from './request.ts';

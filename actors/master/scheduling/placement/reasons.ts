@@ -1,8 +1,8 @@
 /** Explains why a request does not fit on an agent, and by how much. */
 
-import { canRunAs } from '../../../../protocol/auth/accounts.ts';
-import { EVERYWHERE, type Requirement } from '../../../../protocol/resources/constraints.ts';
-import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
+import { canRunAs } from '#protocol/auth/accounts.ts';
+import { EVERYWHERE, type Requirement } from '#protocol/resources/constraints.ts';
+import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import {
   addResources,
   countPorts,
@@ -10,7 +10,7 @@ import {
   listCustomNames,
   type Resources,
   scalarNames,
-} from '../../../../protocol/resources/resources.ts';
+} from '#protocol/resources/resources.ts';
 import { sumResources } from '../ledger/instance-allocations.ts';
 import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
 import { omitFromSpread } from '../ledger/totals.ts';

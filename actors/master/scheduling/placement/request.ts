@@ -1,11 +1,11 @@
 /** The allocator's input (requests and offer-based frameworks) and output (placements). */
 
-import { LOCAL_USER } from '../../../../protocol/auth/owners.ts';
-import type { AgentId, FrameworkId, RequestId } from '../../../../protocol/core/ids.ts';
-import type { Constraint } from '../../../../protocol/resources/constraints.ts';
-import type { RequestedResources } from '../../../../protocol/resources/defaults.ts';
-import type { Resources } from '../../../../protocol/resources/resources.ts';
-import type { Gang } from '../../../../protocol/tasks/task-request.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { RequestedResources } from '#protocol/resources/defaults.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
+import type { Gang } from '#protocol/tasks/task-request.ts';
 import type { Allocation } from '../ledger/ledger.ts';
 import type { Loan } from '../ledger/loans.ts';
 

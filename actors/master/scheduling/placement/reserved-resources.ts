@@ -3,7 +3,7 @@
  * resources.
  */
 
-import { DEFAULT_ROLE } from '../../../../protocol/resources/role-names.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { ResourcePool } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';
 

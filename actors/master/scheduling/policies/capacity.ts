@@ -9,7 +9,7 @@ import {
   maxRatio,
   type Quantities,
   type Tally,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { AllocationTotal, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 import { byPriority, type Policy, type PolicyDeps, roundShare } from './contract.ts';

@@ -2,7 +2,7 @@
  * The interface of scheduling policies. A policy only decides who is served next: placement chooses
  * the agent, and the ledger does the accounting. Every policy must pass testing/conformance.ts.
  */
-import { type PolicyName, policyNames } from '../../../../protocol/cluster/role-api.ts';
+import { type PolicyName, policyNames } from '#protocol/cluster/role-api.ts';
 import type { Account, AllocationTotal, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 

@@ -3,7 +3,7 @@
  * first. As in Mesos' allocator, it is applied at each level of the role tree and then among the
  * frameworks of a role. Ties go to the one with fewer allocations so far, and then by name.
  */
-import { dominantShare, type Quantities } from '../../../../protocol/resources/quantities.ts';
+import { dominantShare, type Quantities } from '#protocol/resources/quantities.ts';
 import type { AllocationTotal, Quota, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 import { byPriority, type Policy, type PolicyDeps, roundShare } from './contract.ts';

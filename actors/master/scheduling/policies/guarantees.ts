@@ -4,7 +4,7 @@ import {
   findExceeded,
   isNothing,
   type Quantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 import { computeFraction, getComparedPart, getGuaranteedPart } from './capacity.ts';

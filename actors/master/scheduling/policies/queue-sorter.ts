@@ -4,7 +4,7 @@
  * placement changes only the ranks on the path to the root.
  */
 
-import { Heap } from '../../../shared/heap.ts';
+import { Heap } from '#actors/shared/heap.ts';
 import type { Account, AllocationTotal, Role } from '../roles/role.ts';
 import { isLess, type Policy, type Queued, type Rank } from './contract.ts';
 

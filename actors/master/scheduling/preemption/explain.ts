@@ -1,5 +1,5 @@
 /** Explains what a role's guarantee does for a request that waits for resources. */
-import { toQuantities } from '../../../../protocol/resources/quantities.ts';
+import { toQuantities } from '#protocol/resources/quantities.ts';
 import type { Ledger } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import { getGuaranteedPart } from '../policies/capacity.ts';

@@ -4,9 +4,9 @@
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { RequestId } from '../../../../protocol/core/ids.ts';
-import { fromAmounts, subtract, toQuantities } from '../../../../protocol/resources/quantities.ts';
-import { fits } from '../../../../protocol/resources/resources.ts';
+import type { RequestId } from '#protocol/core/ids.ts';
+import { fromAmounts, subtract, toQuantities } from '#protocol/resources/quantities.ts';
+import { fits } from '#protocol/resources/resources.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';

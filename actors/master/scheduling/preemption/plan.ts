@@ -8,7 +8,7 @@
  * Instances of services are victims only if batch work does not suffice in either way.
  */
 
-import { resolveDefaults } from '../../../../protocol/resources/defaults.ts';
+import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import {
   add,
   dominantShare,
@@ -18,7 +18,7 @@ import {
   type Tally,
   times,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';
 import type { PendingRequest } from '../placement/request.ts';

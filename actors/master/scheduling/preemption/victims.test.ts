@@ -1,8 +1,8 @@
 /** Selection of preemption victims, and that the pending request then really runs. */
 import { describe, expect, test } from 'vitest';
-import type { AgentId, FrameworkId } from '../../../../protocol/core/ids.ts';
-import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
-import { NOTHING } from '../../../../protocol/resources/resources.ts';
+import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
+import { fromAmounts } from '#protocol/resources/quantities.ts';
+import { NOTHING } from '#protocol/resources/resources.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import type { Allocation } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';

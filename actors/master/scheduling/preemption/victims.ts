@@ -15,7 +15,7 @@ import {
   subtract,
   type Tally,
   toQuantities,
-} from '../../../../protocol/resources/quantities.ts';
+} from '#protocol/resources/quantities.ts';
 import type { Allocation, Ledger } from '../ledger/ledger.ts';
 import { isLess, type PolicyName } from '../policies/contract.ts';
 import { guaranteesByPolicy } from '../policies/guarantees.ts';

@@ -3,14 +3,9 @@
  * ledger updates the totals.
  */
 
-import type { FrameworkId } from '../../../../protocol/core/ids.ts';
-import {
-  change,
-  type FullQuantities,
-  isNothing,
-  tally,
-} from '../../../../protocol/resources/quantities.ts';
-import type { Quota } from '../../../../protocol/resources/role-quota.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { change, type FullQuantities, isNothing, tally } from '#protocol/resources/quantities.ts';
+import type { Quota } from '#protocol/resources/role-quota.ts';
 import type { UserLimit } from './user-limit.ts';
 
 export type { Quota };

@@ -7,8 +7,8 @@ import {
   subtract,
   type Tally,
   tally,
-} from '../../../../protocol/resources/quantities.ts';
-import { DEFAULT_ROLE, validateRoleName } from '../../../../protocol/resources/role-names.ts';
+} from '#protocol/resources/quantities.ts';
+import { DEFAULT_ROLE, validateRoleName } from '#protocol/resources/role-names.ts';
 import {
   type AllocationTotal,
   DEFAULT_SETTINGS,

@@ -1,6 +1,6 @@
 /** How a role is divided among its users. simulation/play/ compares such cases with YARN. */
 import { expect, test } from 'vitest';
-import { fromAmounts } from '../../../../protocol/resources/quantities.ts';
+import { fromAmounts } from '#protocol/resources/quantities.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import { DEFAULT_SETTINGS } from './role.ts';
 

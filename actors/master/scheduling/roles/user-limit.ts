@@ -2,7 +2,7 @@
  * Per-user limits within a role, computed as in YARN's CapacityScheduler
  * (UsersManager.computeUserLimit, `user-limit-factor` and `minimum-user-limit-percent`).
  */
-import type { Quantities, Tally } from '../../../../protocol/resources/quantities.ts';
+import type { Quantities, Tally } from '#protocol/resources/quantities.ts';
 import type { Role } from './role.ts';
 import type { Roles } from './roles.ts';
 

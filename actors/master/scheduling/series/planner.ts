@@ -3,7 +3,7 @@
  * slice for that user's next tasks of the same size, which the agent runs one after another. Quotas
  * and fair share see one allocation, and the policy chooses again when the slice has ended.
  */
-import { limits } from '../../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { BackfillReservations, Reservation } from '../backfill/reservations.ts';
 import { attemptsPerAgentMax } from '../ledger/ledger.ts';
 import type { PendingRequest, Placement } from '../placement/request.ts';

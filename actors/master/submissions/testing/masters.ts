@@ -1,7 +1,7 @@
 /** Test fixture: masters without agents, and a client that publishes task requests. */
 import { expect } from 'vitest';
-import { encode } from '../../../../protocol/core/codec.ts';
-import { treePaths } from '../../../../protocol/znodes/paths.ts';
+import { encode } from '#protocol/core/codec.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { type RunningMaster, SmallCluster } from '../../testing/small-cluster.ts';
 
 export const task = (name: string, more: object = {}) =>

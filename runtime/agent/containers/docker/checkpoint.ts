@@ -8,8 +8,8 @@
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { ContainerIdentity } from '../../../../actors/ports/containers.ts';
-import type { ProcessEnd } from '../../../../actors/ports/processes.ts';
+import type { ContainerIdentity } from '#actors/ports/containers.ts';
+import type { ProcessEnd } from '#actors/ports/processes.ts';
 import {
   anyNumber,
   anyText,
@@ -21,9 +21,9 @@ import {
   parseChecked,
   record,
   union,
-} from '../../../../protocol/core/checks.ts';
-import { replaceFileSync } from '../../../storage/blocking-files.ts';
-import { makeTraversable } from '../../../storage/traversable.ts';
+} from '#protocol/core/checks.ts';
+import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
+import { makeTraversable } from '#runtime/storage/traversable.ts';
 import type { CreatedContainer } from '../launch/prepared.ts';
 import { objectId, parseErrorMessage } from './engine.ts';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { silentLog as log } from '../../../../actors/testing/silent-log.ts';
+import { silentLog as log } from '#actors/testing/silent-log.ts';
 import { ContainerCheckpoint } from './checkpoint.ts';
 import { Container } from './container.ts';
 import { Engine } from './engine.ts';

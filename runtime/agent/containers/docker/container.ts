@@ -6,16 +6,16 @@
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Logger } from '../../../../actors/ports/actor.ts';
-import type { ProcessEnd, ProcessUsage, StopTarget } from '../../../../actors/ports/processes.ts';
-import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
-import { flag, optional, record } from '../../../../protocol/core/checks.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import type { ProcessEnd, ProcessUsage, StopTarget } from '#actors/ports/processes.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import { flag, optional, record } from '#protocol/core/checks.ts';
 import {
   isInStep,
   type SignalTarget,
   type TaskSignal,
   taskSignals,
-} from '../../../../protocol/tasks/spec/signals.ts';
+} from '#protocol/tasks/spec/signals.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import { type ProcessStat, readEnvironment, readKernelUnits, sumUsage } from '../../linux/proc.ts';
 import { getSignalName, sendSignal } from '../../linux/signals.ts';

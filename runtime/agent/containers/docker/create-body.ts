@@ -1,8 +1,8 @@
 /** Translates a launch into the body of Docker's `POST /containers/create`. */
 import { existsSync } from 'node:fs';
 import { basename, isAbsolute, resolve } from 'node:path';
-import type { EngineVolume, ImageSpec, Mount } from '../../../../actors/ports/containers.ts';
-import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
+import type { EngineVolume, ImageSpec, Mount } from '#actors/ports/containers.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { computeOomAdjustment } from '../../cgroups/oom-score.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import type { User } from '../../host/users.ts';

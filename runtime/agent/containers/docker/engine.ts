@@ -14,8 +14,8 @@ import {
   matching,
   record,
   requireValid,
-} from '../../../../protocol/core/checks.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
+} from '#protocol/core/checks.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 /** An engine that creates fifty containers at once can take half a minute to respond. */
 const IDLE_TIMEOUT_MS = 120_000;

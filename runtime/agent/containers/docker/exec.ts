@@ -3,11 +3,11 @@
 import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ExecExit, ExecHandlers, ExecProcess } from '../../../../actors/ports/exec.ts';
-import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
-import type { TerminalSize } from '../../../../protocol/agents/attachment.ts';
-import { anyNumber, nullish, record } from '../../../../protocol/core/checks.ts';
-import type { TaskSignal } from '../../../../protocol/tasks/spec/signals.ts';
+import type { ExecExit, ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
+import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import { anyNumber, nullish, record } from '#protocol/core/checks.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { sendSignal } from '../../linux/signals.ts';
 import { type Engine, objectId } from './engine.ts';
 import { findProcsFile, readMembers } from './members.ts';

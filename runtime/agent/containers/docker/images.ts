@@ -4,16 +4,9 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { ImageSpec } from '../../../../actors/ports/containers.ts';
-import {
-  anyText,
-  type Checked,
-  list,
-  nullish,
-  optional,
-  record,
-} from '../../../../protocol/core/checks.ts';
-import { getHomeDirectory } from '../../../auth/current-account.ts';
+import type { ImageSpec } from '#actors/ports/containers.ts';
+import { anyText, type Checked, list, nullish, optional, record } from '#protocol/core/checks.ts';
+import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import { type Engine, EngineError } from './engine.ts';
 
 /** The key under which `docker login` stores Docker Hub credentials. */

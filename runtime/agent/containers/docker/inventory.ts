@@ -3,8 +3,8 @@
  * before the agent was killed, or left over while the engine was unavailable.
  */
 import { randomBytes } from 'node:crypto';
-import type { Logger } from '../../../../actors/ports/actor.ts';
-import { anyText, list, nullish, record } from '../../../../protocol/core/checks.ts';
+import type { Logger } from '#actors/ports/actor.ts';
+import { anyText, list, nullish, record } from '#protocol/core/checks.ts';
 import { type Engine, encodeFilters, objectId } from './engine.ts';
 
 const RETRY_MS = 5_000;

@@ -6,7 +6,7 @@ import {
   type DockerParameters,
   getParameterValues,
   type ParameterKey,
-} from '../../../../protocol/tasks/spec/docker-parameters.ts';
+} from '#protocol/tasks/spec/docker-parameters.ts';
 
 /** These networks support neither aliases nor static addresses. */
 const BUILT_IN_NETWORKS = ['host', 'none', 'bridge', 'default'];

@@ -3,8 +3,8 @@
  * the agent's own account could call the engine directly, and count as operators. Any other account
  * may mount only its own paths and those that operators have listed.
  */
-import type { ImageSpec } from '../../../../actors/ports/containers.ts';
-import type { ParameterKey } from '../../../../protocol/tasks/spec/docker-parameters.ts';
+import type { ImageSpec } from '#actors/ports/containers.ts';
+import type { ParameterKey } from '#protocol/tasks/spec/docker-parameters.ts';
 import type { FoundMount } from '../launch/mounts.ts';
 
 /**

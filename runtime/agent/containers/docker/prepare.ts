@@ -4,10 +4,10 @@
  */
 
 import { join } from 'node:path';
-import type { ImageSpec } from '../../../../actors/ports/containers.ts';
-import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { quoteShellWord } from '../../../../protocol/core/shell-quote.ts';
+import type { ImageSpec } from '#actors/ports/containers.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { findProgram } from '../../linux/programs.ts';
 import { wrapWithUser } from '../launch/mounts.ts';
 import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';

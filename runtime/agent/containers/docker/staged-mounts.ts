@@ -6,7 +6,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { isAbsolute, join, resolve } from 'node:path';
-import type { Mount } from '../../../../actors/ports/containers.ts';
+import type { Mount } from '#actors/ports/containers.ts';
 import { findProgram } from '../../linux/programs.ts';
 import { getKernelNumbers } from '../../wrapper/kernel-numbers.ts';
 import { runProgram } from '../../wrapper/launcher.ts';

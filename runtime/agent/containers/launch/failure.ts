@@ -1,6 +1,6 @@
 /** Gives the failed launch of a container its reason. */
-import type { ContainerSpec } from '../../../../actors/ports/containers.ts';
-import type { LaunchFailure, LaunchSpec } from '../../../../actors/ports/processes.ts';
+import type { ContainerSpec } from '#actors/ports/containers.ts';
+import type { LaunchFailure, LaunchSpec } from '#actors/ports/processes.ts';
 
 /** Docker's minimum memory limit. */
 const MEM_MIB_MIN = 6;

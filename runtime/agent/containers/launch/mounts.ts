@@ -1,9 +1,9 @@
 /** Resolves the host paths that a container mounts, with the permissions of the task's account. */
 
 import { isAbsolute, resolve } from 'node:path';
-import type { Mount } from '../../../../actors/ports/containers.ts';
-import { MesozooError } from '../../../../protocol/core/errors.ts';
-import { quoteShellWord } from '../../../../protocol/core/shell-quote.ts';
+import type { Mount } from '#actors/ports/containers.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import type { User } from '../../host/users.ts';
 import { findProgram } from '../../linux/programs.ts';
 import { runProgram } from '../../wrapper/launcher.ts';

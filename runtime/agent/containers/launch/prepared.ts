@@ -2,8 +2,8 @@
  * The input and output of docker/prepare.ts and bubblewrap.ts, which each turn a container launch
  * into the launch of an ordinary process.
  */
-import type { ContainerIdentity } from '../../../../actors/ports/containers.ts';
-import type { LaunchSpec } from '../../../../actors/ports/processes.ts';
+import type { ContainerIdentity } from '#actors/ports/containers.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
 import type { User } from '../../host/users.ts';
 import type { FoundMount } from './mounts.ts';
 

@@ -1,5 +1,5 @@
 /** Test data: process trees, and what they print after their stop signal. */
-import type { TaskSignal } from '../../../../protocol/tasks/spec/signals.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 
 /**
  * A server with one worker, which has no handler and finishes its job after the server's signal.

@@ -3,8 +3,8 @@
  * killed.
  */
 
-import type { ProcessIdentity } from '../../../../actors/ports/processes.ts';
-import { silentLog } from '../../../../actors/testing/silent-log.ts';
+import type { ProcessIdentity } from '#actors/ports/processes.ts';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import { CgroupManager } from '../../cgroups/cgroup-manager.ts';
 import { LinuxProcesses } from '../processes.ts';
 

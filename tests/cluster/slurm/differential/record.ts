@@ -5,7 +5,7 @@
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startRealSlurm } from '../../../support/slurm/real-slurm.ts';
+import { startRealSlurm } from '#tests/support/slurm/real-slurm.ts';
 import { readCases, writeEntries } from './cases.ts';
 import { FIRST_JOB_ID, NODE, runCase, type System } from './run-case.ts';
 

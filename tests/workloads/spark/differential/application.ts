@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
-import { pause } from '../../../cluster/harness.ts';
+import { pause } from '#tests/cluster/harness.ts';
 import { JAVA_OPTIONS } from '../driver.ts';
 import type { Environment, Manager } from './managers.ts';
 

@@ -1,7 +1,7 @@
 /** The example programs that ship with pyspark, and what they need to run. */
 import { globSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ensureVirtualenv } from '../../../support/python.ts';
+import { ensureVirtualenv } from '#tests/support/python.ts';
 
 /** An example belongs to the group of its top directory. Those without one are in `core`. */
 export const settingsByGroup = {

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
-import { requestJson, startCluster } from '../../../cluster/harness.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { requestJson, startCluster } from '#tests/cluster/harness.ts';
 import { JAVA_OPTIONS, launcher } from '../driver.ts';
 import { startStandalone } from './standalone.ts';
 

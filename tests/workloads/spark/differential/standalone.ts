@@ -1,8 +1,8 @@
 /** Runs Spark's own cluster manager on loopback: a master and one worker. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { registerInterruptCleanup } from '../../../cluster/interrupt-cleanup.ts';
-import { reservePort } from '../../../support/nats-server.ts';
+import { registerInterruptCleanup } from '#tests/cluster/interrupt-cleanup.ts';
+import { reservePort } from '#tests/support/nats-server.ts';
 
 /** Resolves when the worker has registered. */
 export async function startStandalone(env: NodeJS.ProcessEnv, cores: number, directory: string) {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parsePrometheus } from '../../../../../tests/support/prometheus.ts';
+import { parsePrometheus } from '#tests/support/prometheus.ts';
 import { leadingReport, recordedReport } from '../testing/report.ts';
 import { adminCommandNames, adminReset, runAdminCommand } from './commands.ts';
 import { type HttpEndpoints, handleHttp } from './http.ts';

@@ -3,12 +3,12 @@
  * Prometheus. As in ZooKeeper's AdminServer and PrometheusMetricsProvider they are read-only,
  * except that `crst` and `srst` reset counters.
  */
-import type { HttpRequest, HttpResponse } from '../../../../ports/actor.ts';
+import type { HttpRequest, HttpResponse } from '#actors/ports/actor.ts';
 import {
   formatPrometheus,
   type MetricFamily,
   PROMETHEUS_CONTENT_TYPE,
-} from '../../../../shared/prometheus.ts';
+} from '#actors/shared/prometheus.ts';
 import type { ServerReport } from '../stats/report.ts';
 import type { TextPieces } from '../stats/text-output.ts';
 import {

@@ -2,11 +2,7 @@
  * The Prometheus metrics: the numeric values of `mntr` under the same names, plus the process
  * metrics.
  */
-import {
-  formatPrometheus,
-  type MetricFamily,
-  toMetricFamily,
-} from '../../../../shared/prometheus.ts';
+import { formatPrometheus, type MetricFamily, toMetricFamily } from '#actors/shared/prometheus.ts';
 import { type MonitorValue, monitorValues } from '../four-letter-words/monitor.ts';
 import type { ServerReport, SummaryReport } from '../stats/report.ts';
 

@@ -3,7 +3,7 @@
  * identity. The `security.auth_to_local` rules, which ZooKeeper shares with Hadoop, produce a short
  * name. Host and realm are then appended again unless the settings remove them.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { KerberosSettings } from './settings.ts';
 
 /** Returns the short name, or undefined if the rule does not apply. */

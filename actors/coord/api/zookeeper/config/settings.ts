@@ -2,7 +2,7 @@
  * Settings of the ZooKeeper gateway. Each field names the zoo.cfg key that sets it (see
  * zoo-cfg.ts). As in ZooKeeper, a limit of 0 means unlimited.
  */
-import { limits } from '../../../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { type FourLetterWord, fourLetterWords } from '../four-letter-words/names.ts';
 import type { NameRules } from './kerberos-name.ts';
 

@@ -1,5 +1,5 @@
 /** Parses the authentication settings in zoo.cfg. */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { defaultRules, type NameRules, parseNameRules } from './kerberos-name.ts';
 import {
   digestAlgorithms,

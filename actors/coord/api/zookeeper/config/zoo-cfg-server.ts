@@ -1,5 +1,5 @@
 /** A parsed `server.N=host:port:port[:role][;[address:]clientPort]` line of zoo.cfg. */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Property } from './properties.ts';
 
 export interface ZooCfgServer {

@@ -1,5 +1,5 @@
 /** The supported zoo.cfg keys, and typed access to their values. */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Property } from './properties.ts';
 
 export const supportedKeys = [

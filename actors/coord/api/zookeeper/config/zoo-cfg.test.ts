@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { limits } from '../../../../../protocol/core/limits.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { fourLetterWords } from '../four-letter-words/names.ts';
 import { defaultRules } from './kerberos-name.ts';
 import { parseProperties, redactSecrets } from './properties.ts';

@@ -1,8 +1,8 @@
 /**
  * Parses a zoo.cfg into gateway settings, and lists the keys that have no effect, with the reason.
  */
-import { limits } from '../../../../../protocol/core/limits.ts';
-import { TTL_MS_MAX } from '../../../../../protocol/znodes/operations.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { TTL_MS_MAX } from '#protocol/znodes/operations.ts';
 import { fourLetterWords, isFourLetterWord } from '../four-letter-words/names.ts';
 import { type Property, parseProperties } from './properties.ts';
 import {

@@ -1,7 +1,7 @@
 /** Authentication of a connection: by its address and certificate, and by `addauth`. */
 import { createHash } from 'node:crypto';
-import type { Identity } from '../../../../../protocol/znodes/operations.ts';
-import type { TcpConnection } from '../../../../ports/actor.ts';
+import type { TcpConnection } from '#actors/ports/actor.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
 import { digestIdentity, superIdentity } from '../../identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 

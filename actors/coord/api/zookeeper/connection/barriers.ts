@@ -1,6 +1,6 @@
 /** The requests that wait for the quorum, and block all later ones of their connection meanwhile. */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { Zxid } from '../../../../../protocol/core/ids.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
 import { ANONYMOUS } from '../../identities.ts';
 import { opcodes } from '../wire/opcodes.ts';
 import { isDefinite, readReconfig, writeConfiguration } from '../wire/reconfig.ts';

@@ -1,9 +1,9 @@
 /** The dependencies and callbacks of a client connection. */
 
-import type { SecretSource } from '../../../../../protocol/auth/keyring.ts';
-import type { InjectedBugs } from '../../../../core/injected-bugs.ts';
-import type { Clock, Logger, Random, TcpConnection } from '../../../../ports/actor.ts';
-import type { WatchTable } from '../../../znodes/model/contract.ts';
+import type { WatchTable } from '#actors/coord/znodes/model/contract.ts';
+import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
+import type { Clock, Logger, Random, TcpConnection } from '#actors/ports/actor.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { Quorum } from '../../quorum.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { SaslExchange } from '../sasl/exchange.ts';

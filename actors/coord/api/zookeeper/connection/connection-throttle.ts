@@ -4,7 +4,7 @@
  * bucket is empty (the BLUE algorithm). The drop probability rises each time the bucket is found
  * empty, so that the same clients do not always lose.
  */
-import type { Clock, Random } from '../../../../ports/actor.ts';
+import type { Clock, Random } from '#actors/ports/actor.ts';
 import type { ConnectionThrottleSettings } from '../config/settings.ts';
 
 export class ConnectionThrottle {

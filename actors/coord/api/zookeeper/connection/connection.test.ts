@@ -4,9 +4,9 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { SessionId } from '../../../../../protocol/core/ids.ts';
-import { ByteView } from '../../../codec/byte-view.ts';
+import { ByteView } from '#actors/coord/codec/byte-view.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
 import {
   connectRequest,
   createBody,

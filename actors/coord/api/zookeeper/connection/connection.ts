@@ -2,10 +2,11 @@
  * One TCP connection of a ZooKeeper client: framing, flow control, handshake and shutdown. Its
  * requests are ordered by request-queue.ts.
  */
-import { type ErrorCode, MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { SessionId } from '../../../../../protocol/core/ids.ts';
-import type { Identity } from '../../../../../protocol/znodes/operations.ts';
-import type { TcpHandlers } from '../../../../ports/actor.ts';
+
+import type { TcpHandlers } from '#actors/ports/actor.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
 import { ConnectionStatistics } from '../stats/connection-statistics.ts';
 import { encodeText } from '../stats/text-output.ts';
 import { FrameDecoder } from '../wire/framing.ts';

@@ -1,9 +1,9 @@
 /** The identities of a connection, from its address, its certificate, `auth` packets and SASL. */
 
-import { isRetired, type SecretSource } from '../../../../../protocol/auth/keyring.ts';
-import type { ErrorCode } from '../../../../../protocol/core/errors.ts';
-import type { Identity } from '../../../../../protocol/znodes/operations.ts';
-import type { Logger, TcpConnection } from '../../../../ports/actor.ts';
+import type { Logger, TcpConnection } from '#actors/ports/actor.ts';
+import { isRetired, type SecretSource } from '#protocol/auth/keyring.ts';
+import type { ErrorCode } from '#protocol/core/errors.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
 import { findSystemIdentity, superIdentity } from '../../identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { SaslExchange } from '../sasl/exchange.ts';

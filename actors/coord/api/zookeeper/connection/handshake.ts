@@ -3,13 +3,11 @@
  * coord without a quorum can give a read-only session to a client that accepts one. Such a session
  * is local to the coord and ends when the quorum is back.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { MemberId, SessionId, SessionIncarnation } from '../../../../../protocol/core/ids.ts';
-import type {
-  OperationResult,
-  SessionOperation,
-} from '../../../../../protocol/znodes/operations.ts';
-import type { Logger, Random } from '../../../../ports/actor.ts';
+
+import type { Logger, Random } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
+import type { OperationResult, SessionOperation } from '#protocol/znodes/operations.ts';
 import { ANONYMOUS } from '../../identities.ts';
 import type { Quorum } from '../../quorum.ts';
 import type { GatewaySettings } from '../config/settings.ts';

@@ -3,7 +3,7 @@
  * read index, the scheduler, or room for their replies.
  */
 import Denque from 'denque';
-import { costsUs } from '../../../znodes/model/steps.ts';
+import { costsUs } from '#actors/coord/znodes/model/steps.ts';
 import type { JuteReader } from '../wire/jute.ts';
 import { opcodes } from '../wire/opcodes.ts';
 import type { ClientConnection } from './connection.ts';

@@ -1,7 +1,8 @@
 /** A request in a connection's queue, and predicates on its opcode. */
-import { type ErrorCode, MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { OperationResult } from '../../../../../protocol/znodes/operations.ts';
-import { EMPTY_VIEW } from '../../../codec/byte-view.ts';
+
+import { EMPTY_VIEW } from '#actors/coord/codec/byte-view.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { OperationResult } from '#protocol/znodes/operations.ts';
 import { JuteReader } from '../wire/jute.ts';
 import { opcodes } from '../wire/opcodes.ts';
 import { isWrite } from '../wire/requests.ts';

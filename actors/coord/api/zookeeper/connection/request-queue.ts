@@ -6,10 +6,10 @@
  */
 
 import Denque from 'denque';
-import { assert, type ErrorCode, MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { Zxid } from '../../../../../protocol/core/ids.ts';
-import type { Identity, OperationResult } from '../../../../../protocol/znodes/operations.ts';
-import { costsUs, runAtOnce, type Steps } from '../../../znodes/model/steps.ts';
+import { costsUs, runAtOnce, type Steps } from '#actors/coord/znodes/model/steps.ts';
+import { assert, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
+import type { Identity, OperationResult } from '#protocol/znodes/operations.ts';
 import type { JuteReader, JuteWriter } from '../wire/jute.ts';
 import { answerLongRead, isLongRead } from '../wire/long-reads.ts';
 import { isTreeRead, opcodes } from '../wire/opcodes.ts';

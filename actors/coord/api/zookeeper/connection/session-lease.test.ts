@@ -1,9 +1,9 @@
 /** Output that renews a ZooKeeper client's trust in its session waits for the session lease. */
 import { expect, test } from 'vitest';
-import type { SessionId } from '../../../../../protocol/core/ids.ts';
-import { create, exists } from '../../../../../tests/zookeeper/wire/requests.ts';
-import { Cluster } from '../../../testing/cluster.ts';
-import { ZooKeeperClient } from '../../../testing/zookeeper-client.ts';
+import { Cluster } from '#actors/coord/testing/cluster.ts';
+import { ZooKeeperClient } from '#actors/coord/testing/zookeeper-client.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import { create, exists } from '#tests/zookeeper/wire/requests.ts';
 import { LockHolder } from '../testing/lock-holder.ts';
 
 const TIMEOUT_MS = 4000;

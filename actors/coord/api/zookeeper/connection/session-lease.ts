@@ -17,7 +17,7 @@
  * An idle client pings after a third of the timeout, so in a healthy cluster nothing waits and
  * nothing is closed.
  */
-import { localReplyWindowMs, zookeeperReadTimeoutMs } from '../../../../core/session-margins.ts';
+import { localReplyWindowMs, zookeeperReadTimeoutMs } from '#actors/core/session-margins.ts';
 
 export interface SessionLeaseOptions {
   readonly timeoutMs: number;

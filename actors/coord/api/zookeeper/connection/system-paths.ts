@@ -3,7 +3,7 @@
  * credentials. Their ACLs let everyone read, which is meant for clients that NATS has
  * authenticated; this port admits anyone.
  */
-import { treePaths } from '../../../../../protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 
 export type Access = 'read' | 'write';
 

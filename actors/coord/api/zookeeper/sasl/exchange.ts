@@ -1,9 +1,10 @@
 /**
  * The SASL exchange of one connection. Selects the mechanism and turns its outcome into identities.
  */
-import type { ErrorCode } from '../../../../../protocol/core/errors.ts';
-import type { Identity } from '../../../../../protocol/znodes/operations.ts';
-import type { Gss, Random } from '../../../../ports/actor.ts';
+
+import type { Gss, Random } from '#actors/ports/actor.ts';
+import type { ErrorCode } from '#protocol/core/errors.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
 import { mapPrincipal } from '../config/kerberos-name.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import { DigestMd5Server, SASL_PROTOCOL, SASL_REALM } from './digest-md5.ts';

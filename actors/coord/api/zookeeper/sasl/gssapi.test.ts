@@ -1,7 +1,7 @@
 /** The RFC 4752 exchange against a fake Kerberos, which signs by prefixing "signed:". */
 import { describe, expect, it } from 'vitest';
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { Gss } from '../../../../ports/actor.ts';
+import type { Gss } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { defaultRules } from '../config/kerberos-name.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import { connectRequest, header, request } from '../testing/frames.ts';

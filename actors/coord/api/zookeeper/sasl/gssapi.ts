@@ -3,8 +3,9 @@
  * until the client is authenticated. The server then offers its security layers (none), and the
  * client chooses one.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { Gss, GssContext } from '../../../../ports/actor.ts';
+
+import type { Gss, GssContext } from '#actors/ports/actor.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { refused, type SaslMechanism, type SaslStep } from './mechanism.ts';
 
 export interface GssapiOptions {

@@ -13,7 +13,7 @@
  *       useKeyTab=true keyTab="/etc/zookeeper.keytab" principal="zookeeper/host@EXAMPLE.COM";
  *     };
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 export type JaasLogin =
   | { readonly kind: 'passwords'; readonly users: ReadonlyMap<string, string> }

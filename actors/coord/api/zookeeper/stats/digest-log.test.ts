@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Zxid } from '../../../../../protocol/core/ids.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
 import { DigestLog } from './digest-log.ts';
 
 /** Builds a log from slots with the given number of operations each. */

@@ -4,7 +4,7 @@
  * operations per slot, because computing a digest hashes everything changed since the last one.
  * Members with equal state show equal digests.
  */
-import type { Zxid } from '../../../../../protocol/core/ids.ts';
+import type { Zxid } from '#protocol/core/ids.ts';
 
 const INTERVAL = 128;
 const ENTRIES_MAX = 1024;

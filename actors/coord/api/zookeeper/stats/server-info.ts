@@ -1,5 +1,5 @@
 /** The parts of a `ServerReport` that the gateway gets from the process and from the coord. */
-import type { MemberId } from '../../../../../protocol/core/ids.ts';
+import type { MemberId } from '#protocol/core/ids.ts';
 import type { MemberReport, MetricReport, ServerReport } from './report.ts';
 
 /** Information about the operating-system process. */

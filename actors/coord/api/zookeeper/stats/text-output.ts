@@ -1,6 +1,6 @@
 /** Produces the answers to four-letter words and admin commands, some of which are very long. */
-import type { WorkScheduler } from '../../../timing/work-scheduler.ts';
-import type { Steps } from '../../../znodes/model/steps.ts';
+import type { WorkScheduler } from '#actors/coord/timing/work-scheduler.ts';
+import type { Steps } from '#actors/coord/znodes/model/steps.ts';
 
 /** Lazily computed pieces of a text. An empty piece stands for work without output. */
 export type TextPieces = Iterable<string> & object;

@@ -2,16 +2,17 @@
  * Test fixture: a gateway on a local state machine, without quorum or sockets. `run` applies the
  * submitted operations.
  */
-import type { MemberId, SessionId, Slot } from '../../../../../protocol/core/ids.ts';
-import type { Operation } from '../../../../../protocol/znodes/operations.ts';
-import type { Clock, Logger, Tcp, TcpConnection, TcpHandlers } from '../../../../ports/actor.ts';
-import type { ReconfigArguments, ReconfigDone } from '../../../membership/membership.ts';
-import type { OperationDone } from '../../../replication/forwarding.ts';
-import { WorkScheduler } from '../../../timing/work-scheduler.ts';
-import { encodeEntry } from '../../../znodes/codec/entry-codec.ts';
-import { encodeOperation } from '../../../znodes/codec/operation-codec.ts';
-import { runAtOnce } from '../../../znodes/model/steps.ts';
-import { znodeStates } from '../../../znodes/state-machine.ts';
+
+import type { ReconfigArguments, ReconfigDone } from '#actors/coord/membership/membership.ts';
+import type { OperationDone } from '#actors/coord/replication/forwarding.ts';
+import { WorkScheduler } from '#actors/coord/timing/work-scheduler.ts';
+import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
+import { encodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
+import { runAtOnce } from '#actors/coord/znodes/model/steps.ts';
+import { znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import type { Clock, Logger, Tcp, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
+import type { MemberId, SessionId, Slot } from '#protocol/core/ids.ts';
+import type { Operation } from '#protocol/znodes/operations.ts';
 import { notifyWatchers } from '../../client-api.ts';
 import type { Quorum } from '../../quorum.ts';
 import { developmentDefaults, type GatewaySettings } from '../config/settings.ts';

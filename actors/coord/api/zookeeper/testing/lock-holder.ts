@@ -2,10 +2,11 @@
  * A simulated ZooKeeper client that holds a lock. It pings, and trusts its session until it loses
  * its connection.
  */
-import type { SessionId } from '../../../../../protocol/core/ids.ts';
-import { Lifetime } from '../../../../../simulation/core/lifetime.ts';
-import type { World } from '../../../../../simulation/world/world.ts';
-import type { TcpConnection } from '../../../../ports/actor.ts';
+
+import type { TcpConnection } from '#actors/ports/actor.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import { Lifetime } from '#simulation/core/lifetime.ts';
+import type { World } from '#simulation/world/world.ts';
 import { opcodes, specialXids } from '../wire/opcodes.ts';
 import { connectRequest, parseConnectResponse, readBody, request } from './frames.ts';
 

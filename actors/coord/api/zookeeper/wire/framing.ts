@@ -1,4 +1,4 @@
-import { ByteView, EMPTY_VIEW } from '../../../codec/byte-view.ts';
+import { ByteView, EMPTY_VIEW } from '#actors/coord/codec/byte-view.ts';
 import { JuteReader } from './jute.ts';
 
 /** Splits a connection's input into frames: a four-byte length followed by that many bytes. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { AclEntry } from '../../../../../protocol/znodes/operations.ts';
-import { ByteView } from '../../../codec/byte-view.ts';
+import { ByteView } from '#actors/coord/codec/byte-view.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { JuteReader, JuteWriter } from './jute.ts';
 
 const open = { permissions: 31, scheme: 'world', id: 'anyone' };

@@ -2,10 +2,11 @@
  * Jute, ZooKeeper's serialization: big-endian integers, length-prefixed strings and buffers (-1 for
  * null), count-prefixed vectors, and records as their fields in order.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { AclEntry, Stat } from '../../../../../protocol/znodes/operations.ts';
-import { ByteView, type StringInterner } from '../../../codec/byte-view.ts';
-import { openAcl } from '../../../znodes/model/acl.ts';
+
+import { ByteView, type StringInterner } from '#actors/coord/codec/byte-view.ts';
+import { openAcl } from '#actors/coord/znodes/model/acl.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { AclEntry, Stat } from '#protocol/znodes/operations.ts';
 
 /**
  * Limits on a writer's initial capacity. The minimum is small enough to come from Node's buffer

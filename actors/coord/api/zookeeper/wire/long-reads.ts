@@ -1,7 +1,8 @@
 /** The reads whose work grows with the data. They run in steps, during which the tree is locked. */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { Stat } from '../../../../../protocol/znodes/operations.ts';
-import { costsUs, forEachInSteps, type Steps } from '../../../znodes/model/steps.ts';
+
+import { costsUs, forEachInSteps, type Steps } from '#actors/coord/znodes/model/steps.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Stat } from '#protocol/znodes/operations.ts';
 import type { JuteReader, JuteWriter } from './jute.ts';
 import { eventTypes, opcodes } from './opcodes.ts';
 import { assertReadable, type ReadContext, readErrorNumber } from './reads.ts';

@@ -1,8 +1,9 @@
 /** Serves read-only requests from this coord's local state. The long ones are in long-reads.ts. */
-import { errorCatalogue, MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { SessionId } from '../../../../../protocol/core/ids.ts';
-import type { Identity } from '../../../../../protocol/znodes/operations.ts';
-import type { WatchTable, ZnodeState } from '../../../znodes/model/contract.ts';
+
+import type { WatchTable, ZnodeState } from '#actors/coord/znodes/model/contract.ts';
+import { errorCatalogue, MesozooError } from '#protocol/core/errors.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
 import type { JuteReader, JuteWriter } from './jute.ts';
 import { opcodes, specialXids } from './opcodes.ts';
 import { errorNumber } from './replies.ts';

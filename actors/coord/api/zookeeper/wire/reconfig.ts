@@ -1,9 +1,10 @@
 /** Parses ZooKeeper's `reconfig` request, and writes its reply, the new configuration. */
-import { errorCatalogue, type MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { Identity } from '../../../../../protocol/znodes/operations.ts';
-import { CONFIG_PATH } from '../../../../../protocol/znodes/paths.ts';
-import type { ReconfigArguments } from '../../../membership/membership.ts';
-import type { ZnodeState } from '../../../znodes/model/contract.ts';
+
+import type { ReconfigArguments } from '#actors/coord/membership/membership.ts';
+import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
+import { errorCatalogue, type MesozooError } from '#protocol/core/errors.ts';
+import type { Identity } from '#protocol/znodes/operations.ts';
+import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import type { ReconfigRules } from '../../client-api.ts';
 import { superIdentity } from '../../identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';

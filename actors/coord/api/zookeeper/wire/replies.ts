@@ -1,6 +1,6 @@
 /** Encodes the results of writes as ZooKeeper replies. */
-import { assert, type ErrorCode, errorCatalogue } from '../../../../../protocol/core/errors.ts';
-import type { OperationResult } from '../../../../../protocol/znodes/operations.ts';
+import { assert, type ErrorCode, errorCatalogue } from '#protocol/core/errors.ts';
+import type { OperationResult } from '#protocol/znodes/operations.ts';
 import type { JuteWriter } from './jute.ts';
 import { opcodes } from './opcodes.ts';
 

@@ -5,18 +5,19 @@
  * which expands to the caller's identities. Everything else is validated when the operation is
  * applied.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
+
+import type { StringInterner } from '#actors/coord/codec/byte-view.ts';
+import type { MutableCreate } from '#actors/coord/znodes/codec/operation-codec.ts';
+import { multiFailure } from '#actors/coord/znodes/codec/result-codec.ts';
+import { costsUs, type Steps } from '#actors/coord/znodes/model/steps.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type {
   AclEntry,
   Identity,
   OperationResult,
   WriteOperation,
   ZnodeOperation,
-} from '../../../../../protocol/znodes/operations.ts';
-import type { StringInterner } from '../../../codec/byte-view.ts';
-import type { MutableCreate } from '../../../znodes/codec/operation-codec.ts';
-import { multiFailure } from '../../../znodes/codec/result-codec.ts';
-import { costsUs, type Steps } from '../../../znodes/model/steps.ts';
+} from '#protocol/znodes/operations.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { JuteReader } from './jute.ts';
 import { createFlags, opcodes } from './opcodes.ts';

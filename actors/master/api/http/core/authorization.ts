@@ -2,11 +2,12 @@
  * Audit logging and permission errors for HTTP requests that change state, equivalent to those over
  * NATS.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { HttpRequest, HttpResponse } from '../../../../ports/actor.ts';
-import type { Caller } from '../../../../shared/auth/caller.ts';
-import { textResponse } from '../../../../shared/http/responses.ts';
-import type { AuditEvent, AuditLog } from '../../../auth/audit-log.ts';
+
+import type { AuditEvent, AuditLog } from '#actors/master/auth/audit-log.ts';
+import type { HttpRequest, HttpResponse } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { textResponse } from '#actors/shared/http/responses.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 /** Describes the request's origin for the audit log. */
 export function describeOrigin({ connection }: HttpRequest): string {

@@ -1,9 +1,10 @@
 /** The contexts and the handler interface that the parts of the master's HTTP API share. */
-import type { HttpReply, Ports } from '../../../../ports/actor.ts';
-import type { Caller } from '../../../../shared/auth/caller.ts';
-import type { RoutedRequest } from '../../../../shared/http/routes.ts';
-import type { MasterOptions } from '../../../config/options.ts';
-import type { ServingLeadership } from '../../../kernel/kernel.ts';
+
+import type { MasterOptions } from '#actors/master/config/options.ts';
+import type { ServingLeadership } from '#actors/master/kernel/kernel.ts';
+import type { HttpReply, Ports } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import type { RoutedRequest } from '#actors/shared/http/routes.ts';
 
 /** Available on every master, leader or standby. */
 export interface MasterContext {

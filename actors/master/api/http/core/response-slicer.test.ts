@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import type { Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import { WAITING_MAX } from '../../../../core/time-slicer.ts';
+import { WAITING_MAX } from '#actors/core/time-slicer.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { ResponseSlicer } from './response-slicer.ts';
 
 /** Each step takes a millisecond. A result is the time at which its computation began. */

@@ -1,8 +1,9 @@
 /** Builds large HTTP responses in time slices (docs/decisions/0043). */
-import type { Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import { TimeSlicer } from '../../../../core/time-slicer.ts';
-import type { HttpResponse } from '../../../../ports/actor.ts';
-import { textResponse } from '../../../../shared/http/responses.ts';
+
+import { TimeSlicer } from '#actors/core/time-slicer.ts';
+import type { HttpResponse } from '#actors/ports/actor.ts';
+import { textResponse } from '#actors/shared/http/responses.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 
 export class ResponseSlicer extends TimeSlicer {
   /**

@@ -1,15 +1,15 @@
 /** Formats agents and frameworks for the legacy (pre-v1) endpoints. */
 
-import { LazyMessage } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import { withDefaults } from '../../../../../protocol/mesos/codec/json-writer.ts';
+import type { Launch } from '#actors/master/model/launch.ts';
+import { LazyMessage } from '#protocol/mesos/codec/incremental-writer.ts';
+import { withDefaults } from '#protocol/mesos/codec/json-writer.ts';
 import {
   toLegacyAttributes,
   toLegacyResources,
   toLegacyTask,
-} from '../../../../../protocol/mesos/codec/legacy-format.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { toMesosRole } from '../../../../../protocol/mesos/resource-format.ts';
-import type { Launch } from '../../../model/launch.ts';
+} from '#protocol/mesos/codec/legacy-format.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { toMesosRole } from '#protocol/mesos/resource-format.ts';
 import { frameworkView } from '../views/frameworks.ts';
 import type { FrameworkSnapshot } from '../views/snapshot.ts';
 import { executorView, taskView } from '../views/tasks.ts';

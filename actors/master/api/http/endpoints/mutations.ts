@@ -2,15 +2,16 @@
  * The legacy (pre-v1) endpoints that change state. They parse their own request formats and share
  * the code of the v1 calls.
  */
-import { fromJson } from '../../../../../protocol/mesos/codec/json-reader.ts';
-import { excerpt, parseJson } from '../../../../../protocol/mesos/codec/json-syntax.ts';
-import { writeJson } from '../../../../../protocol/mesos/codec/json-writer.ts';
-import type { Mesos, MessageName } from '../../../../../protocol/mesos/messages.ts';
-import type { HttpResponse } from '../../../../ports/actor.ts';
-import type { Caller } from '../../../../shared/auth/caller.ts';
-import { jsonResponse, serializedJsonResponse } from '../../../../shared/http/responses.ts';
-import type { RoutedRequest } from '../../../../shared/http/routes.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
+
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { HttpResponse } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { jsonResponse, serializedJsonResponse } from '#actors/shared/http/responses.ts';
+import type { RoutedRequest } from '#actors/shared/http/routes.ts';
+import { fromJson } from '#protocol/mesos/codec/json-reader.ts';
+import { excerpt, parseJson } from '#protocol/mesos/codec/json-syntax.ts';
+import { writeJson } from '#protocol/mesos/codec/json-writer.ts';
+import type { Mesos, MessageName } from '#protocol/mesos/messages.ts';
 import { tearDown } from '../operator/decommission.ts';
 import { reject, withErrorPrefix } from '../operator/errors.ts';
 import {

@@ -1,17 +1,18 @@
 /** The read-only legacy (pre-v1) endpoints. Tools call them with any HTTP method. */
-import {
-  LazyMessage,
-  type Steps,
-  writeLazyMessage,
-} from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { HttpReply } from '../../../../ports/actor.ts';
-import { checkTimeout, processRoutes } from '../../../../shared/http/process-routes.ts';
+
+import type { HttpReply } from '#actors/ports/actor.ts';
+import { checkTimeout, processRoutes } from '#actors/shared/http/process-routes.ts';
 import {
   jsonResponse,
   serializedJsonResponse,
   textResponse,
-} from '../../../../shared/http/responses.ts';
-import type { Handler, Route, RoutedRequest } from '../../../../shared/http/routes.ts';
+} from '#actors/shared/http/responses.ts';
+import type { Handler, Route, RoutedRequest } from '#actors/shared/http/routes.ts';
+import {
+  LazyMessage,
+  type Steps,
+  writeLazyMessage,
+} from '#protocol/mesos/codec/incremental-writer.ts';
 import { describeOrigin } from '../core/authorization.ts';
 import type { CallerContext, MasterContext } from '../core/context.ts';
 import { ResponseSlicer } from '../core/response-slicer.ts';

@@ -1,7 +1,8 @@
 /** `/state`, and the endpoints that return parts of it. */
-import { LazyMessage, type Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import { MASTER_CAPABILITIES, versionInfo } from '../../../../shared/http/version.ts';
-import { Counter } from '../../../model/activity.ts';
+
+import { Counter } from '#actors/master/model/activity.ts';
+import { MASTER_CAPABILITIES, versionInfo } from '#actors/shared/http/version.ts';
+import { LazyMessage, type Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { CallerContext } from '../core/context.ts';
 import { agentInfoView, agentView, isActive } from '../views/agents.ts';
 import { flagsView } from '../views/flags.ts';

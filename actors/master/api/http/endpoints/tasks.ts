@@ -2,9 +2,10 @@
  * `/tasks`: one page of all tasks, newest first. As in Mesos, unparsable query parameters are
  * ignored.
  */
-import { LazyMessage, type Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import { toLegacyTask } from '../../../../../protocol/mesos/codec/legacy-format.ts';
-import type { TaskSnapshot } from '../../../model/task-snapshot.ts';
+
+import type { TaskSnapshot } from '#actors/master/model/task-snapshot.ts';
+import { LazyMessage, type Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { toLegacyTask } from '#protocol/mesos/codec/legacy-format.ts';
 import type { CallerContext } from '../core/context.ts';
 import { Snapshot } from '../views/snapshot.ts';
 import { taskView } from '../views/tasks.ts';

@@ -1,27 +1,27 @@
 /** `/api/v1`: the Mesos v1 operator API. */
 
-import type { MediaType } from '../../../../../protocol/mesos/codec/codec.ts';
-import { getDescriptor } from '../../../../../protocol/mesos/codec/descriptors.ts';
-import {
-  LazyMessage,
-  type Steps,
-  writeLazyMessage,
-} from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { HttpReply, HttpResponse } from '../../../../ports/actor.ts';
-import type { Caller } from '../../../../shared/auth/caller.ts';
-import { requirePermission } from '../../../../shared/auth/caller.ts';
+import type { AuditLog } from '#actors/master/auth/audit-log.ts';
+import type { HttpReply, HttpResponse } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { requirePermission } from '#actors/shared/auth/caller.ts';
 import {
   expecting,
   invalidCall,
   messageResponse,
   negotiateMediaType,
   readCall,
-} from '../../../../shared/http/calls.ts';
-import { emptyResponse, statusResponse, textResponse } from '../../../../shared/http/responses.ts';
-import type { RoutedRequest } from '../../../../shared/http/routes.ts';
-import { versionInfo } from '../../../../shared/http/version.ts';
-import type { AuditLog } from '../../../auth/audit-log.ts';
+} from '#actors/shared/http/calls.ts';
+import { emptyResponse, statusResponse, textResponse } from '#actors/shared/http/responses.ts';
+import type { RoutedRequest } from '#actors/shared/http/routes.ts';
+import { versionInfo } from '#actors/shared/http/version.ts';
+import type { MediaType } from '#protocol/mesos/codec/codec.ts';
+import { getDescriptor } from '#protocol/mesos/codec/descriptors.ts';
+import {
+  LazyMessage,
+  type Steps,
+  writeLazyMessage,
+} from '#protocol/mesos/codec/incremental-writer.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import { runAudited } from '../core/authorization.ts';
 import type { LeaderContext } from '../core/context.ts';
 import type { ResponseSlicer } from '../core/response-slicer.ts';

@@ -2,12 +2,13 @@
  * The calls that take agents and frameworks out of service. They throw BAD_REQUEST with Mesos'
  * message.
  */
-import type { AgentId, FrameworkId } from '../../../../../protocol/core/ids.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { Caller } from '../../../../shared/auth/caller.ts';
-import { emptyResponse, textResponse } from '../../../../shared/http/responses.ts';
-import { checkTeardown } from '../../../frameworks/permissions.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
+
+import { checkTeardown } from '#actors/master/frameworks/permissions.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { emptyResponse, textResponse } from '#actors/shared/http/responses.ts';
+import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import { reject } from './errors.ts';
 
 interface AgentCall {

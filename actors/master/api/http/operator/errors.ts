@@ -1,7 +1,7 @@
 /** Helpers that reject an operator call with status 400. */
 import type { z } from 'zod';
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import { toValidationError } from '../../../../../protocol/core/validation.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
 
 export function reject(text: string): never {
   throw new MesozooError('BAD_REQUEST', text);

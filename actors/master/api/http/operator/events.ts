@@ -1,26 +1,23 @@
 /**
  * The operator event stream: a snapshot of the state, then every later event once it is committed.
  */
-import { limits } from '../../../../../protocol/core/limits.ts';
-import type { MediaType } from '../../../../../protocol/mesos/codec/codec.ts';
+
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { Launch } from '#actors/master/model/launch.ts';
+import { snapshotTask } from '#actors/master/model/task-snapshot.ts';
+import type { ClusterEvent } from '#actors/master/state/event-bus.ts';
+import type { HttpReply, Timer } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { encodeRecord, openRecords, type RecordStream } from '#actors/shared/http/record-stream.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { MediaType } from '#protocol/mesos/codec/codec.ts';
 import {
   joinRecord,
   LazyMessage,
   type Steps,
   writeLazyMessage,
-} from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { HttpReply, Timer } from '../../../../ports/actor.ts';
-import type { Caller } from '../../../../shared/auth/caller.ts';
-import {
-  encodeRecord,
-  openRecords,
-  type RecordStream,
-} from '../../../../shared/http/record-stream.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import type { Launch } from '../../../model/launch.ts';
-import { snapshotTask } from '../../../model/task-snapshot.ts';
-import type { ClusterEvent } from '../../../state/event-bus.ts';
+} from '#protocol/mesos/codec/incremental-writer.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { ResponseSlicer } from '../core/response-slicer.ts';
 import { agentView, toTimeInfo } from '../views/agents.ts';
 import { frameworkInfoView, frameworkView } from '../views/frameworks.ts';

@@ -3,14 +3,14 @@
  * nothing.
  */
 import { z } from 'zod';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { emptyResponse } from '../../../../shared/http/responses.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
 import {
   getMachineKey,
   type Machine,
   type ScheduledMachine,
-} from '../../../state/maintenance-schedule.ts';
+} from '#actors/master/state/maintenance-schedule.ts';
+import { emptyResponse } from '#actors/shared/http/responses.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import { toTimeInfo } from '../views/agents.ts';
 import { reject } from './errors.ts';
 

@@ -3,14 +3,21 @@
  * BAD_REQUEST with Mesos' message.
  */
 
-import type { AgentId } from '../../../../../protocol/core/ids.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { formatMesosResources } from '../../../../../protocol/mesos/resource-format.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { ReservationOperation } from '#actors/master/model/calls.ts';
 import {
-  fromMesos,
-  getReservation,
-  mesosResources,
-} from '../../../../../protocol/resources/mesos-resources.ts';
+  type Conversion,
+  isVolume,
+  type ResourcePart,
+  toMesosEntries,
+} from '#actors/master/operators/reservation-manager.ts';
+import { getPoolKey } from '#actors/master/scheduling/ledger/by-reservation.ts';
+import type { HttpResponse } from '#actors/ports/actor.ts';
+import { emptyResponse, textResponse } from '#actors/shared/http/responses.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { formatMesosResources } from '#protocol/mesos/resource-format.ts';
+import { fromMesos, getReservation, mesosResources } from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
@@ -18,18 +25,7 @@ import {
   NOTHING,
   type Resources,
   subtractResources,
-} from '../../../../../protocol/resources/resources.ts';
-import type { HttpResponse } from '../../../../ports/actor.ts';
-import { emptyResponse, textResponse } from '../../../../shared/http/responses.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import type { ReservationOperation } from '../../../model/calls.ts';
-import {
-  type Conversion,
-  isVolume,
-  type ResourcePart,
-  toMesosEntries,
-} from '../../../operators/reservation-manager.ts';
-import { getPoolKey } from '../../../scheduling/ledger/by-reservation.ts';
+} from '#protocol/resources/resources.ts';
 import { validateReservationOperation } from '../validation/reservations.ts';
 import { validateResources, validateResourceUsage } from '../validation/resources.ts';
 import { formatAgentPid } from '../views/agents.ts';

@@ -3,17 +3,17 @@
  * change nothing.
  */
 
-import { roleRequests } from '../../../../../protocol/cluster/role-api.ts';
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import { limits } from '../../../../../protocol/core/limits.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { validateMesosRoleName } from '../../../../../protocol/mesos/name-validation.ts';
-import { add, fromAmounts, toAmounts } from '../../../../../protocol/resources/quantities.ts';
-import type { HttpResponse } from '../../../../ports/actor.ts';
-import { emptyResponse, textResponse } from '../../../../shared/http/responses.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import { setQuotas, setWeights } from '../../../operators/quota-updates.ts';
-import { RoleUsage } from '../../../operators/role-usage.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import { setQuotas, setWeights } from '#actors/master/operators/quota-updates.ts';
+import { RoleUsage } from '#actors/master/operators/role-usage.ts';
+import type { HttpResponse } from '#actors/ports/actor.ts';
+import { emptyResponse, textResponse } from '#actors/shared/http/responses.ts';
+import { roleRequests } from '#protocol/cluster/role-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { validateMesosRoleName } from '#protocol/mesos/name-validation.ts';
+import { add, fromAmounts, toAmounts } from '#protocol/resources/quantities.ts';
 import { validateResources } from '../validation/resources.ts';
 import { type Amounts, getQuota, hasQuota, sortAmounts } from '../views/roles.ts';
 import { parseOrReject, reject, withErrorPrefix } from './errors.ts';

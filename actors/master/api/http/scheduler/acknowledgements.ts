@@ -4,8 +4,9 @@
  * immediately and forwarded together. If one is lost in a failover, its update is merely sent
  * again.
  */
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { Clock, Timer } from '../../../../ports/actor.ts';
+
+import type { Clock, Timer } from '#actors/ports/actor.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 
 type Acknowledgement = Omit<Mesos<'scheduler.Call.Acknowledge'>, 'agent_id'>;
 

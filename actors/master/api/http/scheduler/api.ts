@@ -1,15 +1,16 @@
 /** `/api/v1/scheduler`: identifies the calling framework and forwards the call to the kernel. */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import type { FrameworkId } from '../../../../../protocol/core/ids.ts';
-import { AUDITED_CALLS } from '../../../../../protocol/frameworks/framework-endpoints.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { HttpReply, HttpResponse } from '../../../../ports/actor.ts';
-import { invalidCall, negotiateMediaType, readCall } from '../../../../shared/http/calls.ts';
-import { emptyResponse, statusResponse, textResponse } from '../../../../shared/http/responses.ts';
-import type { RoutedRequest } from '../../../../shared/http/routes.ts';
-import type { AuditEvent } from '../../../auth/audit-log.ts';
-import { checkOwner } from '../../../frameworks/permissions.ts';
-import type { Framework } from '../../../model/framework.ts';
+
+import type { AuditEvent } from '#actors/master/auth/audit-log.ts';
+import { checkOwner } from '#actors/master/frameworks/permissions.ts';
+import type { Framework } from '#actors/master/model/framework.ts';
+import type { HttpReply, HttpResponse } from '#actors/ports/actor.ts';
+import { invalidCall, negotiateMediaType, readCall } from '#actors/shared/http/calls.ts';
+import { emptyResponse, statusResponse, textResponse } from '#actors/shared/http/responses.ts';
+import type { RoutedRequest } from '#actors/shared/http/routes.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { FrameworkId } from '#protocol/core/ids.ts';
+import { AUDITED_CALLS } from '#protocol/frameworks/framework-endpoints.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { CallerContext, LeaderRoutes } from '../core/context.ts';
 import { translateCall, validateCall } from './calls.ts';
 import {

@@ -1,13 +1,13 @@
 /** Validates the calls of the Mesos scheduler API and translates them into kernel calls. */
 
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import { limits } from '../../../../../protocol/core/limits.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { normalizeRole } from '../../../../../protocol/resources/role-names.ts';
-import { expecting } from '../../../../shared/http/calls.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import type { MutatingCall } from '../../../model/calls.ts';
-import type { Framework } from '../../../model/framework.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { MutatingCall } from '#actors/master/model/calls.ts';
+import type { Framework } from '#actors/master/model/framework.ts';
+import { expecting } from '#actors/shared/http/calls.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { formatPrincipalMismatch, readUpdate } from './framework-info.ts';
 import { translateAccept } from './operations.ts';
 

@@ -2,29 +2,26 @@
  * Translates kernel events into Mesos scheduler events, according to the framework's capabilities.
  */
 
-import { limits } from '../../../../../protocol/core/limits.ts';
-import type {
-  FrameworkEvent,
-  TaskStatus,
-} from '../../../../../protocol/frameworks/framework-events.ts';
-import type { OperationStatus } from '../../../../../protocol/frameworks/operation-api.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
+import { supportsState } from '#actors/master/launches/status-sender.ts';
+import type { Cause, NamedAgent, OfferError } from '#actors/master/model/causes.ts';
+import type { Framework } from '#actors/master/model/framework.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { FrameworkEvent, TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import type { OperationStatus } from '#protocol/frameworks/operation-api.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import {
   formatMesosResources,
   sortPortsFirst,
   toMesosRole,
-} from '../../../../../protocol/mesos/resource-format.ts';
-import { toWireStatus } from '../../../../../protocol/mesos/status-format.ts';
+} from '#protocol/mesos/resource-format.ts';
+import { toWireStatus } from '#protocol/mesos/status-format.ts';
 import {
   fromMesos,
   omitRevocable,
   splitByReservation,
   toMesos,
   toRevocableCpus,
-} from '../../../../../protocol/resources/mesos-resources.ts';
-import { supportsState } from '../../../launches/status-sender.ts';
-import type { Cause, NamedAgent, OfferError } from '../../../model/causes.ts';
-import type { Framework } from '../../../model/framework.ts';
+} from '#protocol/resources/mesos-resources.ts';
 import type { LeaderContext } from '../core/context.ts';
 import { masterInfoView } from '../views/master-info.ts';
 import { agentUrl, formatOffer, formatResources } from '../views/offer.ts';

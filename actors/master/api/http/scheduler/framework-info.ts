@@ -2,20 +2,18 @@
  * Validates the FrameworkInfo of SUBSCRIBE and UPDATE_FRAMEWORK: first with Mesos' rules and
  * messages, then with our schema.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import { toValidationError } from '../../../../../protocol/core/validation.ts';
+
+import type { Framework } from '#actors/master/model/framework.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
 import {
   type FrameworkDescription,
   type FrameworkInfo,
   frameworkDescription,
   ROLES_MAX,
-} from '../../../../../protocol/frameworks/framework-info.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import {
-  validateMesosId,
-  validateMesosRoleName,
-} from '../../../../../protocol/mesos/name-validation.ts';
-import type { Framework } from '../../../model/framework.ts';
+} from '#protocol/frameworks/framework-info.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { validateMesosId, validateMesosRoleName } from '#protocol/mesos/name-validation.ts';
 
 type Description = Mesos<'scheduler.Call.Subscribe'>;
 

@@ -2,15 +2,20 @@
  * Translates the operations of an ACCEPT for the kernel. An operation that Mesos would reject is
  * marked MALFORMED, and the others proceed.
  */
-import { MesozooError } from '../../../../../protocol/core/errors.ts';
-import { limits } from '../../../../../protocol/core/limits.ts';
-import { toValidationError } from '../../../../../protocol/core/validation.ts';
-import { type Operation, operation } from '../../../../../protocol/frameworks/operation-api.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { getOperationResources } from '../../../frameworks/calls/reserve.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import type { Acceptance, MalformedOperation, ReservationOperation } from '../../../model/calls.ts';
-import type { Framework } from '../../../model/framework.ts';
+
+import { getOperationResources } from '#actors/master/frameworks/calls/reserve.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type {
+  Acceptance,
+  MalformedOperation,
+  ReservationOperation,
+} from '#actors/master/model/calls.ts';
+import type { Framework } from '#actors/master/model/framework.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { toValidationError } from '#protocol/core/validation.ts';
+import { type Operation, operation } from '#protocol/frameworks/operation-api.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import { validateReservationOperation } from '../validation/reservations.ts';
 import { validateResources, validateResourceUsage } from '../validation/resources.ts';
 import { type Launcher, validateLaunch, validateTaskGroup } from '../validation/tasks.ts';

@@ -3,16 +3,16 @@
  * all earlier writes are committed.
  */
 
-import { limits } from '../../../../../protocol/core/limits.ts';
-import type { FrameworkEvent } from '../../../../../protocol/frameworks/framework-events.ts';
-import type { MediaType } from '../../../../../protocol/mesos/codec/codec.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { HttpReply } from '../../../../ports/actor.ts';
-import { openRecords, type RecordStream } from '../../../../shared/http/record-stream.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import type { Cause } from '../../../model/causes.ts';
-import type { EventStream } from '../../../model/event-stream.ts';
-import type { Framework } from '../../../model/framework.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { Cause } from '#actors/master/model/causes.ts';
+import type { EventStream } from '#actors/master/model/event-stream.ts';
+import type { Framework } from '#actors/master/model/framework.ts';
+import type { HttpReply } from '#actors/ports/actor.ts';
+import { openRecords, type RecordStream } from '#actors/shared/http/record-stream.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
+import type { MediaType } from '#protocol/mesos/codec/codec.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { LeaderContext } from '../core/context.ts';
 import { AcknowledgementBatcher } from './acknowledgements.ts';
 import { HEARTBEAT_SECONDS, translateEvent } from './events.ts';

@@ -2,12 +2,10 @@
  * Validates the reservation and volume operations of frameworks and operators, with Mesos' rules
  * and messages.
  */
-import { formatMesosResources } from '../../../../../protocol/mesos/resource-format.ts';
-import {
-  getReservation,
-  type MesosResource,
-} from '../../../../../protocol/resources/mesos-resources.ts';
-import type { ReservationOperation } from '../../../model/calls.ts';
+
+import type { ReservationOperation } from '#actors/master/model/calls.ts';
+import { formatMesosResources } from '#protocol/mesos/resource-format.ts';
+import { getReservation, type MesosResource } from '#protocol/resources/mesos-resources.ts';
 
 interface ReservingFramework {
   /** New reservations and volumes must carry this principal. */

@@ -2,11 +2,8 @@
  * Validates the resources of an operation with Mesos' rules and messages. Each function returns an
  * error message, or undefined.
  */
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import {
-  validateMesosId,
-  validateMesosRoleName,
-} from '../../../../../protocol/mesos/name-validation.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { validateMesosId, validateMesosRoleName } from '#protocol/mesos/name-validation.ts';
 
 type Resource = Mesos<'Resource'>;
 

@@ -4,12 +4,12 @@
  * tasks; scheduler/events.ts has their messages.
  */
 
-import { limits } from '../../../../../protocol/core/limits.ts';
-import { writeJson } from '../../../../../protocol/mesos/codec/json-writer.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { validateMesosId } from '../../../../../protocol/mesos/name-validation.ts';
-import { toMesosRole } from '../../../../../protocol/mesos/resource-format.ts';
-import { normalizeRole } from '../../../../../protocol/resources/role-names.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { writeJson } from '#protocol/mesos/codec/json-writer.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { validateMesosId } from '#protocol/mesos/name-validation.ts';
+import { toMesosRole } from '#protocol/mesos/resource-format.ts';
+import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { sumAmount, validateResourceUsage, validateRevocableMix } from './resources.ts';
 
 type Task = Mesos<'TaskInfo'>;

@@ -1,15 +1,16 @@
 /** Agents in the format of the operator API. */
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { sortPortsFirst } from '../../../../../protocol/mesos/resource-format.ts';
+
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { Agent } from '#actors/master/model/agent.ts';
+import type { DrainRecord } from '#actors/master/state/maintenance.ts';
+import { AGENT_CAPABILITIES, MESOS_VERSION } from '#actors/shared/http/version.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { sortPortsFirst } from '#protocol/mesos/resource-format.ts';
 import {
   toMesos,
   toMesosAttributes,
   toRevocableCpus,
-} from '../../../../../protocol/resources/mesos-resources.ts';
-import { AGENT_CAPABILITIES, MESOS_VERSION } from '../../../../shared/http/version.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import type { Agent } from '../../../model/agent.ts';
-import type { DrainRecord } from '../../../state/maintenance.ts';
+} from '#protocol/resources/mesos-resources.ts';
 import type { RegisteredAgent } from './snapshot.ts';
 import { toBothFormats, type Usage } from './usage.ts';
 

@@ -1,10 +1,11 @@
 /**
  * The master's settings under the names of Mesos' flags. Flags without an equivalent are omitted.
  */
-import { limits } from '../../../../../protocol/core/limits.ts';
-import { formatDuration } from '../../../../../protocol/mesos/durations.ts';
-import { defaultOffers, defaultTiming } from '../../../config/options.ts';
-import { TORN_DOWN_MAX } from '../../../frameworks/framework-manager.ts';
+
+import { defaultOffers, defaultTiming } from '#actors/master/config/options.ts';
+import { TORN_DOWN_MAX } from '#actors/master/frameworks/framework-manager.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { formatDuration } from '#protocol/mesos/durations.ts';
 import type { MasterContext } from '../core/context.ts';
 
 export function flagsView({ options, servingLeadership }: MasterContext): Record<string, string> {

@@ -1,7 +1,8 @@
 /** Frameworks in the format of the operator API. */
-import { REQUESTED_OFFERS } from '../../../../../protocol/frameworks/framework-api.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import type { Framework } from '../../../model/framework.ts';
+
+import type { Framework } from '#actors/master/model/framework.ts';
+import { REQUESTED_OFFERS } from '#protocol/frameworks/framework-api.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 import { toTimeInfo } from './agents.ts';
 
 /** Omits the framework's resources and offers. */

@@ -1,9 +1,9 @@
 /** The MasterInfo of v1 responses and events. */
 
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { MESOS_VERSION } from '../../../../shared/http/version.ts';
-import { ipToNumber } from '../../../config/master-info.ts';
-import type { MasterOptions } from '../../../config/options.ts';
+import { ipToNumber } from '#actors/master/config/master-info.ts';
+import type { MasterOptions } from '#actors/master/config/options.ts';
+import { MESOS_VERSION } from '#actors/shared/http/version.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
 
 export function masterInfoView({
   masterId,

@@ -3,19 +3,19 @@
  * master reports the same names with the value 0. Metrics that we do not measure are omitted.
  */
 
-import { LOCAL_USER } from '../../../../../protocol/auth/owners.ts';
-import { getDescriptor } from '../../../../../protocol/mesos/codec/descriptors.ts';
-import type { Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import { toMesosRole } from '../../../../../protocol/mesos/resource-format.ts';
-import { dominantShare, inUnits } from '../../../../../protocol/resources/quantities.ts';
-import { scalarNames } from '../../../../../protocol/resources/resources.ts';
-import type { Durations } from '../../../../shared/durations.ts';
-import { systemMetrics } from '../../../../shared/http/process-routes.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import { ALL, computeUsage, type Kind, usageKey } from '../../../metrics/usage.ts';
-import { Activity, Counter } from '../../../model/activity.ts';
-import type { Framework } from '../../../model/framework.ts';
-import { EventBus } from '../../../state/event-bus.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import { ALL, computeUsage, type Kind, usageKey } from '#actors/master/metrics/usage.ts';
+import { Activity, Counter } from '#actors/master/model/activity.ts';
+import type { Framework } from '#actors/master/model/framework.ts';
+import { EventBus } from '#actors/master/state/event-bus.ts';
+import type { Durations } from '#actors/shared/durations.ts';
+import { systemMetrics } from '#actors/shared/http/process-routes.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { getDescriptor } from '#protocol/mesos/codec/descriptors.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { toMesosRole } from '#protocol/mesos/resource-format.ts';
+import { dominantShare, inUnits } from '#protocol/resources/quantities.ts';
+import { scalarNames } from '#protocol/resources/resources.ts';
 import type { MasterContext } from '../core/context.ts';
 import { isActive } from './agents.ts';
 import { getQuota } from './roles.ts';

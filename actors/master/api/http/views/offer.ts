@@ -1,16 +1,12 @@
 /** Formats an offer according to the framework's capabilities. */
 
-import type { AgentId } from '../../../../../protocol/core/ids.ts';
-import type { Offer } from '../../../../../protocol/frameworks/framework-events.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import {
-  sortPortsFirst,
-  toMesosRole,
-  toWireResources,
-} from '../../../../../protocol/mesos/resource-format.ts';
-import type { MesosResource } from '../../../../../protocol/resources/mesos-resources.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import type { Framework } from '../../../model/framework.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { Framework } from '#actors/master/model/framework.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { Offer } from '#protocol/frameworks/framework-events.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { sortPortsFirst, toMesosRole, toWireResources } from '#protocol/mesos/resource-format.ts';
+import type { MesosResource } from '#protocol/resources/mesos-resources.ts';
 import { DEFAULT_AGENT_PORT } from './agents.ts';
 
 export function formatOffer(kernel: Kernel, offer: Offer, framework: Framework): Mesos<'Offer'> {

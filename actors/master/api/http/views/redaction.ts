@@ -2,9 +2,10 @@
  * Redacts other users' tasks and executors for the Mesos endpoints. Owner, resources and times
  * remain visible.
  */
-import { type Caller, mayManage } from '../../../../shared/auth/caller.ts';
-import { getLaunchOwner, type Launch } from '../../../model/launch.ts';
-import type { TaskSnapshot } from '../../../model/task-snapshot.ts';
+
+import { getLaunchOwner, type Launch } from '#actors/master/model/launch.ts';
+import type { TaskSnapshot } from '#actors/master/model/task-snapshot.ts';
+import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
 
 /** Callers with the same key see the same data, and may share a response. */
 export function getViewKey(caller: Caller): string {

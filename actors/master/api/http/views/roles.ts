@@ -3,20 +3,15 @@
  * percentage is shown as its current amount.
  */
 
-import { LazyMessage, type Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { toMesosRole } from '../../../../../protocol/mesos/resource-format.ts';
-import {
-  add,
-  inUnits,
-  type Quantities,
-  toAmounts,
-} from '../../../../../protocol/resources/quantities.ts';
-import { listRolePath } from '../../../../../protocol/resources/role-names.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import { RoleUsage } from '../../../operators/role-usage.ts';
-import type { Role } from '../../../scheduling/roles/role.ts';
-import type { Roles } from '../../../scheduling/roles/roles.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import { RoleUsage } from '#actors/master/operators/role-usage.ts';
+import type { Role } from '#actors/master/scheduling/roles/role.ts';
+import type { Roles } from '#actors/master/scheduling/roles/roles.ts';
+import { LazyMessage, type Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { toMesosRole } from '#protocol/mesos/resource-format.ts';
+import { add, inUnits, type Quantities, toAmounts } from '#protocol/resources/quantities.ts';
+import { listRolePath } from '#protocol/resources/role-names.ts';
 
 export type Amounts = Readonly<Record<string, number>>;
 

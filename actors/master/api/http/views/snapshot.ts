@@ -4,17 +4,17 @@
  * running.
  */
 
-import type { AgentInfo } from '../../../../../protocol/agents/messages.ts';
-import type { AgentId } from '../../../../../protocol/core/ids.ts';
-import type { Offer as OfferMessage } from '../../../../../protocol/frameworks/framework-events.ts';
-import type { Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import type { Caller } from '../../../../shared/auth/caller.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
-import type { Agent } from '../../../model/agent.ts';
-import type { Framework } from '../../../model/framework.ts';
-import type { Launch } from '../../../model/launch.ts';
-import { snapshotTask, type TaskSnapshot } from '../../../model/task-snapshot.ts';
-import type { Allocation } from '../../../scheduling/ledger/ledger.ts';
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { Agent } from '#actors/master/model/agent.ts';
+import type { Framework } from '#actors/master/model/framework.ts';
+import type { Launch } from '#actors/master/model/launch.ts';
+import { snapshotTask, type TaskSnapshot } from '#actors/master/model/task-snapshot.ts';
+import type { Allocation } from '#actors/master/scheduling/ledger/ledger.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import type { AgentInfo } from '#protocol/agents/messages.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import type { Offer as OfferMessage } from '#protocol/frameworks/framework-events.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { redactExecutorFor, redactTaskFor } from './redaction.ts';
 import { Usage } from './usage.ts';
 

@@ -1,8 +1,9 @@
 /** The large responses of the operator API. */
-import { LazyMessage, type Steps } from '../../../../../protocol/mesos/codec/incremental-writer.ts';
-import { sortPortsFirst } from '../../../../../protocol/mesos/resource-format.ts';
-import type { Caller } from '../../../../shared/auth/caller.ts';
-import type { Kernel } from '../../../kernel/kernel.ts';
+
+import type { Kernel } from '#actors/master/kernel/kernel.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { LazyMessage, type Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { sortPortsFirst } from '#protocol/mesos/resource-format.ts';
 import { agentInfoView, agentView } from './agents.ts';
 import { frameworkView } from './frameworks.ts';
 import { formatOffer } from './offer.ts';

@@ -1,17 +1,14 @@
 /** Tasks and executors in the format of the operator API. */
 
-import { LOCAL_USER } from '../../../../../protocol/auth/owners.ts';
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import {
-  redactExecutorSettings,
-  redactTaskSettings,
-} from '../../../../../protocol/mesos/redaction.ts';
-import { toWireResources } from '../../../../../protocol/mesos/resource-format.ts';
-import { toWireStatus } from '../../../../../protocol/mesos/status-format.ts';
-import { withRevocableMark } from '../../../../../protocol/resources/mesos-resources.ts';
-import { buildContainerStatus } from '../../../../shared/scheduler/container-status.ts';
-import { getLaunchOwner, type Launch } from '../../../model/launch.ts';
-import type { TaskSnapshot } from '../../../model/task-snapshot.ts';
+import { getLaunchOwner, type Launch } from '#actors/master/model/launch.ts';
+import type { TaskSnapshot } from '#actors/master/model/task-snapshot.ts';
+import { buildContainerStatus } from '#actors/shared/scheduler/container-status.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { redactExecutorSettings, redactTaskSettings } from '#protocol/mesos/redaction.ts';
+import { toWireResources } from '#protocol/mesos/resource-format.ts';
+import { toWireStatus } from '#protocol/mesos/status-format.ts';
+import { withRevocableMark } from '#protocol/resources/mesos-resources.ts';
 
 export function taskView(task: TaskSnapshot): Mesos<'Task'> {
   const { info, framework, membership, agentId, role, revocable } = task.launch;

@@ -1,17 +1,18 @@
 /** Sums the resources of a framework or an agent by role and reservation, as Mesos lists them. */
-import type { Mesos } from '../../../../../protocol/mesos/messages.ts';
-import { toWireResources } from '../../../../../protocol/mesos/resource-format.ts';
+
+import { getPoolKey } from '#actors/master/scheduling/ledger/by-reservation.ts';
+import type { Allocation } from '#actors/master/scheduling/ledger/ledger.ts';
+import type { Loan } from '#actors/master/scheduling/ledger/loans.ts';
+import type { Mesos } from '#protocol/mesos/messages.ts';
+import { toWireResources } from '#protocol/mesos/resource-format.ts';
 import {
   type MesosResource,
   type Reservation,
   toMesos,
   toRevocableCpus,
-} from '../../../../../protocol/resources/mesos-resources.ts';
-import { add, type Tally, tally, toAmounts } from '../../../../../protocol/resources/quantities.ts';
-import { NOTHING, orderedPorts } from '../../../../../protocol/resources/resources.ts';
-import { getPoolKey } from '../../../scheduling/ledger/by-reservation.ts';
-import type { Allocation } from '../../../scheduling/ledger/ledger.ts';
-import type { Loan } from '../../../scheduling/ledger/loans.ts';
+} from '#protocol/resources/mesos-resources.ts';
+import { add, type Tally, tally, toAmounts } from '#protocol/resources/quantities.ts';
+import { NOTHING, orderedPorts } from '#protocol/resources/resources.ts';
 
 interface Part {
   readonly role: string;

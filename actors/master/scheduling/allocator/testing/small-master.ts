@@ -1,10 +1,6 @@
 /** Test fixture: ledger, roles and allocator without the rest of a master. */
-import type { AgentId, FrameworkId, RequestId } from '../../../../../protocol/core/ids.ts';
-import {
-  NOTHING,
-  type Resources,
-  type StandardResources,
-} from '../../../../../protocol/resources/resources.ts';
+import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import { NOTHING, type Resources, type StandardResources } from '#protocol/resources/resources.ts';
 import { type Allocation, Ledger, type OpenAgent } from '../../ledger/ledger.ts';
 import type { OfferConsumer, PendingRequest, Placement } from '../../placement/request.ts';
 import type { PolicyName } from '../../policies/contract.ts';

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { AgentId, RequestId } from '../../../../../protocol/core/ids.ts';
+import type { AgentId, RequestId } from '#protocol/core/ids.ts';
 import {
   addResources,
   contains,
@@ -10,8 +10,8 @@ import {
   fits,
   NOTHING,
   scalarNames,
-} from '../../../../../protocol/resources/resources.ts';
-import { scaleRuns } from '../../../../../tests/long-form.ts';
+} from '#protocol/resources/resources.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import {
   createAgent,
   createRequest,
