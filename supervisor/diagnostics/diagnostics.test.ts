@@ -39,7 +39,7 @@ async function diagnose(): Promise<string> {
 
 it('doctor finds the problems of a stopped host', async () => {
   chmodSync(data.resolve('secrets.json'), 0o644);
-  data.writeText('logs/coord-1.log', '{"message":"crashed","code":"DISK_FULL","reason":"no room"}');
+  data.writeText('logs/coord-1.log', '{"level":"fatal","code":"DISK_FULL","reason":"no room"}');
   utimesSync(data.logPath('coord-1'), 0, Date.now() / 1000 + 86_400);
   const report = await diagnose();
   expect(report).toContain('error data: other accounts can access');

@@ -66,7 +66,7 @@ const files: Record<string, [sample: object | string, read: (path: string) => un
     installSecret(secrets, 'id', 's_6'),
     (path) => new Seal(followKeyring(path, 's_5')).deriveName('a'),
   ],
-  'logs/coord-1.log': [{ message: 'crashed', code: 'DISK_FULL', reason: 'full' }, readCrashReason],
+  'logs/coord-1.log': [{ level: 'fatal', code: 'DISK_FULL', reason: 'full' }, readCrashReason],
 };
 
 for (const [name, [sample, read]] of Object.entries(files))

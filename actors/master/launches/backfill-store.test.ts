@@ -31,7 +31,7 @@ test('a new leader knows the time limits of running tasks and the history of fin
   }
   const running = submit('running', 2, 600);
   agent.run(cluster.attempt(running));
-  const large = submit('large', 4);
+  const large = submit('large', 4, 60);
   const expectedStartMs = cluster.get(running).attempt!.stagedAtMs + 600_000;
   expect(cluster.get(large)).toMatchObject({ expectedStartMs });
   expect(cluster.ask('task.search', { search: 'large' })).toMatchObject({
@@ -40,8 +40,11 @@ test('a new leader knows the time limits of running tasks and the history of fin
   cluster.run(2_000);
   failOver();
   expect(cluster.ask('task.explain', { taskId: large })).toMatchObject({ expectedStartMs });
-  expect(cluster.get(submit('unknown', 1)).attempts).toBe(0);
-  expect(cluster.get(submit('report', 1)).attempts).toBe(1);
+  expect(cluster.get(submit('report', 1)).attempts).toBe(0);
+  // Only the history tells that the report, which has no limit, will take a second.
+  expect(cluster.get(submit('last', 4))).toMatchObject({
+    expectedStartMs: expectedStartMs + 61_000,
+  });
 });
 
 test('a dry run leaves no trace in the expected starts of a long queue', () => {
