@@ -133,9 +133,13 @@ export class BackfillReservations {
     return this.listAhead(pool, request).filter((one) => !this.endsBefore(one, request));
   }
 
-  /** Returns the reservations in the pool whose resources `request` may use only until they are due. */
-  listPassed(pool: ResourcePool, request: PendingRequest): readonly Reservation[] {
-    return this.listAhead(pool, request).filter((one) => this.endsBefore(one, request));
+  /** Returns the reservations that rely on the allocation's time limit, and do not yield to `request`. */
+  listDueAfter(allocation: Allocation, request: PendingRequest): readonly Reservation[] {
+    const endMs = getLimitEndMs(allocation, this.deps.nowMs());
+    if (endMs === UNKNOWN_TIME) return [];
+    return this.listAhead(allocation.pool, request).filter(
+      (one) => one.request.instance === undefined && endMs <= one.plan.startMs,
+    );
   }
 
   /** Whether `request`, started after `delayMs`, reaches its time limit before the reservation is due. */

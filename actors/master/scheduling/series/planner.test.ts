@@ -126,6 +126,15 @@ test('a backfilled series takes only tasks that end in time even if they start l
   expect(listSeries(master)).toEqual(['ms5000 ms9000']);
 });
 
+test('a series does not delay a reservation that is made after its first task is placed', () => {
+  const master = createMaster('fcfs', 2);
+  master.enqueue(step('first', { timeLimitMs: 25_000 }), createRequest('large', { cpus: 2 }));
+  master.enqueue(step('day', { timeLimitMs: 86_400_000 }));
+  expect(listSeries(master)).toEqual(['first']);
+  master.end('first');
+  expect(listSeries(master)).toEqual(['large']);
+});
+
 test.each<[string, PendingRequest, string]>([
   ['overtakes no larger task', step('large', {}, 2), 's0 s1'],
   ['is not formed while another user waits', step('other', { user: 'ada' }), 's0'],

@@ -4,7 +4,7 @@
  * and fair share see one allocation, and the policy chooses again when the slice has ended.
  */
 import { limits } from '#protocol/core/limits.ts';
-import type { BackfillReservations, Reservation } from '../backfill/reservations.ts';
+import type { BackfillReservations } from '../backfill/reservations.ts';
 import { attemptsPerAgentMax } from '../ledger/ledger.ts';
 import type { PendingRequest, Placement } from '../placement/request.ts';
 import type { ShortTasks } from './short-tasks.ts';
@@ -39,8 +39,6 @@ export interface SeriesPlannerDeps<Entry> {
 interface Slice<Entry> {
   readonly first: Entry;
   readonly placement: Placement;
-  /** The reservations that the first task was allowed to pass if it ends before them. */
-  readonly passed: readonly Reservation[];
   leftMs: number;
 }
 
@@ -56,8 +54,7 @@ export class SeriesPlanner<Entry extends GroupEntry<Entry>> {
   onPlaced(first: Entry, placement: Placement): void {
     const runMs = this.estimateMs(first.request);
     if (runMs === undefined) return;
-    const passed = this.deps.reservations.listPassed(placement.allocation.pool, first.request);
-    this.slices.push({ first, placement, passed, leftMs: SLICE_MS - runMs });
+    this.slices.push({ first, placement, leftMs: SLICE_MS - runMs });
   }
 
   /**
@@ -73,7 +70,7 @@ export class SeriesPlanner<Entry extends GroupEntry<Entry>> {
 
   /** Returns whether the next task of the group has joined the series. */
   private extend(slice: Slice<Entry>): boolean {
-    const { first, placement, passed } = slice;
+    const { first, placement } = slice;
     const { reservations, mayGoNext, isShared, take } = this.deps;
     const next = first.group.first;
     if (next?.priority !== first.priority) return false;
@@ -85,7 +82,8 @@ export class SeriesPlanner<Entry extends GroupEntry<Entry>> {
       isShared(next) ? SHARED_SERIES_TASKS_MAX : SERIES_TASKS_MAX,
     );
     if ((placement.prefetched?.length ?? 0) + 2 > lengthMax) return false;
-    if (!passed.every((one) => reservations.endsBefore(one, next.request, limits.seriesWaitMs)))
+    const waiting = reservations.listDueAfter(placement.allocation, next.request);
+    if (!waiting.every((one) => reservations.endsBefore(one, next.request, limits.seriesWaitMs)))
       return false;
     take(next);
     placement.prefetched ??= [];
