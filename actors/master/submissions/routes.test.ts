@@ -124,6 +124,17 @@ test.each([2, 3])('with %i masters, a leader gets what it has missed, once', (ma
   expect([count('same'), count('asked')]).toEqual([30, 1]);
 });
 
+test('just after a restart of all masters, a request that equals the last one is dropped and reported', () => {
+  const { cluster, masters, publish, count } = start();
+  publish('same', 1, FLOW_PAUSE_MS);
+  for (const master of masters) master.kill();
+  for (const master of masters) cluster.expireSessions(master);
+  const restarted = cluster.master('restarted');
+  cluster.lead(restarted);
+  publish('same', 2, FLOW_PAUSE_MS);
+  expect([count('same'), readDropped(restarted)]).toEqual([2, 1]);
+});
+
 test('a successor gets what only the other standby has heard', () => {
   const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes(3);
   masters[0].kill();
