@@ -1,6 +1,5 @@
 /**
- * The interface of a quorum session over NATS, used by masters, agents, the command line and user
- * programs.
+ * The interface of a quorum session over NATS, used by masters, the command line and user programs.
  *
  * The client is callback-based; session/async.ts wraps it in promises. It numbers its writes and
  * resends unanswered ones in order after a reconnect, so each write is applied exactly once and

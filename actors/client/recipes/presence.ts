@@ -1,6 +1,6 @@
 /**
  * An ephemeral znode that is recreated in each new session and after any deletion (Curator's
- * PersistentNode). Agent registration, group membership and the service registry are built on it.
+ * PersistentNode). The agents' znodes, group membership and the service registry are built on it.
  */
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';

@@ -270,7 +270,7 @@ export class LocalTaskFiles implements TaskFiles {
     return (payload?.files ?? []).map(({ path }) => path.split('/')[0]!);
   }
 
-  /** Reads anonymously, without the agent's session and credentials. */
+  /** Reads anonymously, without the system's digest. */
   private async readZnode(path: string, signal: AbortSignal): Promise<Uint8Array> {
     const send = async () => ({
       znode: await this.requests.request(this.options.subjects.znode('get'), { path }),

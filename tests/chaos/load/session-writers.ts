@@ -1,5 +1,5 @@
 /**
- * Writers that hold sessions, using the same client as masters and agents. In each step a writer
+ * Writers that hold sessions, using the same client as masters. In each step a writer
  * increments its counter znode and creates a child. Every acknowledged write must exist, and the
  * counter must be between the last acknowledged and the last requested value.
  */
