@@ -12,6 +12,7 @@ import { findSamePort, listProxiedPorts } from '#protocol/services/ports.ts';
 import { listBridgedLinks } from '../application/links.ts';
 import {
   getTargetVersion,
+  getVersion,
   hasCanaries,
   type Instance,
   isReady,
@@ -118,7 +119,14 @@ function buildListeners(service: Service, versions: readonly Version[]): Listene
 function toStopSettings(service: Service): StopSettings {
   const version = getTargetVersion(service);
   const { dependsOn = [] } = version.settings;
-  const { delaySeconds, timeoutSeconds } = resolveAuto(version).shutdown;
+  const { delaySeconds } = resolveAuto(version).shutdown;
+  // An instance drains for the timeout of its own version, and the proxies hold clients for as long.
+  const drainingVersions = listInstances(service)
+    .filter(({ chart }) => chart.value === 'draining')
+    .map((one) => getVersion(service, one.version));
+  const timeoutSeconds = Math.max(
+    ...[version, ...drainingVersions].map(({ settings }) => settings.shutdown.timeoutSeconds),
+  );
   const graceSeconds = version.request.killGraceSeconds;
   return { owner: service.owner, dependsOn, delaySeconds, timeoutSeconds, graceSeconds };
 }

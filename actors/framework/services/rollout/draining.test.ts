@@ -57,6 +57,18 @@ test.each([
   expect(world.commands).toEqual(['v2', 'v2', 'v2']);
 });
 
+test('the proxies learn of a shorter timeout only after the drain that has the longer one', () => {
+  const world = new ServiceCluster();
+  world.deploy({ count: 1, singleton: true, shutdown: { timeoutSeconds: 60 } });
+  const draining = world.status.instances.map(({ taskId }) => taskId!);
+  for (const agent of world.agents) agent.proxyReport = { ...agent.proxyReport, draining };
+  world.apply({ count: 1, singleton: true, command: 'v2', shutdown: { timeoutSeconds: 1 } });
+  world.run(50_000);
+  expect([world.commands, getEntry(world).stop?.timeoutSeconds]).toEqual([['v1'], 60]);
+  world.run(15_000);
+  expect([world.commands, getEntry(world).stop?.timeoutSeconds]).toEqual([['v2'], 1]);
+});
+
 test('a rollback returns to the explicit limits of its version', () => {
   const world = new ServiceCluster();
   world.deploy();
