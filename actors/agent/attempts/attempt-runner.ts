@@ -323,7 +323,8 @@ export class AttemptRunner implements AttemptControl {
       // A killed process needs cpu time to exit.
       this.raisePriority(attempt);
     } else if (executor.terminate === undefined) executor.signal(handle, signal);
-    else if (terminatesCommandOnly) executor.terminate(handle, killSignal ?? signal, 'command');
+    else if (terminatesCommandOnly)
+      executor.terminate(handle, isInstance ? killSignal : (killSignal ?? signal), 'command');
     else if (isInstance || killSignal) executor.terminate(handle, killSignal, 'topmost');
     else executor.terminate(handle, signal, 'all');
     // A stopped process does not handle SIGTERM.

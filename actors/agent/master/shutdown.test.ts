@@ -1,5 +1,5 @@
 /** Tests attempts across an agent shutdown, a host reboot and a change of the wall clock. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { HostShutdown } from '../../ports/host-shutdown.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { Uptime } from '../model/run-time.ts';
@@ -63,6 +63,20 @@ it('an instance that no master retires gets its full grace period, and a batch t
   expect(stopped.done).toBe(true);
   expect(world.updates('db.1').at(-1)?.message).toContain('after its grace period of 60 s');
   expect(world.agent.shutdownReport?.killed).toEqual([{ name: 'db[0]', graceSeconds: 60 }]);
+});
+
+it.each([
+  ['an instance leaves the signal to its image', DB_COMMAND, undefined],
+  ['a batch task gets SIGTERM', { shell: true, value: 'batch' }, 'SIGTERM'],
+])('with terminatesCommandOnly, %s', (_, command, signal) => {
+  const world = AgentWorld.registered();
+  const { terminate } = Object.assign(world.processes, { terminate: vi.fn() });
+  // An agent looks for the optional methods of its ports when it starts.
+  world.restart();
+  world.launch('a.1', { info: { command: { ...command, terminatesCommandOnly: true } } });
+  world.kill('a.1', 1000);
+  world.run(100);
+  expect(terminate.mock.calls).toEqual([[expect.anything(), signal, 'command']]);
 });
 
 /** Stops an agent with ada's `db`, while another agent waits for a dependent of `owner`. */
