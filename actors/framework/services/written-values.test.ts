@@ -1,7 +1,9 @@
 /** A value in a service file means what it says, and writing a default changes nothing. */
 import { beforeEach, expect, test } from 'vitest';
-import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
+import { type ServiceInput, serviceSpec, splitSpec } from '#protocol/services/service-spec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { digestPrivateFields } from './model/definitions.ts';
 import { ServiceCluster, web } from './testing/service-cluster.ts';
 
 const RECORD = `${treePaths.serviceVersions}/web-1`;
@@ -61,6 +63,28 @@ test('writing the defaults makes no version, and restarts nothing', () => {
     { traefik: { scheme: 'http' }, dependsOn: [], labels: {}, sandbox: false, singleton: false },
   ];
   for (const fields of defaults) expectUnchanged({ ...file, ...fields });
+});
+
+test('the defaults of files, downloads and output make no version either', () => {
+  const [entry, value, output] = [{ path: 'a', data: 'a' }, 'http://host/a.tgz', { stdout: 'log' }];
+  const file = { ...omitting, files: [entry], uris: [value], output };
+  world.deploy(file);
+  const defaults: Partial<ServiceInput>[] = [
+    { files: [{ ...entry, executable: false, template: false }] },
+    { uris: [{ value, executable: false, extract: true, cache: false }] },
+    { output: { ...output, append: false, reportsEnd: false }, limits: {} },
+  ];
+  for (const fields of defaults) expectUnchanged({ ...file, ...fields });
+  expect(world.apply({ ...file, files: [{ ...entry, executable: true }] }).changed).toBe(true);
+});
+
+test('files keep the digest that release 1.1 gave them', () => {
+  const files = [{ path: 'a', data: 'a', executable: false }];
+  const { task } = splitSpec(serviceSpec.parse({ ...omitting, files }));
+  const seal = { deriveName: (text: string) => text };
+  const stored = { files: toCanonicalJson(files) };
+  expect(digestPrivateFields(task, seal, stored).digests).toEqual(stored);
+  expect(digestPrivateFields(task, seal, undefined).digests).not.toEqual(stored);
 });
 
 test('a plan tells a number from auto', () => {

@@ -71,7 +71,7 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
     );
   deps.tasks.authorize(task, owner);
   const definition: Definition = {
-    ...digestPrivateFields(task, deps.seal),
+    ...digestPrivateFields(task, deps.seal, current?.digests),
     settings,
     pins: deps.store.config.pin(settings.config),
     restartedBy: current?.restartedBy,

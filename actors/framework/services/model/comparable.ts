@@ -5,7 +5,7 @@ import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 
 export function toComparableRequest(request: TaskRequest) {
-  const { container, image, readinessCheck } = request;
+  const { container, image, output, readinessCheck, uris = [] } = request;
   return {
     exclusive: false,
     failsOnOom: false,
@@ -15,8 +15,15 @@ export function toComparableRequest(request: TaskRequest) {
     // An image may have a stop signal of its own.
     killSignal: image === undefined ? 'SIGTERM' : undefined,
     labels: {},
-    uris: [],
+    limits: {},
     ...request,
+    output: output && { append: false, reportsEnd: false, ...output },
+    uris: uris.map((uri) => ({
+      cache: false,
+      executable: false,
+      extract: true,
+      ...(typeof uri === 'string' ? { value: uri } : uri),
+    })),
     readinessCheck: readinessCheck && toComparableCheck(readinessCheck),
     container: {
       parameters: [],

@@ -17,14 +17,21 @@ export function hashText(text: string): string {
   return createHash('sha256').update(text).digest('base64url').slice(0, 22);
 }
 
-/** Replaces the fields that are stored encrypted by their digests. */
+/** Replaces the fields that are stored encrypted by their digests. `current` has the target version's. */
 export function digestPrivateFields(
   { secrets, sealedEnv, files, ...request }: TaskRequest,
-  seal: Seal,
+  seal: Pick<Seal, 'deriveName'>,
+  current: Definition['digests'] | undefined,
 ): Pick<Definition, 'request' | 'digests'> {
-  const digests = Object.entries({ secrets, sealedEnv, files })
+  const digest = (value: unknown) => seal.deriveName(toCanonicalJson(value));
+  // The digests of releases 1.0 and 1.1 include a written `executable: false`.
+  const isUnchanged = files === undefined || digest(files) === current?.files;
+  const comparableFiles = isUnchanged
+    ? files
+    : files.map((file) => ({ ...file, executable: file.executable || undefined }));
+  const digests = Object.entries({ secrets, sealedEnv, files: comparableFiles })
     .filter(([, value = {}]) => Object.keys(value).length > 0)
-    .map(([field, value]) => [field, seal.deriveName(toCanonicalJson(value))]);
+    .map(([field, value]) => [field, digest(value)]);
   return { request, digests: Object.fromEntries(digests) };
 }
 
