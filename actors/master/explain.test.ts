@@ -57,3 +57,16 @@ test('a role maximum is explained with its numbers, and whether waiting helps', 
   });
   expect(explain(submit(4)).remedy).toContain('waiting does not help');
 });
+
+test('fields say whether a task is too large, and whose quota it waits for', () => {
+  const { cluster, submit, explain } = nearlyFull(1);
+  const read = (cpus: number) => {
+    const { tooLarge, quotaRole } = explain(submit(cpus));
+    return { tooLarge, quotaRole };
+  };
+  expect(read(2)).toEqual({});
+  expect(read(5)).toEqual({ tooLarge: true });
+  cluster.ask('role.set', { role: 'default', maximum: { cpus: 3.5 } });
+  expect(read(1)).toEqual({ quotaRole: 'default' });
+  expect(read(4)).toEqual({ tooLarge: true, quotaRole: 'default' });
+});

@@ -104,14 +104,12 @@ export class NodeTaskClient {
     if (queued === undefined) return undefined;
     const { taskId, request } = queued;
     const reply = await this.client.request('explain', { taskId }, { idempotent: true });
-    const { summary, remedy, waitingFor, expectedStartMs } = reply;
+    const { summary, remedy, waitingFor, expectedStartMs, tooLarge, quotaRole } = reply;
     if (waitingFor === 'constraints' && failures[0] !== undefined)
       return { kind: 'permanent', description: await this.describeFailure(failures[0]) };
     const description = remedy === undefined ? summary : `${summary} (remedy: ${remedy})`;
-    // The reply has no field for these cases.
-    if (/more than any agent has|waiting does not help/.test(description))
-      return { kind: 'permanent', description };
-    const isOwnQuota = waitingFor === 'quota' && summary.startsWith(`role ${request.queue} has`);
+    if (tooLarge) return { kind: 'permanent', description };
+    const isOwnQuota = quotaRole === request.queue;
     // A job waits for its turn as long as any other task would.
     const isDelayed =
       expectedStartMs !== undefined ||

@@ -222,6 +222,7 @@ export class Explainer {
         summary: 'it asks for more than any agent has: it waits for a large enough agent',
         remedy: 'ask for less, or start a larger agent',
         waitingFor: 'resources',
+        tooLarge: true,
         ...common,
       };
     const fitting = evaluated.filter((one) => one.lacks.length === 0).length;
@@ -259,6 +260,8 @@ function explainQuota({ role, description, setting, isTooLarge }: QuotaViolation
   return {
     summary: `role ${role} has ${description}`,
     waitingFor: 'quota',
+    quotaRole: role,
+    ...(isTooLarge && setting !== 'guarantee' && { tooLarge: true }),
     remedy:
       setting === 'guarantee'
         ? `a smaller "guarantee" of role ${role}, more agents, or the policy "capacity", which lends unused guarantees`
