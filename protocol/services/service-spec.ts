@@ -58,7 +58,7 @@ const update = z.strictObject({
     .default(0)
     .describe('Starts this many additional instances of a new version, and waits for `promote`'),
   minReadySeconds: orAuto(seconds).describe(
-    'How long a new instance must stay ready before it replaces an old one; `auto`: 10 without a check; otherwise 1, and the last old instance stays until a new one has lasted for 5',
+    'How long a new instance must stay ready before it replaces an old one, and after a crash at least 10; `auto`: 10 without a check; otherwise 1, and the last old instance stays until a new one has lasted for 5',
   ),
   deadlineSeconds: seconds
     .default(300)
@@ -75,7 +75,7 @@ const shutdown = z.strictObject({
   ),
   timeoutSeconds: seconds
     .default(30)
-    .describe('How long connections through the proxy may postpone SIGTERM'),
+    .describe('How long connections through the proxy may postpone the stop signal'),
 });
 
 const configMapping = z

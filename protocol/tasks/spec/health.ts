@@ -109,7 +109,7 @@ const checkFields = {
   ...createProbeFields(taskPort),
   delaySeconds: seconds.max(DAY_SECONDS).default(CHECK_DELAY_SECONDS),
   intervalSeconds: interval.default(10),
-  /** Replaces the interval until the first success, like Docker's `start_interval`. */
+  /** Shortens the interval until the first success, like Docker's `start_interval`. */
   startIntervalSeconds: interval.optional(),
   timeoutSeconds: z.number().gt(0).max(DAY_SECONDS).default(20),
 };

@@ -23,7 +23,7 @@ export const processSettingFields = {
     .boolean()
     .optional()
     .describe(
-      'A kill sends SIGTERM only to the main process, so that its children can work during the grace period. SIGKILL still goes to all',
+      'A kill sends the stop signal only to the main process, so that its children can work during the grace period. SIGKILL still goes to all',
     ),
   killSignal: z
     .enum(taskSignals)
