@@ -9,6 +9,7 @@
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
+import { promisify } from 'node:util';
 
 const file = process.env.HALT_FILE!;
 const steps = new Map<string, number>();
@@ -44,8 +45,18 @@ function count(owner: object, name: string, isStep: IsStep = () => true): void {
   });
 }
 
+/** The journal is written in the thread pool, so the step ends when the write has completed. */
+function countJournalWrites(): void {
+  const write = promisify(fs.writev);
+  Reflect.set(fs.writev, promisify.custom, async (...args: [number, Uint8Array[], number]) => {
+    const result = await write(...args);
+    onStep(args[1]);
+    return result;
+  });
+}
+
 if (process.argv.some((word) => word.endsWith('agent/main.ts'))) {
-  count(fs, 'writevSync');
+  countJournalWrites();
   count(fs, 'renameSync');
   count(fs, 'mkdirSync', (_, path) => !fs.existsSync(path));
   count(Socket.prototype, '_writeGeneric', (socket, _, written) => {
