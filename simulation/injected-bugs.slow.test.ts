@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     bug: 'stale-epoch-accepted',
     profile: 'late',
     seeds: 100,
-    knownSeed: 15,
+    knownSeed: 33,
     checker: 'epoch-fencing',
   },
   {
@@ -261,7 +261,7 @@ const rows: readonly Row[] = [
     bug: 'config-files-not-replaced',
     profile: 'services',
     seeds: 20,
-    knownSeed: 3,
+    knownSeed: 12,
     checker: 'service-convergence',
   },
   {
@@ -324,7 +324,7 @@ const rows: readonly Row[] = [
     bug: 'eviction-omitted',
     profile: 'lending',
     seeds: 80,
-    knownSeed: 24,
+    knownSeed: 2,
     checker: 'instance-not-delayed',
   },
   {
@@ -345,7 +345,7 @@ const rows: readonly Row[] = [
     bug: 'lent-memory-ignored',
     profile: 'lending',
     seeds: 20,
-    knownSeed: 4,
+    knownSeed: 5,
     checker: 'no-overcommit',
   },
   {
