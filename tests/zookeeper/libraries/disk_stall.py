@@ -21,13 +21,12 @@ reader.add_listener(states.append)
 
 stall_file.touch()
 write = writer.set_async("/stall", b"after")
-reads = []
-for _ in range(STALL_SECONDS):
-    time.sleep(1)
-    reads.append(reader.get_async("/stall"))
+end = time.monotonic() + STALL_SECONDS
+# The stall ends only after these reads have been answered, one at a time.
+while time.monotonic() < end:
+    time.sleep(0.5)
+    reader.get("/stall")
 was_write_stalled = not write.ready()
 stall_file.unlink()
 write.get()
-for read in reads:
-    read.get()
 print(json.dumps({"wasWriteStalled": was_write_stalled, "readerStates": states}))
