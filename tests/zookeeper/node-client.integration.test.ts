@@ -44,8 +44,10 @@ describe('node-zookeeper-client', () => {
       one.create('/node/member-', Buffer.from(''), EPHEMERAL_SEQUENTIAL, done),
     );
     expect(path).toBe('/node/member-0000000000');
-    one.close();
     const names = () => toPromise<string[]>((done) => other.getChildren('/node', done));
+    // The other client's coord may lag, so an empty list proves nothing until it has shown the member.
+    await expect.poll(names, { timeout: 10_000 }).toEqual(['member-0000000000']);
+    one.close();
     await expect.poll(names, { timeout: 10_000 }).toEqual([]);
     await toPromise((done) => other.remove('/node', done));
     other.close();
