@@ -11,11 +11,10 @@ const SEEDS = Array.from({ length: Number(process.env.BUSY_SEEDS ?? 2) }, (_, in
 function startCluster(seed: number) {
   const cluster = new Cluster({ seed, systemDigest: SYSTEM_DIGEST }).ready();
   const { world } = cluster;
-  const masters = [1, 2].map((number) => makeMasterNode(world, number, new Set()).process);
+  const masters = [1, 2].map((number) => makeMasterNode(world, number).process);
   const agent = makeAgentNode({
     world,
     number: 1,
-    injectedBugs: new Set(),
     total: { cpus: 2, mem: 4096, disk: 4096, gpus: 0, ports: [[31000, 31009]] },
     onStart: () => undefined,
     onEnd: () => undefined,

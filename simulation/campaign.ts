@@ -5,7 +5,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import type { InjectedBug } from '#actors/core/injected-bugs.ts';
 import type { ProfileName } from './faults/profile.ts';
 import { getDefaultProfile } from './faults/profiles.ts';
 import type { RunOptions, RunResult } from './run.ts';
@@ -15,7 +14,6 @@ export interface CampaignOptions {
   readonly seeds: number;
   /** By default the seed selects the profile. */
   readonly profile?: ProfileName;
-  readonly injectedBugs?: InjectedBug;
   readonly jobs?: number;
   /** Returning true ends the campaign. */
   readonly onResult?: (result: RunResult) => boolean | undefined;
@@ -38,7 +36,6 @@ export async function campaign(options: CampaignOptions): Promise<CampaignResult
     return {
       seed,
       profile: options.profile ?? getDefaultProfile(seed),
-      ...(options.injectedBugs !== undefined && { injectedBugs: options.injectedBugs }),
     };
   };
   const jobs = Math.min(options.jobs ?? availableParallelism(), options.seeds);

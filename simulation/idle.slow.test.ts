@@ -33,11 +33,10 @@ function comeToRest(cluster: Cluster): void {
 function startAll(seed: number) {
   vi.mocked(nodes.drawClockError).mockReturnValue({ rate: 1, wallOffsetMs: 0 });
   const cluster = new Cluster({ seed, systemDigest: nodes.SYSTEM_DIGEST }).ready();
-  const masters = [1, 2].map((number) => makeMasterNode(cluster.world, number, new Set()).process);
+  const masters = [1, 2].map((number) => makeMasterNode(cluster.world, number).process);
   const agent = makeAgentNode({
     world: cluster.world,
     number: 1,
-    injectedBugs: new Set(),
     total: { cpus: 2, mem: 4096, disk: 4096, gpus: 0, ports: [[31000, 31009]] },
     onStart: () => undefined,
     onEnd: () => undefined,

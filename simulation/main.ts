@@ -4,7 +4,6 @@
  * was violated.
  */
 import { parseArgs } from 'node:util';
-import type { InjectedBug } from '#actors/core/injected-bugs.ts';
 import { campaign } from './campaign.ts';
 import type { ProfileName } from './faults/profile.ts';
 import { getDefaultProfile, profiles } from './faults/profiles.ts';
@@ -16,7 +15,6 @@ const HELP = `npm run simulate -- [options]
   --seeds N         runs N seeds, on all processors
   --from M          the first of them (1)
   --profile NAME    ${Object.keys(profiles).join(', ')}; without it the seed picks
-  --inject-bug NAME injects a bug (actors/core/injected-bugs.ts), to see whether it is found
   --quiet           only the outcome of --seed
   --jobs N          processes for --seeds
 
@@ -32,7 +30,6 @@ const { values } = parseArgs({
     seeds: { type: 'string' },
     from: { type: 'string', default: '1' },
     profile: { type: 'string' },
-    'inject-bug': { type: 'string' },
     jobs: { type: 'string' },
     quiet: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
@@ -57,13 +54,10 @@ if (values.profile !== undefined && !(values.profile in profiles))
   exitWithUsage(`unknown profile ${values.profile}`);
 const chosen = {
   ...(values.profile !== undefined && { profile: values.profile as ProfileName }),
-  ...(values['inject-bug'] !== undefined && { injectedBugs: values['inject-bug'] as InjectedBug }),
 };
 
 function formatCommand(result: RunResult): string {
-  const injectedBugs =
-    values['inject-bug'] === undefined ? '' : ` --inject-bug ${values['inject-bug']}`;
-  return `npm run simulate -- --seed ${result.seed} --profile ${result.profile}${injectedBugs}`;
+  return `npm run simulate -- --seed ${result.seed} --profile ${result.profile}`;
 }
 
 function printViolations(result: RunResult): void {

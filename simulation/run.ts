@@ -5,7 +5,6 @@
  */
 
 import type { CoordLimits } from '#actors/coord/config/limits.ts';
-import { type InjectedBug, NO_INJECTED_BUGS } from '#actors/core/injected-bugs.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
 import type { Violation } from './core/violations.ts';
@@ -38,7 +37,6 @@ import { World } from './world/world.ts';
 export interface RunOptions {
   readonly seed: number;
   readonly profile: ProfileName;
-  readonly injectedBugs?: InjectedBug;
   /** Receives the trace line by line. */
   readonly print?: (line: string) => void;
 }
@@ -96,18 +94,13 @@ class Simulation {
     });
     const { world } = this;
     const random = world.random.fork('run');
-    const injectedBugs =
-      options.injectedBugs === undefined
-        ? NO_INJECTED_BUGS
-        : new Set<InjectedBug>([options.injectedBugs]);
     this.logOracle = new LogOracle(world.violations);
     const sessionOrder = new SessionOrderChecker(world.violations);
     this.logOracle.onSlot((slot) => sessionOrder.slot(slot));
     const members = random.pick(profile.coords);
     const { znodeClients, zookeeperClients = 0 } = profile;
-    // Tiny slices pause within ordinary requests. They would change the known seeds of injected bugs.
-    const hasTinySlices =
-      profile.masters === 0 && injectedBugs.size === 0 && world.random.fork('slices').chance(0.5);
+    // Tiny slices pause within ordinary requests.
+    const hasTinySlices = profile.masters === 0 && world.random.fork('slices').chance(0.5);
     // The type annotations make a renamed limit a compile error instead of an ignored key.
     const randomLimits: Partial<CoordLimits> = {
       segmentBytes: random.pick([2000, 20_000, 1_000_000]),
@@ -132,7 +125,6 @@ class Simulation {
         limits,
         member: index + 1,
         members,
-        injectedBugs,
         isObserver: index >= members,
         hasGateway: zookeeperClients > 0,
       }),
@@ -154,7 +146,7 @@ class Simulation {
     const scheduling =
       profile.taskClients === 0
         ? undefined
-        : new TaskWorkload({ world, logOracle: this.logOracle, profile, loadCycle, injectedBugs });
+        : new TaskWorkload({ world, logOracle: this.logOracle, profile, loadCycle });
     if (scheduling !== undefined) this.workloads.push(scheduling);
     const framework =
       scheduling === undefined || profile.framework !== true
@@ -184,20 +176,15 @@ class Simulation {
             agentTotal: AGENT,
           });
     if (operators !== undefined) this.workloads.push(operators);
-    const backfill =
-      profile.backfill && new BackfillWorkload(world, this.logOracle, profile, injectedBugs);
+    const backfill = profile.backfill && new BackfillWorkload(world, this.logOracle, profile);
     if (backfill) this.workloads.push(backfill);
-    const fullQueue =
-      profile.fullQueue && new FullQueueWorkload(world, this.logOracle, profile, injectedBugs);
+    const fullQueue = profile.fullQueue && new FullQueueWorkload(world, this.logOracle, profile);
     if (fullQueue) this.workloads.push(fullQueue);
-    const publishes =
-      profile.publishes && new PublishWorkload(world, this.logOracle, profile, injectedBugs);
+    const publishes = profile.publishes && new PublishWorkload(world, this.logOracle, profile);
     if (publishes) this.workloads.push(publishes);
-    const preemption =
-      profile.preemption && new PreemptionWorkload(world, this.logOracle, profile, injectedBugs);
+    const preemption = profile.preemption && new PreemptionWorkload(world, this.logOracle, profile);
     if (preemption) this.workloads.push(preemption);
-    const lending =
-      profile.lending && new LendingWorkload(world, this.logOracle, profile, injectedBugs);
+    const lending = profile.lending && new LendingWorkload(world, this.logOracle, profile);
     if (lending) this.workloads.push(lending);
     this.nodes = [
       ...this.coords,

@@ -13,7 +13,6 @@ import type { AgentMessageBody } from '#protocol/agents/messages.ts';
 import { pack } from '#protocol/core/codec.ts';
 import type { AttemptId, MasterId } from '#protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
-import { type InjectedBugs, NO_INJECTED_BUGS } from '../core/injected-bugs.ts';
 import type { Actor, Logger } from '../ports/actor.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
@@ -53,7 +52,6 @@ export class AgentActor implements Actor {
   private readonly ports: AgentPorts;
   private readonly options: AgentOptions;
   private readonly timing: AgentTiming;
-  private readonly injectedBugs: InjectedBugs;
   private readonly log: Logger;
   private readonly subjects: Subjects;
   private readonly journal: Journal;
@@ -79,7 +77,6 @@ export class AgentActor implements Actor {
     this.ports = ports;
     this.options = options;
     this.timing = { ...defaultAgentTiming, ...options.timing };
-    this.injectedBugs = options.injectedBugs ?? NO_INJECTED_BUGS;
     this.subjects = createSubjects(options.cluster);
 
     const known = readIdentity(storage, options, ports.log);
@@ -97,7 +94,6 @@ export class AgentActor implements Actor {
       journal: this.journal,
       clock,
       timing: this.timing,
-      injectedBugs: this.injectedBugs,
       launching: () => this.attempts.runner.launching() + this.attempts.series.waitingCount,
       send: (updates) => this.registration.sendUpdates(updates),
       onAcknowledged: (attemptId) => this.attempts.onAcknowledged(attemptId),
@@ -131,7 +127,6 @@ export class AgentActor implements Actor {
         const task = withAccount(assigned, message, options.account);
         return 'state' in task ? task : this.devices.assign(task);
       },
-      injectedBugs: options.injectedBugs,
       findLendingObstacle: (task) => this.lender.findObstacle(task),
       mayLaunch: () => this.registration.mayLaunch(),
       onChanged: () => this.presence.changed(),
@@ -221,7 +216,6 @@ export class AgentActor implements Actor {
       onRetiring: (attemptIds) => this.shutdown?.instances?.onRetiring(attemptIds),
       catalog: this.catalog,
       log: this.log,
-      injectedBugs: this.injectedBugs,
       registration: this.registration,
       attempts: this.attempts,
       updates: this.updates,
@@ -277,10 +271,10 @@ export class AgentActor implements Actor {
    * more than once.
    */
   stop(done: () => void): void {
-    const { log, timing, attempts, updates, registration, injectedBugs, options } = this;
+    const { log, timing, attempts, updates, registration, options } = this;
     const deps = {
       catalog: this.catalog,
-      ...{ clock: this.ports.clock, log, timing, attempts, updates, registration, injectedBugs },
+      ...{ clock: this.ports.clock, log, timing, attempts, updates, registration },
       host: options.hostShutdown,
       asksMaster: !options.onlyCleansUp,
     };

@@ -13,7 +13,6 @@ import {
 import type { Handlers } from '#protocol/core/checks.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
-import type { InjectedBugs } from '../core/injected-bugs.ts';
 import type { Delivery, Logger } from '../ports/actor.ts';
 import type { Processes } from '../ports/processes.ts';
 import type { AttemptManager } from './attempts/attempt-manager.ts';
@@ -31,7 +30,6 @@ const SIGNALS_REMEMBERED = 256;
 
 export interface MessageDispatcherDeps {
   readonly log: Logger;
-  readonly injectedBugs: InjectedBugs;
   readonly registration: Registration;
   readonly attempts: AttemptManager;
   readonly devices: DeviceAllocator;
@@ -69,9 +67,9 @@ export class MessageDispatcher {
   }
 
   private dispatch(message: SingleMasterMessage): void {
-    const { log, registration, injectedBugs } = this.deps;
+    const { log, registration } = this.deps;
     if (registration.lifecycle.isDone()) return;
-    if (registration.passesEpochFence(message, injectedBugs.has('stale-epoch-accepted')))
+    if (registration.passesEpochFence(message))
       (this.handlers[message.type] as (message: MasterMessage) => void)(message);
     else {
       this.rejected.set(message.type, (this.rejected.get(message.type) ?? 0) + 1);

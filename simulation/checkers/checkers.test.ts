@@ -1,7 +1,6 @@
 /**
- * Tests the checkers that no injected bug triggers. Each gets a hand-made history with the flaw
- * that it must detect, and the same history without it. simulation/injected-bugs.slow.test.ts
- * covers the other checkers.
+ * Each checker gets a hand-made history with the flaw that it must detect, and the same history
+ * without it. `npm run mutants` tests the checkers on whole runs.
  */
 import { describe, expect, test } from 'vitest';
 import { Trace } from '../core/trace.ts';

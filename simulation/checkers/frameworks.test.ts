@@ -1,7 +1,6 @@
 /**
  * Tests the checkers of frameworks' launches and status updates. Each gets a history with the flaw
- * that it must detect, and the same history without it. Some flaws are also injected bugs
- * (simulation/injected-bugs.slow.test.ts).
+ * that it must detect, and the same history without it.
  */
 import { describe, expect, test } from 'vitest';
 import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';

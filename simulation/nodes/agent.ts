@@ -4,7 +4,6 @@
  */
 
 import { AgentActor } from '#actors/agent/agent.ts';
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import { REVOCABLE_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
@@ -24,7 +23,6 @@ export interface AgentNodeOptions {
   readonly world: World;
   readonly number: number;
   readonly total: Resources;
-  readonly injectedBugs: InjectedBugs;
   /** Without it, a stop always leaves the tasks running. */
   readonly shutdown?: SimulatedShutdown;
   readonly onStart: (process: VirtualProcess) => void;
@@ -39,7 +37,7 @@ export interface AgentNode extends ClusterNode<AgentActor> {
 }
 
 export function makeAgentNode(options: AgentNodeOptions): AgentNode {
-  const { world, number, total, injectedBugs, shutdown, onStart, onEnd } = options;
+  const { world, number, total, shutdown, onStart, onEnd } = options;
   const name = `agent${number}`;
   const disk = new SimulatedDisk(world.scheduler, world.random.fork(`disk ${name}`));
   const taskProcesses = new HostProcesses({
@@ -88,7 +86,6 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           digest: SYSTEM_DIGEST,
           tasksAtStop: () => (shutdown?.agents.has(name) ? 'requeue' : 'keep'),
           hostShutdown: shutdown?.attach(name, proxy),
-          injectedBugs,
         }),
     }),
   };

@@ -3,7 +3,6 @@
 import { developmentDefaults } from '#actors/coord/api/zookeeper/config/settings.ts';
 import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import { CoordActor } from '#actors/coord/server/coord.ts';
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
@@ -35,7 +34,6 @@ export interface CoordNodeOptions {
   readonly isObserver: boolean;
   /** Enables the ZooKeeper API. */
   readonly hasGateway: boolean;
-  readonly injectedBugs: InjectedBugs;
 }
 
 /** All coords use the same port, because each runs on its own host. */
@@ -56,7 +54,7 @@ export const simulatedGateway = {
 };
 
 export function makeCoordNode(options: CoordNodeOptions): CoordNode {
-  const { world, logOracle, injectedBugs } = options;
+  const { world, logOracle } = options;
   const member = options.member as MemberId;
   const members = Array.from({ length: options.members }, (_, index) => (index + 1) as MemberId);
   const name = `coord${member}`;
@@ -82,7 +80,6 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
           cluster: CLUSTER,
           member,
           systemDigest: SYSTEM_DIGEST,
-          injectedBugs,
           limits: options.limits,
           ...(options.hasGateway && { zookeeper: simulatedGateway }),
           observe: { applied: (slot) => logOracle.applied(name, slot) },

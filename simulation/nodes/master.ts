@@ -1,6 +1,5 @@
 /** A simulated master. */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import { bundledTasks } from '#actors/framework/tasks/tasks-framework.ts';
 import type { MasterTiming } from '#actors/master/config/options.ts';
 import { MasterActor } from '#actors/master/master.ts';
@@ -14,7 +13,6 @@ import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node
 export function makeMasterNode(
   world: World,
   number: number,
-  injectedBugs: InjectedBugs,
   timing?: Partial<MasterTiming>,
 ): ClusterNode<MasterActor> {
   const name = `master${number}`;
@@ -42,7 +40,6 @@ export function makeMasterNode(
           }),
           // Short enough for the warm standby to scan during a run of a few seconds.
           timing: { standbyScanMs: 2_500, ...timing },
-          injectedBugs,
         }),
     }),
   };

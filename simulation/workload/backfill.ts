@@ -2,7 +2,6 @@
  * Workload of backfill: more work than the agents can run, with time limits, gangs and GPUs. It has
  * its own masters and agents, because the checks of `TaskWorkload` assume one process per attempt.
  */
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { MasterActor } from '#actors/master/master.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
@@ -52,21 +51,20 @@ export class BackfillWorkload implements Workload {
   private readonly borrowing = new Set<string>();
   private readonly revoked = new Set<string>();
 
-  constructor(world: World, logOracle: LogOracle, profile: Profile, injectedBugs: InjectedBugs) {
+  constructor(world: World, logOracle: LogOracle, profile: Profile) {
     this.world = world;
     const hasRevocable = profile.backfill === 'withRevocable';
     if (hasRevocable) this.followRevocations(logOracle);
     this.checker = new BackfillChecker(world.violations);
     this.processes = new ProcessOracle(world.violations, AGENT);
     this.masters = Array.from({ length: profile.masters }, (_, index) =>
-      makeMasterNode(world, index + 1, injectedBugs),
+      makeMasterNode(world, index + 1),
     );
     this.agents = Array.from({ length: profile.agents }, (_, index) =>
       makeAgentNode({
         world,
         number: index + 1,
         total: { ...AGENT, gpus: countGpus(index) },
-        injectedBugs,
         onStart: (process) => this.processes.started(process),
         onEnd: (process) => this.processes.ended(process),
       }),

@@ -3,7 +3,6 @@
  * reply subject. There are no agents, so the tasks stay queued. In the mode `masterFaults` the
  * workload injects the faults itself, and always leaves one master unharmed.
  */
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { MasterActor } from '#actors/master/master.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -64,12 +63,12 @@ export class PublishWorkload implements Workload {
   /** The route to this master drops requests, or holds them back until `untilMs`. */
   private brokenRoute: { to: string; untilMs: number; drops: boolean } | undefined;
 
-  constructor(world: World, logOracle: LogOracle, profile: Profile, injectedBugs: InjectedBugs) {
+  constructor(world: World, logOracle: LogOracle, profile: Profile) {
     this.world = world;
     this.random = world.random.fork('publishes');
     this.injectsFaults = profile.publishes === 'masterFaults';
     this.nodes = Array.from({ length: this.random.pick([2, profile.masters]) }, (_, index) =>
-      makeMasterNode(world, index + 1, injectedBugs),
+      makeMasterNode(world, index + 1),
     );
     logOracle.onSlot((slot) => {
       for (const operation of appliedOperations(slot)) {

@@ -2,7 +2,6 @@
  * Workload of submitted tasks: creates the masters, agents and task clients, and checks the tasks'
  * outcomes.
  */
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { EpochChecker } from '../checkers/epoch-fencing.ts';
@@ -55,7 +54,6 @@ export interface TaskWorkloadOptions {
   readonly logOracle: LogOracle;
   readonly profile: Profile;
   readonly loadCycle: LoadCycle;
-  readonly injectedBugs: InjectedBugs;
 }
 
 export class TaskWorkload implements Workload {
@@ -78,7 +76,7 @@ export class TaskWorkload implements Workload {
   private endedAtMs: number | undefined;
 
   constructor(options: TaskWorkloadOptions) {
-    const { world, logOracle, profile, loadCycle, injectedBugs } = options;
+    const { world, logOracle, profile, loadCycle } = options;
     this.world = world;
     const { violations } = world;
     this.taskOracle = new TaskOracle(violations, AGENT);
@@ -105,7 +103,7 @@ export class TaskWorkload implements Workload {
     // A third of the runs ping their few agents like those of a large cluster (decision 97).
     const pings = world.random.fork('cluster size').pick([{}, {}, { idlePingsPerSecond: 1 }]);
     const masters = numbers(profile.masters).map((number) =>
-      makeMasterNode(world, number, injectedBugs, { ...pings, ...profile.masterTiming }),
+      makeMasterNode(world, number, { ...pings, ...profile.masterTiming }),
     );
     this.shutdown = new SimulatedShutdown(profile.agents);
     const agents = numbers(profile.agents).map(
@@ -114,7 +112,6 @@ export class TaskWorkload implements Workload {
           world,
           number,
           total: AGENT,
-          injectedBugs,
           shutdown: this.shutdown,
           onStart: (process) => {
             this.processes.started(process);

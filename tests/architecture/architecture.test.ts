@@ -6,12 +6,10 @@ import { describe, expect, test } from 'vitest';
 import {
   checkBrowserGlobals,
   checkGlobals,
-  checkInjectedBugs,
   checkSimulationGlobals,
   checkSubjects,
 } from './globals.ts';
 import { checkImports } from './imports.ts';
-import { injectedBugNames } from './injected-bug-names.ts';
 import {
   checkBrowserImports,
   findDirectoryCycles,
@@ -41,7 +39,6 @@ const fileRules = [
   checkGlobals,
   checkSimulationGlobals,
   checkBrowserGlobals,
-  checkInjectedBugs,
   checkSubjects,
 ];
 const treeRules = [findFileCycles, findDirectoryCycles, findLargeDirectories];
@@ -74,7 +71,6 @@ test('no file of the tree breaks a rule', () => {
 });
 
 describe('the rules reject', () => {
-  const bugName = injectedBugNames()[0]!;
   test.each([
     [
       'machines/x.ts',
@@ -117,9 +113,6 @@ describe('the rules reject', () => {
     ['cli/x.ts', "import { a } from '#web/store.ts';", 'only web/server is imported'],
     ['web/view/x.ts', "import { a } from '#protocol/a.ts';", 'by a relative path'],
     ['web/chart/x.ts', 'const box = document.body;', 'uses the browser'],
-    ['runtime/x.ts', `const bug = '${bugName}';`, 'names the injected bug'],
-    ['cli/x.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],
-    ['actors/coord/main.ts', 'start({ injectedBugs: bugs });', 'passes injected bugs'],
     ['runtime/x.ts', "publish('mz.task.submit', bytes);", 'subject of its own'],
     ['actors/x.ts', 'publish(`${cluster}.task.submit`, bytes);', 'subject of its own'],
   ])('%s: %s', (path, text, expected) => {
@@ -176,7 +169,6 @@ describe('the rules allow', () => {
     ['actors/client/session/async.ts', 'export async function f() { await g(); }'],
     ['actors/master/x.ts', 'clock.setTimeout(1); const attached = { async: true };'],
     ['actors/coord/x.test.ts', "import { World } from '../../simulation/world/world.ts';"],
-    ['simulation/x.ts', `const bug = '${injectedBugNames()[0]}';`],
     ['web/chart/x.ts', "import { a } from '../model/history.ts';"],
     ['web/view/x.ts', 'const box = document.body;'],
     ['web/server/x.ts', "import { a } from '../../runtime/clock.ts';"],

@@ -1,5 +1,4 @@
-/** The rules for globals that deterministic code must not use, for injected bugs, and for subjects. */
-import { injectedBugNames } from './injected-bug-names.ts';
+/** The rules for globals that deterministic code must not use, and for subjects. */
 import {
   blankComments,
   blankStrings,
@@ -53,6 +52,8 @@ export const checkGlobals: Rule = (file) => {
 
 /** In the simulator, only the command-line entry points may read the real clock. */
 export const checkSimulationGlobals: Rule = (file) => {
+  // The search for mutants runs outside the simulated world.
+  if (file.path.startsWith('simulation/mutants/')) return [];
   if (topLevel(file.path) !== 'simulation' || isTestOrTool(file.path)) return [];
   if (/^simulation\/(main|campaign|worker|play\/main)\.ts$/.test(file.path)) return [];
   return search(
@@ -71,23 +72,6 @@ export const checkBrowserGlobals: Rule = (file) => {
       /(?<![\w.$])(?:document|window|location|localStorage|navigator|requestAnimationFrame)\s*[.(]/g,
     ],
   ]);
-};
-
-export const checkInjectedBugs: Rule = (file) => {
-  const directory = topLevel(file.path)!;
-  if (directory === 'simulation' || isTestOrTool(file.path)) return [];
-  const code = blankComments(file.text);
-  if (directory === 'actors')
-    return isMain(file.path)
-      ? search(file, code, [['passes injected bugs', /\binjectedBugs\b/gi]])
-      : [];
-  const names = injectedBugNames().map(
-    (name) => [`names the injected bug ${name}`, new RegExp(`['"\`]${name}['"\`]`, 'g')] as const,
-  );
-  const passes = ['runtime', 'cli', 'machines', 'protocol'].includes(directory)
-    ? ([['passes injected bugs', /\binjectedBugs\b/gi]] as const)
-    : [];
-  return search(file, code, [...names, ...passes]);
 };
 
 const subjectTokens = 'task|znode|session|cluster|metrics|quorum|master|agent|framework|inspect';

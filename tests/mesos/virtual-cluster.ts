@@ -7,7 +7,6 @@
 import { AgentActor } from '#actors/agent/agent.ts';
 import type { AgentOptions } from '#actors/agent/model/options.ts';
 import type { AgentPorts } from '#actors/agent/model/ports.ts';
-import { NO_INJECTED_BUGS } from '#actors/core/injected-bugs.ts';
 import { bundledTasks } from '#actors/framework/tasks/tasks-framework.ts';
 import { MasterActor, type MasterOptions } from '#actors/master/master.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
@@ -77,7 +76,6 @@ export class VirtualCluster {
       world,
       limits: {},
       logOracle: new LogOracle(world.violations),
-      injectedBugs: NO_INJECTED_BUGS,
       member: 1,
       members: 1,
       isObserver: false,

@@ -7,7 +7,6 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 /** Path prefixes of files that take more than about half a minute. The list affects only speed. */
 const LONG_FILES = [
   'simulation/seeds.',
-  'simulation/injected-bugs.',
   'actors/coord/paxos/explore.',
   'tests/hosts/hosts.',
   'tests/operations/upgrade/drill.',

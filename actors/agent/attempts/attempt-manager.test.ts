@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { addResources, contains, NOTHING } from '#protocol/resources/resources.ts';
-import type { InjectedBug } from '../../core/injected-bugs.ts';
 import { AgentWorld, launchMessage, total } from '../testing/world.ts';
 
 const id = (text: string) => text as AttemptId;
@@ -136,15 +135,6 @@ describe('an attempt', () => {
     world.run(100);
     expect(world.processes.launches).toEqual([]);
     expect(world.messages('refused')).toMatchObject([{ epoch: 10, messageType: 'launch' }]);
-  });
-
-  it('is launched for a deposed master where that bug is injected', () => {
-    const world = AgentWorld.registered({
-      injectedBugs: new Set<InjectedBug>(['stale-epoch-accepted']),
-    });
-    world.sendFromMaster(launchMessage('a.1'), { masterId: 'm0', epoch: 9 });
-    world.run(100);
-    expect(world.processes.launches).toHaveLength(1);
   });
 });
 

@@ -19,7 +19,6 @@ import {
   subtractResources,
 } from '#protocol/resources/resources.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
@@ -81,7 +80,6 @@ export interface AttemptManagerDeps {
   readonly seal: Seal;
   readonly processes: Pick<Processes, 'probe' | 'lending'>;
   readonly inspection?: Inspection | undefined;
-  readonly injectedBugs?: InjectedBugs | undefined;
   createHooks(attempts: AttemptManager): AttemptHooks;
   /** Adds the account and GPUs to the task, or returns the status that rejects it. */
   assignResources(task: AssignedTask, message: MasterMessages['launch']): AssignedTask | Status;
@@ -105,9 +103,7 @@ export class AttemptManager implements AttemptLookup {
   readonly series: SeriesManager;
   readonly revocable = new RevocableLedger({
     getAvailable: () => this.available,
-    kill: (attempt, verdict) => {
-      if (!this.deps.injectedBugs?.has('eviction-omitted')) this.revoke(attempt, verdict);
-    },
+    kill: (attempt, verdict) => this.revoke(attempt, verdict),
     onWaiting: (attemptId, evicted) =>
       this.deps.log.info('launch waits for evicted attempts', { attemptId, evicted }),
   });
@@ -193,8 +189,7 @@ export class AttemptManager implements AttemptLookup {
     );
     const mustWait = parsed.series !== undefined;
     const rejection = this.checkLaunch(decorated, mustWait) ?? this.hooks.checkLaunch(message);
-    const mayEvict = !revocable && !this.deps.injectedBugs?.has('lent-memory-ignored');
-    if (!rejection && mayEvict && this.revocable.makeRoomFor(message, decorated)) return;
+    if (!rejection && !revocable && this.revocable.makeRoomFor(message, decorated)) return;
     const task = rejection ?? this.deps.assignResources(decorated, message);
     if ('state' in task) {
       this.launchesRejected += 1;

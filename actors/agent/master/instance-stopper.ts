@@ -11,7 +11,6 @@ import {
   SHUTDOWN_LEASE_MS,
   SHUTDOWN_SKEW_MS,
 } from '#protocol/services/stop-policy.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { HostShutdown, StoppingInstance } from '../../ports/host-shutdown.ts';
 import { type Attempt, getInstance, getKillGraceMs, isLive } from '../model/attempt.ts';
@@ -33,7 +32,6 @@ export interface InstanceStopperDeps {
   readonly registration: Pick<Registration, 'currentMaster' | 'announceDraining'>;
   readonly catalog: { countAwaitedConnections(endpointId: string): number };
   readonly host: HostShutdown | undefined;
-  readonly injectedBugs: InjectedBugs;
   /** An agent that only cleans up does not pass the master's catalog on to the proxy. */
   readonly asksMaster: boolean;
   readonly hurriedGraceMs: number;
@@ -114,7 +112,7 @@ export class InstanceStopper {
 
   /** Returns the instance's status. `candidates` are the services that may have to stop first. */
   private advance(entry: Entry, candidates: readonly string[]): string {
-    const { host, injectedBugs, hurriedGraceMs } = this.deps;
+    const { host, hurriedGraceMs } = this.deps;
     const { attempt, service } = entry;
     const settings = this.settings.get(service) ?? DEFAULT_SETTINGS;
     // A change of the grace period may have reached only the catalog.
@@ -127,16 +125,14 @@ export class InstanceStopper {
       if (!entry.isLimited) this.signal(entry, Math.max(0, Math.floor(leftMs / 1000) * 1000));
       entry.isLimited = true;
     } else if (attempt.stopping === undefined) {
-      const dependents = injectedBugs.has('dependents-not-awaited')
-        ? []
-        : this.listAwaitedDependents(service, candidates);
+      const dependents = this.listAwaitedDependents(service, candidates);
       // An instance that has not started yet has no clients.
       if (attempt.started !== undefined) {
         if (dependents.length > 0) return `stops after ${dependents.sort().join(', ')}`;
         if (this.isLeftToMaster(entry) || !this.drain(entry, settings))
           return this.describeDrain(entry, settings);
       }
-      this.signal(entry, injectedBugs.has('grace-period-capped') ? graceMs / 10 : graceMs);
+      this.signal(entry, graceMs);
     }
     return `has up to ${attempt.lifecycle.snapshot().context.graceMs / 1000} s to exit`;
   }

@@ -192,8 +192,8 @@ export class Registration {
    * with `refused`. A newer epoch reveals a new leader: the agent registers with it, and accepts
    * its messages once the epoch is checkpointed.
    */
-  passesEpochFence(message: MasterMessage, acceptStaleEpochs: boolean): boolean {
-    if (message.epoch < this.highestEpoch && !acceptStaleEpochs) {
+  passesEpochFence(message: MasterMessage): boolean {
+    if (message.epoch < this.highestEpoch) {
       this.deps.log.warn('rejecting message with stale epoch', {
         messageType: message.type,
         masterId: message.masterId,

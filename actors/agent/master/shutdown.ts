@@ -27,8 +27,7 @@ const requeued: Verdict = {
   message: 'The agent was stopped, and its tasks cannot keep running without it',
 };
 
-export interface ShutdownDeps
-  extends Pick<InstanceStopperDeps, 'catalog' | 'host' | 'injectedBugs' | 'asksMaster'> {
+export interface ShutdownDeps extends Pick<InstanceStopperDeps, 'catalog' | 'host' | 'asksMaster'> {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: AgentTiming;

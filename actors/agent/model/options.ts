@@ -4,7 +4,6 @@ import type { Account } from '#protocol/auth/accounts.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { ProxyMetrics } from '#protocol/services/catalog.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { HostShutdown } from '../../ports/host-shutdown.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
 import type { SingleMetric } from '../../shared/prometheus.ts';
@@ -65,7 +64,6 @@ export interface AgentOptions {
   readonly hostShutdown?: HostShutdown;
   /** The agent was started only to kill the tasks of a previous run, and launches nothing. */
   readonly onlyCleansUp?: boolean;
-  readonly injectedBugs?: InjectedBugs;
 }
 
 export interface AgentTiming {

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import type { AttemptId } from '#protocol/core/ids.ts';
-import type { InjectedBug } from '../../core/injected-bugs.ts';
 import { AgentWorld } from '../testing/world.ts';
 
 const id = (text: string) => text as AttemptId;
@@ -92,16 +91,6 @@ describe('an update', () => {
     world.run(2000);
     const last = world.sent.findLast(({ message }) => message.type === 'status');
     expect(last).toMatchObject({ to: 'm2', message: { epoch: 20 } });
-  });
-
-  it('is forgotten when sent where that bug is injected', () => {
-    const world = deaf({
-      injectedBugs: new Set<InjectedBug>(['update-forgotten-before-acknowledgement']),
-    });
-    world.launch('a.1');
-    world.processes.end('a.1', exited(0));
-    world.run(60_000);
-    expect(world.updates('a.1')).toHaveLength(2);
   });
 
   it('of an instant attempt is its only one', () => {

@@ -12,7 +12,6 @@
 import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { Journal } from '../checkpoint/journal.ts';
 import type { AgentTiming } from '../model/options.ts';
@@ -22,7 +21,6 @@ export interface StatusUpdateManagerDeps {
   readonly journal: Journal;
   readonly clock: Clock;
   readonly timing: Pick<AgentTiming, 'updateLingerMs' | 'updateRetryMinMs' | 'updateRetryMaxMs'>;
-  readonly injectedBugs: InjectedBugs;
   /** Returns the number of attempts that are about to start. */
   launching(): number;
   /** Returns false if the agent is not registered with a master. */
@@ -239,9 +237,7 @@ export class StatusUpdateManager {
       const queue = this.getQueue(attemptId);
       queue.retryAtMs = now + queue.retryDelayMs;
     }
-    const isSent = this.deps.send(updates);
-    if (isSent && this.deps.injectedBugs.has('update-forgotten-before-acknowledgement'))
-      for (const { attemptId, number } of updates) this.acknowledge(attemptId, number);
+    this.deps.send(updates);
     this.arm();
   }
 

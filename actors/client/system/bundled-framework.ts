@@ -15,7 +15,6 @@ import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import type { multiOperation } from '#protocol/znodes/znode-api.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
@@ -133,7 +132,6 @@ export interface BundledDeps {
   readonly getVolumeId: (name: string, owner: string) => string | undefined;
   /** Returns the wall time at which a pending request is expected to be placed, if that is known. */
   readonly getExpectedStartMs: (requestId: string) => number | undefined;
-  readonly injectedBugs: InjectedBugs;
 }
 
 export type TaskMetrics = Pick<

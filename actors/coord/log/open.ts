@@ -10,7 +10,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { Ballot, MemberId, Slot } from '#protocol/core/ids.ts';
 import { NO_BALLOT, NO_SLOT } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import type { Recovered } from '../paxos/model/contract.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
@@ -44,7 +43,6 @@ export interface OpenOptions {
   /** Data of any other cluster are refused. */
   readonly clusterId?: string | undefined;
   readonly znodes: ZnodeStateFactory;
-  readonly injectedBugs?: InjectedBugs;
 }
 
 export interface OpenedData {
@@ -182,7 +180,7 @@ interface RestoredSnapshot {
 }
 
 function restoreNewest(options: OpenOptions, configuration: Configuration): RestoredSnapshot {
-  const { storage, log, znodes, injectedBugs } = options;
+  const { storage, log, znodes } = options;
   const damaged: Slot[] = [];
   for (const { slot, bytes } of listSnapshots(storage).reverse()) {
     const name = snapshotName(slot);
@@ -195,7 +193,7 @@ function restoreNewest(options: OpenOptions, configuration: Configuration): Rest
       damaged.push(slot);
     }
   }
-  const state = znodes.empty(configuration, injectedBugs);
+  const state = znodes.empty(configuration);
   return { state, slot: NO_SLOT, promised: NO_BALLOT, bytes: 0, damaged };
 }
 

@@ -3,7 +3,6 @@
  * in between.
  */
 import type { Slot } from '#protocol/core/ids.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Storage } from '../../ports/actor.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
 import { type SnapshotHead, snapshotChunks, snapshotDamaged } from './snapshots.ts';
@@ -11,7 +10,6 @@ import { type SnapshotHead, snapshotChunks, snapshotDamaged } from './snapshots.
 export interface RestoreDeps {
   readonly storage: Storage;
   readonly znodes: ZnodeStateFactory;
-  readonly injectedBugs?: InjectedBugs | undefined;
 }
 
 export interface RestoredState {
@@ -24,11 +22,11 @@ export interface RestoredState {
  * and valid snapshot at `slot`.
  */
 export function* restoreInSteps(
-  { storage, znodes, injectedBugs }: RestoreDeps,
+  { storage, znodes }: RestoreDeps,
   name: string,
   slot: Slot,
 ): Generator<void, RestoredState> {
-  const restorer = znodes.beginRestore(injectedBugs);
+  const restorer = znodes.beginRestore();
   const chunks = snapshotChunks(storage, name, slot);
   let next = chunks.next();
   for (; next.done !== true; next = chunks.next()) {

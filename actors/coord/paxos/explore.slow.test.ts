@@ -3,7 +3,7 @@
  * larger ones (minutes, and more than a gigabyte of memory).
  */
 import { describe, expect, test } from 'vitest';
-import type { InjectedBug } from '../../core/injected-bugs.ts';
+import { callWithMutant } from '#simulation/mutants/call.ts';
 import { explore, type World } from './testing/explore.ts';
 
 const small: World = {
@@ -64,18 +64,19 @@ describe('every order of messages, losses and crashes decides one value per slot
   });
 });
 
-describe('an injected bug is found', () => {
+describe('a mutant is found', () => {
+  const module = new URL('./testing/explore.ts', import.meta.url);
   const crashing: Partial<World> = { candidates: 1, crashesMax: 1, savesTakeTime: true };
-  test.each<[InjectedBug, Partial<World>]>([
+  test.each<[string, Partial<World>]>([
     ['promise-before-sync', crashing],
     ['majority-counted-wrong', {}],
     ['ballots-not-compared', {}],
     ['commit-index-under-another-ballot', { beatsMax: 1 }],
     ['promise-leaves-out-accepted-slot', {}],
     ['observer-votes', { observers: 1 }],
-  ])('%s', (bug, world) => {
-    const result = explore({ ...small, ...world, injectedBugs: new Set([bug]) });
-    console.log(`${bug}: found after ${result.states} states: ${result.violation?.message}`);
+  ])('%s', async (mutant, world) => {
+    const result = await callWithMutant(mutant, module, explore, { ...small, ...world });
+    console.log(`${mutant}: found after ${result.states} states: ${result.violation?.message}`);
     expect(result.violation?.trace.length).toBeGreaterThan(0);
   });
 });

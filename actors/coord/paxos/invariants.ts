@@ -21,7 +21,7 @@ export function checkInvariants(context: Context): void {
   checkOutput(context);
 }
 
-function checkLog({ state, options }: Context): void {
+function checkLog({ state }: Context): void {
   const { log, promised } = state;
   let memoryBytes = 0;
   for (const [slot, entry] of log.entries) {
@@ -31,7 +31,7 @@ function checkLog({ state, options }: Context): void {
     assert(slot > log.compactedUpTo, `slot ${slot} is held although it was compacted`);
     assert(slot <= log.lastSlot, `slot ${slot} is beyond the last slot ${log.lastSlot}`);
     assert(
-      entry.ballot <= promised || options.injectedBugs?.has('ballots-not-compared'),
+      entry.ballot <= promised,
       `slot ${slot} was accepted under ${entry.ballot}, above the promise ${promised}`,
     );
   }

@@ -5,8 +5,10 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { callWithMutant } from '#simulation/mutants/call.ts';
 import { runScenario } from './testing/scenario.ts';
 
+const module = new URL('./testing/scenario.ts', import.meta.url);
 const directory = join(import.meta.dirname, 'scenarios');
 
 describe('scenarios', () => {
@@ -18,15 +20,15 @@ describe('scenarios', () => {
     else expect(now).toBe(text);
   });
 
-  test('a leader that continues without promises from the new members decides a slot twice', () => {
+  test('a leader that continues without promises from the new members decides a slot twice', async () => {
     const text = readFileSync(join(directory, '20-new-members-asked.txt'), 'utf8');
-    const run = () => runScenario(text, new Set(['new-members-not-asked']));
-    expect(run).toThrow('member 2 decides b in slot 2, which was a');
+    const run = callWithMutant('new-members-not-asked', module, runScenario, text);
+    await expect(run).rejects.toThrow('member 2 decides b in slot 2, which was a');
   });
 
-  test("a leader that counts an observer's vote decides a value that the others never learn", () => {
+  test("a leader that counts an observer's vote decides a value that the others never learn", async () => {
     const text = readFileSync(join(directory, '21-observer.txt'), 'utf8');
-    const run = () => runScenario(text, new Set(['observer-votes']));
-    expect(run).toThrow('decides c in slot 3, which was b');
+    const run = callWithMutant('observer-votes', module, runScenario, text);
+    await expect(run).rejects.toThrow('decides c in slot 3, which was b');
   });
 });

@@ -129,7 +129,7 @@ describe('the stream from a session owner to the leader', () => {
   it('is batched into entries that fit a small max_payload', () => {
     const messageBytesMax = computeMessageBytesMax(256 * 1024);
     const outbox = new Outbox(one, 'run', 0, messageBytesMax);
-    const inbox = new Inbox(undefined, messageBytesMax);
+    const inbox = new Inbox(messageBytesMax);
     outbox.beginStream(FIRST);
     for (let number = 1; number <= 100; number++) add(outbox, number, Buffer.alloc(9000));
     for (const forward of outbox.takeForwards()) inbox.receive(forward);

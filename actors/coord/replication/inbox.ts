@@ -1,6 +1,5 @@
 /** The leader's side of forwarding (forwarding.ts). */
 import { limits } from '#protocol/core/limits.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Forward } from '../peers/peer-messages.ts';
 import {
   encodeFrames,
@@ -21,11 +20,9 @@ export class Inbox {
   private count = 0;
   private bytes = 0;
   private readonly batchBytesMax: number;
-  private readonly injectedBugs: InjectedBugs | undefined;
 
-  constructor(injectedBugs?: InjectedBugs, messageBytesMax: number = limits.quorumMessageBytes) {
+  constructor(messageBytesMax: number = limits.quorumMessageBytes) {
     this.batchBytesMax = Math.min(limits.batchBytes, messageBytesMax - ENTRY_HEADROOM_BYTES);
-    this.injectedBugs = injectedBugs;
   }
 
   get size(): number {
@@ -56,7 +53,7 @@ export class Inbox {
   receive(forward: Forward): number | undefined {
     if (this.isFull()) return undefined;
     const received = this.receivedUpTo.get(forward.stream) ?? 0;
-    if (forward.after > received && !this.injectedBugs?.has('sequence-gap-skipped')) {
+    if (forward.after > received) {
       const isProbe = forward.operations.count === 0;
       if (!isProbe && this.resendRequestedAt.get(forward.stream) === received) return undefined;
       this.resendRequestedAt.set(forward.stream, received);

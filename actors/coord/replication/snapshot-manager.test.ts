@@ -104,7 +104,6 @@ describe('a snapshot of another member', () => {
         compactUpTo: () => undefined,
       } as unknown as Paxos,
       znodes: znodeStates,
-      injectedBugs: undefined,
       limits: defaultLimits,
       timing: defaultTiming,
       snapshotSlot: slot(0),

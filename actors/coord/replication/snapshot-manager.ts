@@ -3,7 +3,6 @@
  * member lags too far, and serves snapshots to peers.
  */
 import type { MemberId, Slot, Zxid } from '#protocol/core/ids.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock, Logger, Storage } from '../../ports/actor.ts';
 import type { CoordLimits } from '../config/limits.ts';
 import type { CoordTiming } from '../config/timing.ts';
@@ -23,7 +22,6 @@ export interface SnapshotManagerDeps {
   readonly log: CoordLog;
   readonly paxos: Paxos;
   readonly znodes: ZnodeStateFactory;
-  readonly injectedBugs: InjectedBugs | undefined;
   readonly limits: CoordLimits;
   readonly timing: CoordTiming;
   /** Slot of the snapshot that was restored at startup; 0 for none. */

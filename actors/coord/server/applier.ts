@@ -17,7 +17,6 @@ export interface ApplierDeps {
   readonly timing: CoordTiming;
   readonly leaderTracker: LeaderTracker;
   readonly observe: CoordOptions['observe'];
-  readonly injectedBugs: CoordOptions['injectedBugs'];
   tree(): ZnodeState;
 }
 
@@ -164,12 +163,8 @@ export class Applier implements ApplyListener {
   /** Watch events must be sent before any reply that shows the change. */
   fireWatches(applied: Applied): Steps | undefined {
     const { clientApis } = this.components;
-    if (!mayFire(clientApis, applied) || this.isEventLate) return undefined;
+    if (!mayFire(clientApis, applied)) return undefined;
     return fireWatches(clientApis, applied);
-  }
-
-  private get isEventLate(): boolean {
-    return this.deps.injectedBugs?.has('event-after-answer') === true;
   }
 
   onApplied(applied: Applied): void {
@@ -197,7 +192,6 @@ export class Applier implements ApplyListener {
     this.components.outbox
       .complete(applied.tag, session, applied.number)
       ?.done(result, applied.zxid);
-    if (this.isEventLate) runAtOnce(fireWatches(this.components.clientApis, applied));
   }
 }
 

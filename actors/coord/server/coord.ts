@@ -86,7 +86,7 @@ export class CoordActor implements Actor {
 
   private open(): Components {
     const { storage, random, log } = this.ports;
-    const { injectedBugs, bootstrap, member, clusterId } = this.options;
+    const { bootstrap, member, clusterId } = this.options;
     const data = openData({
       storage,
       random,
@@ -95,7 +95,6 @@ export class CoordActor implements Actor {
       znodes: znodeStates,
       clusterId,
       ...(bootstrap !== undefined && { bootstrap }),
-      ...(injectedBugs !== undefined && { injectedBugs }),
     });
     this.state = data.state;
     return wireComponents(data, {
@@ -132,7 +131,7 @@ export class CoordActor implements Actor {
 
   private connect(components: Components): Running {
     const { ports, member, timing, peers } = this;
-    const { observe, injectedBugs, systemDigest } = this.options;
+    const { observe, systemDigest } = this.options;
     const tree = () => this.tree();
     const leaderTracker = new LeaderTracker(components, ports);
     const applier = new Applier(components, {
@@ -140,7 +139,6 @@ export class CoordActor implements Actor {
       timing,
       leaderTracker,
       observe,
-      injectedBugs,
       tree,
     });
     const dispatcher = new PeerDispatcher(components, {

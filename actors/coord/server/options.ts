@@ -2,7 +2,6 @@
 
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { MemberId, Slot } from '#protocol/core/ids.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../../ports/actor.ts';
 import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';
 import type { ProcessInfo } from '../api/zookeeper/stats/server-info.ts';
@@ -46,7 +45,6 @@ export interface CoordOptions {
   };
   readonly timing?: Partial<CoordTiming>;
   readonly limits?: Partial<CoordLimits>;
-  readonly injectedBugs?: InjectedBugs;
   /** Notified of every slot that this member applies, including slots replayed after a restart. */
   readonly observe?: { readonly applied: (slot: AppliedSlot) => void };
 }

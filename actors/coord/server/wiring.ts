@@ -69,7 +69,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   const { ports, options, timing, coordLimits, peers, subjects, nowMs } = deps;
   const { tree, submit, install } = deps;
   const { storage, random, clock, log: logger } = ports;
-  const { injectedBugs, member, zookeeper } = options;
+  const { member, zookeeper } = options;
   const messageBytesMax = computeMessageBytesMax(ports.transport.maxPayloadBytes);
   const chart = runCoordinatorChart(member, clock, ports.inspection);
   const paxos = createPaxos({
@@ -84,7 +84,6 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     fenceSlots: coordLimits.slotsInFlight,
     keptSlotsMax: coordLimits.keptSlots,
     valuesOnDisk: { memoryBytesMax: coordLimits.memoryBytes, read: (slot) => log.read(slot) },
-    ...(injectedBugs !== undefined && { injectedBugs }),
   });
   // ZooKeeper's name, which its dashboards use.
   const syncLatency = new LatencySummary('fsynctime');
@@ -112,7 +111,6 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     log,
     paxos,
     znodes: znodeStates,
-    injectedBugs,
     limits: coordLimits,
     timing,
     snapshotSlot: data.recovered.snapshotSlot,
@@ -220,10 +218,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
         answer(false);
       }
     },
-    confirmedMs: (session) =>
-      injectedBugs?.has('session-confirmed-without-majority')
-        ? clock.monotonicMs()
-        : reports.confirmedMs(session),
+    confirmedMs: (session) => reports.confirmedMs(session),
     isInContact: () =>
       ticker.withoutLeaderMs < timing.leaderContactTimeoutMs &&
       reports.isAnswered() &&
@@ -244,7 +239,6 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
           random,
           log: logger,
           quorum,
-          injectedBugs,
           probes: () => createProbes({ paxos, membership, nats }),
           metrics: () => {
             syncLatency.rotate(clock.monotonicMs());
@@ -286,7 +280,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   });
   const firstTag = Math.floor(random.next() * 2 ** 32);
   const outbox = new Outbox(member, runId, firstTag, messageBytesMax);
-  const inbox = new Inbox(injectedBugs, messageBytesMax);
+  const inbox = new Inbox(messageBytesMax);
   const expiry: SessionExpiry = new SessionExpiry(
     timing.housekeepingMs * 2 + timing.electionTimeoutMs,
     expiryGraceMs(timing.housekeepingMs, timing.heartbeatMs),

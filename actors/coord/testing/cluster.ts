@@ -12,7 +12,6 @@ import { LogOracle } from '#simulation/oracles/log-oracle.ts';
 import { SimulatedDisk } from '#simulation/world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '#simulation/world/process.ts';
 import { World } from '#simulation/world/world.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';
 import type { CoordLimits } from '../config/limits.ts';
@@ -37,7 +36,6 @@ export interface ClusterOptions {
   readonly seed?: number;
   readonly limits?: Partial<CoordLimits>;
   readonly timing?: Partial<CoordTiming>;
-  readonly injectedBugs?: InjectedBugs;
   readonly systemDigest?: SecretSource;
   /** Enables the ZooKeeper API. */
   readonly hasGateway?: boolean;
@@ -167,7 +165,6 @@ export class Cluster {
             ...(member.bootstrap && { bootstrap: { clusterId: 'test', members } }),
             ...(options.limits && { limits: options.limits }),
             ...(options.timing && { timing: options.timing }),
-            ...(options.injectedBugs && { injectedBugs: options.injectedBugs }),
             ...(options.hasGateway === true && {
               zookeeper: {
                 ...simulatedGateway,

@@ -15,7 +15,6 @@ import {
   type Stat,
   type TreeEvent,
 } from '#protocol/znodes/operations.ts';
-import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import type { StringInterner } from '../codec/byte-view.ts';
 import { ByteReader } from '../codec/bytes.ts';
 import { isEntryComplete, readEntryHead } from './codec/entry-codec.ts';
@@ -62,13 +61,13 @@ class ZnodeStateMachine implements ZnodeState {
   private readonly executor: OperationExecutor;
   private running: Snapshot | undefined;
 
-  constructor(start: StateImage, injectedBugs: InjectedBugs) {
+  constructor(start: StateImage) {
     this.slot = start.slot;
     this.zxid = start.zxid;
     this.configuration = start.configuration;
     this.tree = start.tree;
     this.sessionStore = start.sessions;
-    this.executor = new OperationExecutor(start.tree, start.sessions, injectedBugs);
+    this.executor = new OperationExecutor(start.tree, start.sessions);
   }
 
   apply(slot: Slot, entry: Uint8Array): readonly Applied[] {
@@ -275,33 +274,30 @@ export function toImage(state: ZnodeState): StateImage {
 }
 
 export function fromImage(image: StateImage): ZnodeState {
-  return new ZnodeStateMachine(image, NO_INJECTED_BUGS);
+  return new ZnodeStateMachine(image);
 }
 
 export const znodeStates: ZnodeStateFactory = {
-  empty: (configuration, injectedBugs = NO_INJECTED_BUGS) =>
-    new ZnodeStateMachine(
-      {
-        slot: 0 as Slot,
-        zxid: 0 as Zxid,
-        configuration,
-        tree: Tree.initial(),
-        sessions: new SessionStore(),
-      },
-      injectedBugs,
-    ),
-  restore: (chunks, injectedBugs) => {
-    const restorer = znodeStates.beginRestore(injectedBugs);
+  empty: (configuration) =>
+    new ZnodeStateMachine({
+      slot: 0 as Slot,
+      zxid: 0 as Zxid,
+      configuration,
+      tree: Tree.initial(),
+      sessions: new SessionStore(),
+    }),
+  restore: (chunks) => {
+    const restorer = znodeStates.beginRestore();
     for (const chunk of chunks) restorer.addChunk(chunk);
     return restorer.finish();
   },
-  beginRestore: (injectedBugs = NO_INJECTED_BUGS) => {
+  beginRestore: () => {
     const restore = new SnapshotRestore();
     return {
       addChunk: (chunk) => restore.addChunk(chunk),
       finish() {
         const { head, tree, sessions, digest } = restore.finish();
-        const state = new ZnodeStateMachine({ ...head, tree, sessions }, injectedBugs);
+        const state = new ZnodeStateMachine({ ...head, tree, sessions });
         if (state.digest() !== digest) throw damaged('its digest does not match its content');
         return state;
       },

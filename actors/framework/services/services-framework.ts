@@ -179,7 +179,6 @@ export class ServicesFramework implements ServiceListener {
 
   listStoredPlaces(): Map<string, readonly KeptAllocation[]> {
     const stored = new Map<string, readonly KeptAllocation[]>();
-    if (this.deps.injectedBugs.has('places-not-recovered')) return stored;
     for (const service of this.store.services.values())
       for (const instance of service.volatile.instances)
         if (instance.kept) stored.set(getPlaceId(service, instance), instance.kept);

@@ -142,7 +142,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.subjects = createSubjects(deps.cluster);
     this.scheduler = new Scheduler(deps.link, {});
     const { scheduler } = this;
-    this.requests = new ResourceRequests(deps.launches, clock, deps.injectedBugs);
+    this.requests = new ResourceRequests(deps.launches, clock);
     this.events = new TaskEventPublisher(deps);
     this.output = new TaskIo(clock, scheduler);
     this.directories = new TaskDirectories({

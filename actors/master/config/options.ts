@@ -5,7 +5,6 @@ import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
 import type { SessionCredentials } from '../../client/contract.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
 import type { SingleMetric } from '../../shared/prometheus.ts';
 import {
@@ -57,7 +56,6 @@ export interface MasterOptions {
    * Frameworks that run in the leader's process. The first one runs the tasks submitted over NATS.
    */
   readonly bundled: BundledFrameworkFactory;
-  readonly injectedBugs?: InjectedBugs;
 }
 
 /** How resources are offered to frameworks. */

@@ -10,7 +10,6 @@ import type { CoordClient } from '../../client/contract.ts';
 import type { AcquiredLock } from '../../client/recipes/contender.ts';
 import { SkippedRecords } from '../../client/system/skipped-records.ts';
 import { CommitSlicer } from '../../core/commit-slicer.ts';
-import { NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import type { Ports } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import { CoordStatusCollector } from '../../shared/coord-status.ts';
@@ -129,7 +128,6 @@ export function createBaseLayer(deps: KernelDeps) {
     timing,
     settings,
     subjects: createSubjects(cluster),
-    injectedBugs: options.injectedBugs ?? NO_INJECTED_BUGS,
     leader: new LeaderStatus(clock, transport, master),
     skipped: new SkippedRecords(log),
     writes,
@@ -153,7 +151,6 @@ export function addStateLayer(
   const allocator = new Allocator(ledger, policy, {
     nowMs: () => clock.wallMs(),
     minAllocatable: settings.minAllocatable,
-    injectedBugs: below.injectedBugs,
   });
   const maintenance = new MaintenanceStore();
   const agents = new AgentRegistry(clock, ledger, maintenance, below.clusterVersion);

@@ -10,7 +10,6 @@ import type { RequestId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { countPorts, type ResourceRequest } from '#protocol/resources/resources.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
@@ -43,7 +42,6 @@ export interface LaunchLifecycleDeps {
   >;
   readonly agents: AgentRegistry;
   readonly statuses: StatusSender;
-  readonly injectedBugs: InjectedBugs;
   readonly inspection?: Inspection | undefined;
   readonly dispatcher: LaunchDispatcher;
   readonly eventBus: EventBus;
@@ -141,10 +139,7 @@ export class LaunchLifecycle {
     const isReported = !launch.framework.isTornDown && launch.executor === undefined;
     if (isReported && next.state !== before.state)
       launch.framework.launchOwner.onStatus(launch, details);
-    this.forgetIfOver(
-      launch,
-      this.deps.injectedBugs.has('launch-forgotten-before-acknowledgement'),
-    );
+    this.forgetIfOver(launch);
   }
 
   /** Sends a status without a state change, for new check results or executor data. */
@@ -219,8 +214,8 @@ export class LaunchLifecycle {
     }
   }
 
-  private forgetIfOver(launch: Launch, ignoresPending = false): void {
-    if (launch.chart.outerState === 'ended' && (launch.pending.length === 0 || ignoresPending))
+  private forgetIfOver(launch: Launch): void {
+    if (launch.chart.outerState === 'ended' && launch.pending.length === 0)
       this.send(launch, 'END_ACKNOWLEDGED', { atMs: this.deps.clock.wallMs() });
   }
 
@@ -245,7 +240,7 @@ export class LaunchLifecycle {
   }
 
   private freeResources(launch: Launch): void {
-    const { ledger, agents, injectedBugs } = this.deps;
+    const { ledger, agents } = this.deps;
     const { agentId, attemptId, allocations, framework } = launch;
     framework.endedLaunches += 1;
     agents.unassign(agentId, attemptId);
@@ -273,9 +268,7 @@ export class LaunchLifecycle {
     launch.allocations = [];
     for (const allocation of allocations) {
       if (allocation.isInstance) instances.onTaskEnded(attemptId, allocation);
-      else if (injectedBugs.has('capacity-not-notified')) ledger.releaseSilently(allocation);
       else ledger.release(allocation);
-      if (injectedBugs.has('resource-freed-twice')) ledger.releaseTwice(allocation);
     }
   }
 }

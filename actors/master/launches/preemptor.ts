@@ -3,7 +3,6 @@
  * scheduling/preemption/victims.ts selects as victims. An instance is stopped by its service.
  */
 import type { ServiceListener } from '../../client/system/service-host.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Launch } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
@@ -20,7 +19,6 @@ const PROMOTIONS_PER_CALL = 200;
 export interface PreemptorDeps {
   readonly clock: Clock;
   readonly log: Logger;
-  readonly injectedBugs: InjectedBugs;
   readonly allocator: Allocator;
   readonly ledger: Ledger;
   readonly offers: OfferManager;
@@ -39,7 +37,7 @@ export class Preemptor {
 
   /** Call periodically, after everything that fits has been placed. */
   preempt(services: ServiceListener | undefined): void {
-    const { allocator, ledger, offers, injectedBugs } = this.deps;
+    const { allocator, ledger, offers } = this.deps;
     const policy = allocator.policyName;
     // The other policies have no guarantees.
     if (policy !== 'capacity' && policy !== 'drf') return;
@@ -63,7 +61,6 @@ export class Preemptor {
         const launch = byAllocation.get(allocation);
         return launch === undefined ? 0 : services!.getPreemptionCost(launch.attemptId);
       },
-      sparesBatchWork: injectedBugs.has('instances-preempted-first'),
       onInstancesTaken: (demand) => (claimant = demand),
     });
     let hasStoppedInstance = false;
@@ -73,8 +70,7 @@ export class Preemptor {
       allocator.backfiller.onPreempted(allocation);
       if (allocation.isInstance) {
         allocator.instances.onPreempted(allocation, claimant!.role);
-        hasStoppedInstance ||=
-          launch !== undefined && !injectedBugs.has('instances-preempted-together');
+        hasStoppedInstance ||= launch !== undefined;
         if (launch && !services!.preempt(launch.attemptId, describe(claimant!))) this.evict(launch);
       } else if (launch !== undefined) this.evict(launch);
       else offers.rescindAllocation(allocation);

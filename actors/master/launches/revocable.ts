@@ -3,7 +3,6 @@
  * their role's limits. Their agent evicts them when an ordinary launch needs their memory.
  */
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import { createTimeLimit } from '../../core/time-slicer.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Launch } from '../model/launch.ts';
@@ -29,7 +28,6 @@ export interface RevocableLaunchesDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly leader: LeaderStatus;
-  readonly injectedBugs: InjectedBugs;
   readonly ledger: Ledger;
   readonly lending: LendingPass;
   readonly offers: OfferManager;
@@ -49,8 +47,7 @@ export class RevocableLaunches {
 
   /** Call after recovery: the revocable launches of earlier leaders compete for resources again. */
   begin(): void {
-    const { ledger, launchLifecycle, injectedBugs } = this.deps;
-    if (injectedBugs.has('promotions-not-recovered')) return;
+    const { ledger, launchLifecycle } = this.deps;
     for (const launch of this.listOn(ledger.loans.agentIds)) launchLifecycle.queuePromotion(launch);
   }
 
@@ -84,8 +81,8 @@ export class RevocableLaunches {
 
   /** Call on each tick: evicts the revocable launches for which their roles' limits leave no room. */
   enforceLimits(): void {
-    const { ledger, offers, agents, leader, clock, launchLifecycle, log, injectedBugs } = this.deps;
-    if (ledger.loans.isEmpty || injectedBugs.has('loans-exceed-maximum')) return;
+    const { ledger, offers, agents, leader, clock, launchLifecycle, log } = this.deps;
+    if (ledger.loans.isEmpty) return;
     const isEnding = (loan: Loan) => this.findLaunch(loan)?.chart.context.killRequested ?? true;
     const offered = [...offers.all()].flatMap(({ allocations, withheld }) => [
       ...allocations,

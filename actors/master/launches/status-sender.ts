@@ -10,7 +10,6 @@ import { toWaitStatus } from '#protocol/mesos/wait-status.ts';
 import { type CheckResults, HEALTH_REASON } from '#protocol/tasks/check-results.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { buildContainerStatus } from '../../shared/scheduler/container-status.ts';
 import { deriveStatusUuid } from '../../shared/scheduler/status-uuid.ts';
@@ -45,7 +44,6 @@ export interface StatusSenderDeps {
   readonly launches: LaunchStore;
   readonly eventBus: EventBus;
   readonly slicer: CommitSlicer;
-  readonly injectedBugs: InjectedBugs;
 }
 
 export class StatusSender {
@@ -96,8 +94,6 @@ export class StatusSender {
     if (launch.pending[0]?.uuid !== uuid) return false;
     launch.framework.activity.validCalls.add('ACKNOWLEDGE');
     launch.pending.shift();
-    if (this.deps.injectedBugs.has('status-skipped') && launch.pending.length > 1)
-      launch.pending.shift();
     launch.statusSentAtMs = undefined;
     this.sendOldest(launch);
     return true;

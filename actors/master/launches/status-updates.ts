@@ -12,7 +12,6 @@ import { assert } from '#protocol/core/errors.ts';
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import { isFinal, refusalReasons } from '#protocol/tasks/task-states.ts';
 import type { SkippedRecords } from '../../client/system/skipped-records.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Launch } from '../model/launch.ts';
 import type { LaunchEventType } from '../model/launch-chart.ts';
 import type { WriteBatcher } from '../persistence/write-batcher.ts';
@@ -103,7 +102,6 @@ export class StatusUpdateHandler {
     readonly writes: WriteBatcher;
     readonly volumes: VolumeManager;
     readonly skipped: SkippedRecords;
-    readonly injectedBugs: InjectedBugs;
   };
 
   constructor(deps: StatusUpdateHandler['deps']) {
@@ -183,8 +181,6 @@ export class StatusUpdateHandler {
   }
 
   private acknowledge(agentId: AgentId, { attemptId, number }: StatusUpdate): void {
-    if (this.deps.injectedBugs.has('update-forgotten-before-acknowledgement'))
-      this.deps.messenger.send(agentId, { type: 'acknowledge', attemptId, number });
     // The key includes the agent, because another agent may name the same attempt.
     const key = `${agentId} ${attemptId}`;
     const before = this.acknowledgements.get(key)?.number ?? 0;

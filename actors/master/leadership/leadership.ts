@@ -16,7 +16,6 @@ import {
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { systemAcl } from '../../client/system-acl.ts';
 import type { SkipRecord, TreeCache } from '../../client/tree-reader.ts';
-import { NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Subscription, Timer } from '../../ports/actor.ts';
@@ -66,7 +65,6 @@ export class Leadership implements ServingLeadership {
 
   constructor(deps: LeadershipDeps) {
     const { ports, options, client, cache } = deps;
-    const injectedBugs = options.injectedBugs ?? NO_INJECTED_BUGS;
     this.deps = deps;
     this.kernel = createKernel(deps);
     const { clock, transport, log, epoch, writes } = this.kernel;
@@ -112,7 +110,6 @@ export class Leadership implements ServingLeadership {
         this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
       directories,
       serviceHost: createServiceHost(this.kernel, options.bundled.id, options),
-      injectedBugs,
     });
     this.bundledOwner.listener = this.bundled.attempts;
     this.supervisors = new SupervisorRelay(this.kernel);
@@ -124,7 +121,7 @@ export class Leadership implements ServingLeadership {
       clock,
       transport,
       log,
-      afterCommit: injectedBugs.has('answered-before-written') ? (effect) => effect() : afterCommit,
+      afterCommit,
       mayServe: () => deps.master.mayLead,
       handlers: createHandlers({
         kernel: this.kernel,

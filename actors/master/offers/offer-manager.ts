@@ -10,7 +10,6 @@ import { limits } from '#protocol/core/limits.ts';
 import type { Offer as OfferMessage } from '#protocol/frameworks/framework-events.ts';
 import { toMesosAttributes } from '#protocol/resources/mesos-resources.ts';
 import { isNothing, NOTHING } from '#protocol/resources/resources.ts';
-import type { InjectedBugs } from '../../core/injected-bugs.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Agent } from '../model/agent.ts';
 import type { OfferError } from '../model/causes.ts';
@@ -41,7 +40,6 @@ export interface OfferManagerDeps {
   readonly allocator: Allocator;
   readonly ledger: Ledger;
   readonly schedule: Pick<MaintenanceSchedule, 'getUnavailability'>;
-  readonly injectedBugs: InjectedBugs;
 }
 
 export class OfferManager {
@@ -222,7 +220,6 @@ export class OfferManager {
   /** Sends no RESCIND: a new subscription implicitly invalidates all offers of the old one. */
   closeAll(framework: Framework): void {
     for (const offer of [...framework.offers]) {
-      if (this.deps.injectedBugs.has('offer-not-returned')) offer.allocations.clear();
       this.close(offer);
     }
   }

@@ -7,7 +7,6 @@ import type { PolicySetting } from '#protocol/cluster/role-api.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-import { type InjectedBugs, NO_INJECTED_BUGS } from '../../core/injected-bugs.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Roles } from '../scheduling/roles/roles.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
@@ -22,7 +21,6 @@ export interface OperatorsDeps {
   readonly policy: PolicySetting;
   readonly clusterVersion?: RoleStoreDeps['clusterVersion'];
   readonly ledger?: { readonly loans: RoleStoreDeps['loans'] };
-  readonly injectedBugs?: InjectedBugs;
 }
 
 export class Operators {
@@ -30,11 +28,9 @@ export class Operators {
   readonly policy: PolicyStore;
   /** The drain and gone records of agents; agent-controller.ts acts on them. */
   readonly maintenance: MaintenanceStore;
-  private readonly injectedBugs: InjectedBugs;
 
   constructor(deps: OperatorsDeps) {
-    const { roles, maintenance, allocator, policy: first, clusterVersion, injectedBugs } = deps;
-    this.injectedBugs = injectedBugs ?? NO_INJECTED_BUGS;
+    const { roles, maintenance, allocator, policy: first, clusterVersion } = deps;
     this.policy = new PolicyStore({ roles, allocator, first });
     this.maintenance = maintenance;
     this.roles = new RoleStore({
@@ -48,7 +44,6 @@ export class Operators {
 
   /** Loads the stored settings. Runs early in a new leader's recovery. */
   recover(reader: RecordReader): void {
-    if (this.injectedBugs.has('operators-not-recovered')) return;
     this.policy.recover(reader);
     this.roles.recover(reader);
     this.maintenance.recover(reader);

@@ -196,7 +196,6 @@ export class SubmissionListener {
 
   /** A leader serves a request with a key all the same: its sender may be waiting for an answer. */
   private mayBeHandled(delivery: Delivery, digest: string): boolean {
-    if (this.options.injectedBugs?.has('unmatched-receipts-ignored')) return false;
     return this.unmatched.has(digest) && (this.sink === undefined || !hasKey(delivery));
   }
 
@@ -307,8 +306,6 @@ export class SubmissionListener {
       // These answers may belong to earlier equal requests.
       this.follower.confirm(next);
     }
-    if (this.sink && this.options.injectedBugs?.has('last-receipts-not-read'))
-      this.follower.startAt(next);
     this.follower.applyStored(first, latest);
   }
 
@@ -327,7 +324,6 @@ export class SubmissionListener {
   }
 
   private takeOver(sink: SubmissionSink, stored: StoredReceipts | undefined): void {
-    if (this.options.injectedBugs?.has('retained-requests-not-served')) this.requests.clear();
     this.lifecycle.send({ type: 'ELECTED' });
     sink.takeOver(stored);
     sink.answerAgain(this.follower.unconfirmed);

@@ -1,5 +1,5 @@
 /**
- * Tests the steady-state checker with hand-made states. An injected bug would need too many seeds
+ * Tests the steady-state checker with hand-made states. A mutant would need too many seeds
  * to starve a role of its guarantee.
  */
 import { expect, test } from 'vitest';

@@ -4,7 +4,6 @@
  * A third service waits for the database's room, and must never get it.
  * Like the backfill workload, it has its own masters and agents.
  */
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { MasterActor } from '#actors/master/master.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { PlacesChecker } from '../../checkers/services/places.ts';
@@ -49,7 +48,7 @@ export class FullQueueWorkload implements Workload {
   private isIssuing = true;
   private hasRival = false;
 
-  constructor(world: World, logOracle: LogOracle, profile: Profile, injectedBugs: InjectedBugs) {
+  constructor(world: World, logOracle: LogOracle, profile: Profile) {
     const { violations } = world;
     const processes = new ProcessOracle(violations, AGENT);
     this.world = world;
@@ -65,14 +64,13 @@ export class FullQueueWorkload implements Workload {
       queuedMsMax: 2 * 1000 * Math.max(...BATCH_SECONDS),
     });
     this.masters = Array.from({ length: profile.masters }, (_, index) =>
-      makeMasterNode(world, index + 1, injectedBugs),
+      makeMasterNode(world, index + 1),
     );
     this.agents = Array.from({ length: profile.agents }, (_, index) =>
       makeAgentNode({
         world,
         number: index + 1,
         total: AGENT,
-        injectedBugs,
         onStart: (process) => {
           processes.started(process);
           this.checker.onProcessStarted(process);

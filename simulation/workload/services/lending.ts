@@ -3,7 +3,6 @@
  * revocable attempts. Beside them a role claims its guarantee, and a service is updated. Both need
  * memory that revocable attempts hold, and at times use all cpus of their host, so that those starve.
  */
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { MasterActor } from '#actors/master/master.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
@@ -43,7 +42,7 @@ export class LendingWorkload implements Workload {
   private serial = 0;
   private isIssuing = true;
 
-  constructor(world: World, logOracle: LogOracle, profile: Profile, injectedBugs: InjectedBugs) {
+  constructor(world: World, logOracle: LogOracle, profile: Profile) {
     const { violations } = world;
     const processes = new ProcessOracle(violations, TOTAL);
     this.world = world;
@@ -54,14 +53,13 @@ export class LendingWorkload implements Workload {
       maximum: BATCH,
     });
     this.masters = Array.from({ length: profile.masters }, (_, index) =>
-      makeMasterNode(world, index + 1, injectedBugs),
+      makeMasterNode(world, index + 1),
     );
     this.agents = Array.from({ length: profile.agents }, (_, index) =>
       makeAgentNode({
         world,
         number: index + 1,
         total: TOTAL,
-        injectedBugs,
         onStart: (process) => processes.started(process),
         onEnd: (process) => processes.ended(process),
       }),

@@ -3,7 +3,6 @@
  * one with tasks of one cpu, and one with tasks that need a whole agent. Each release of the service
  * has a `beforeDeploy`, which may fail.
  */
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { BeforeDeployChecker } from '../../checkers/services/before-deploy.ts';
 import { PreemptionChecker } from '../../checkers/services/preemption.ts';
@@ -36,7 +35,7 @@ export class PreemptionWorkload implements Workload {
   private serial = 0;
   private isIssuing = true;
 
-  constructor(world: World, logOracle: LogOracle, profile: Profile, injectedBugs: InjectedBugs) {
+  constructor(world: World, logOracle: LogOracle, profile: Profile) {
     const { violations } = world;
     const processes = new ProcessOracle(violations, AGENT);
     this.world = world;
@@ -45,14 +44,13 @@ export class PreemptionWorkload implements Workload {
     const preemption = new PreemptionChecker(violations, this.oracle, 'small');
     const beforeDeploy = new BeforeDeployChecker(violations);
     const masters = Array.from({ length: profile.masters }, (_, index) =>
-      makeMasterNode(world, index + 1, injectedBugs),
+      makeMasterNode(world, index + 1),
     );
     const agents = Array.from({ length: profile.agents }, (_, index) =>
       makeAgentNode({
         world,
         number: index + 1,
         total: AGENT,
-        injectedBugs,
         onStart: (process) => {
           processes.started(process);
           beforeDeploy.onProcessStarted(process);

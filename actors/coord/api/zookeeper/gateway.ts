@@ -3,7 +3,6 @@
  * tree, sessions, watches and ACLs as NATS clients.
  */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type {
   Clock,
   Gss,
@@ -61,7 +60,6 @@ export interface GatewayOptions {
   readonly systemDigest: SecretSource;
   /** User names and passwords for DIGEST-MD5, if configured. */
   readonly saslUsers?: ReadonlyMap<string, string> | undefined;
-  readonly injectedBugs?: InjectedBugs | undefined;
 }
 
 /** After this long without a leader, clients are disconnected so that they try another coord. */
@@ -230,16 +228,7 @@ export class Gateway implements ClientApi {
   }
 
   private accept(tcp: TcpConnection): ClientConnection {
-    const {
-      quorum,
-      settings,
-      random,
-      log,
-      clock,
-      injectedBugs,
-      gss,
-      saslUsers: users,
-    } = this.options;
+    const { quorum, settings, random, log, clock, gss, saslUsers: users } = this.options;
     const connection = new ClientConnection({
       tcp,
       quorum,
@@ -258,7 +247,6 @@ export class Gateway implements ClientApi {
         this.counters.authFailed += 1;
       },
       admits: (isRenewal) => this.admits(isRenewal),
-      injectedBugs,
       onFlush: (bytes) => this.responseBytes.add(bytes),
       turnTimeMs: () => (this.turnTimeMs ??= this.options.clock.monotonicMs()),
       onAnswered: (latencyMs, isWrite) => {

@@ -9,7 +9,6 @@
  * In Raft's terms a ballot is a term, a slot is a log index, and `decidedUpTo` is the commit index.
  */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
 import type { QuorumMessage } from './messages.ts';
@@ -142,7 +141,6 @@ export interface PaxosOptions {
   readonly keptSlotsMax?: number;
   /** If absent, all values stay in memory. */
   readonly valuesOnDisk?: ValuesOnDisk;
-  readonly injectedBugs?: InjectedBugs;
 }
 
 export interface Outgoing {

@@ -42,9 +42,7 @@ export function sendAfterSave(
   message: QuorumMessage,
   bulk = false,
 ): void {
-  const token = context.options.injectedBugs?.has('promise-before-sync')
-    ? 0
-    : durableToken(context);
+  const token = durableToken(context);
   if (token > 0) context.state.deferred.push({ token, to, message, bulk });
   else release(context, { to, message, bulk });
 }

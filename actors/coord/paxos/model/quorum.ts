@@ -3,7 +3,6 @@
  * configuration.
  */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { DiskId, MemberId } from '#protocol/core/ids.ts';
 import type { Configuration, QuorumObserver } from '#protocol/znodes/operations.ts';
 
@@ -14,34 +13,19 @@ export function majoritySize(memberCount: number): number {
   return Math.floor(memberCount / 2) + 1;
 }
 
-export function countVotes(
-  configuration: Configuration,
-  votes: Votes,
-  injectedBugs?: InjectedBugs,
-): number {
+export function countVotes(configuration: Configuration, votes: Votes): number {
   let count = 0;
   for (const { id, disk } of configuration.members) {
-    const vote = votes.get(id);
-    if (vote === undefined) continue;
-    if (vote === disk || injectedBugs?.has('wiped-disk-votes')) count++;
+    if (votes.get(id) === disk) count++;
   }
-  if (injectedBugs?.has('observer-votes'))
-    count += (configuration.observers ?? []).filter(({ id }) => votes.has(id)).length;
   return count;
 }
 
 /** False for an empty configuration, which means that the members are not known yet. */
-export function isMajority(
-  configuration: Configuration,
-  votes: Votes,
-  injectedBugs?: InjectedBugs,
-): boolean {
+export function isMajority(configuration: Configuration, votes: Votes): boolean {
   const size = configuration.members.length;
   if (size === 0) return false;
-  const needed = injectedBugs?.has('majority-counted-wrong')
-    ? Math.floor(size / 2)
-    : majoritySize(size);
-  return countVotes(configuration, votes, injectedBugs) >= needed;
+  return countVotes(configuration, votes) >= majoritySize(size);
 }
 
 export function votesIn(configuration: Configuration, member: MemberId, disk: DiskId): boolean {

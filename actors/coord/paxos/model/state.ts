@@ -18,7 +18,6 @@ import type {
   LogRecord,
   Outgoing,
   PaxosOptions,
-  Recovered,
   Value,
 } from './contract.ts';
 import { emptyLog, type LogView, putEntry } from './log-view.ts';
@@ -171,7 +170,7 @@ export function recoveredState(options: PaxosOptions): PaxosState {
   return {
     nowMs,
     promised,
-    mayVote: recoveredMayVote(recovered, options),
+    mayVote: recovered.mayVote,
     log,
     decidedUpTo: recovered.snapshotSlot,
     configuration: recovered.configuration,
@@ -207,8 +206,4 @@ export function recoveredState(options: PaxosOptions): PaxosState {
     unconfirmed: [],
     snapshotWanted: undefined,
   };
-}
-
-function recoveredMayVote(recovered: Recovered, options: PaxosOptions): boolean {
-  return recovered.mayVote || options.injectedBugs?.has('wiped-disk-votes') === true;
 }

@@ -36,7 +36,7 @@ export function onPrepare(context: Context, message: Prepare): void {
   const { state } = context;
   observeBallot(context, message.ballot);
   if (!state.mayVote) return;
-  if (isTooOld(context, message.ballot)) {
+  if (message.ballot < knownBallot(context)) {
     refuse(context, message.from, message.ballot);
     return;
   }
@@ -61,9 +61,7 @@ export function onPrepare(context: Context, message: Prepare): void {
  */
 export function sendPromise(context: Context, to: MemberId, ballot: Ballot, after: Slot): void {
   const { state } = context;
-  let entries = [...entriesBetween(state.log, after, state.log.lastSlot)];
-  if (context.options.injectedBugs?.has('promise-leaves-out-accepted-slot'))
-    entries = entries.slice(0, -1);
+  const entries = [...entriesBetween(state.log, after, state.log.lastSlot)];
   const chunks = splitIntoChunks(
     loadEntries(context, entries),
     context.options.messageBytesMax,
@@ -103,14 +101,13 @@ function* loadEntries(context: Context, entries: readonly LogEntry[]) {
 export function onAccept(context: Context, message: Accept): void {
   const { state } = context;
   observeBallot(context, message.ballot);
-  if (isTooOld(context, message.ballot)) {
+  if (message.ballot < knownBallot(context)) {
     refuse(context, message.from, message.ballot);
     return;
   }
   raisePromise(context, message.ballot);
   followLeader(context, message.from, message.ballot, message.decidedUpTo);
-  const isVoting = state.mayVote || context.options.injectedBugs?.has('observer-votes');
-  if (storeProposal(context, message) && isVoting) {
+  if (storeProposal(context, message) && state.mayVote) {
     acknowledgeAccept(context, message.ballot, message.slot);
   }
   applyCommitIndex(context, message.from, message.ballot, message.decidedUpTo);
@@ -135,11 +132,6 @@ function storeProposal(context: Context, { slot, ballot, value }: Accept): boole
   if (isTooFar) return false;
   acceptEntry(context, slot, ballot, value, false);
   return true;
-}
-
-function isTooOld(context: Context, ballot: Ballot): boolean {
-  if (context.options.injectedBugs?.has('ballots-not-compared')) return false;
-  return ballot < knownBallot(context);
 }
 
 export function refuse(context: Context, to: MemberId, refused: Ballot): void {

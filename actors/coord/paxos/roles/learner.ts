@@ -66,12 +66,8 @@ export function applyCommitIndex(
   onPeerCommitIndex(context, from, upTo);
 }
 
-function isDecidedByCommitIndex({ state, options }: Context, entry: LogEntry): boolean {
-  if (entry.slot > state.leaderCommit.upTo) return false;
-  return (
-    entry.ballot === state.leaderCommit.ballot ||
-    options.injectedBugs?.has('commit-index-under-another-ballot') === true
-  );
+function isDecidedByCommitIndex({ state }: Context, entry: LogEntry): boolean {
+  return entry.slot <= state.leaderCommit.upTo && entry.ballot === state.leaderCommit.ballot;
 }
 
 /**
@@ -79,12 +75,12 @@ function isDecidedByCommitIndex({ state, options }: Context, entry: LogEntry): b
  * leader must have known the configuration used for counting: a proposal made under an earlier one
  * was addressed to other members.
  */
-function isDecidedByVotes({ state, options }: Context, entry: LogEntry): boolean {
+function isDecidedByVotes({ state }: Context, entry: LogEntry): boolean {
   const { leaderCommit, leaderBallot, configurationSlot } = state;
   if (entry.ballot !== leaderBallot) return false;
   if (leaderCommit.ballot !== leaderBallot || leaderCommit.upTo < configurationSlot) return false;
   const votes = state.votes.get(entry.slot);
-  return votes !== undefined && isMajority(state.configuration, votes, options.injectedBugs);
+  return votes !== undefined && isMajority(state.configuration, votes);
 }
 
 /**

@@ -75,8 +75,8 @@ export function onPreVoted(context: Context, message: PreVoted): void {
 }
 
 function countPreVotes(context: Context): void {
-  const { state, lifecycle, options } = context;
-  if (!isMajority(state.configuration, state.preVotes, options.injectedBugs)) return;
+  const { state, lifecycle } = context;
+  if (!isMajority(state.configuration, state.preVotes)) return;
   state.preVotes.clear();
   lifecycle.send({ type: 'PRE_VOTE_WON' });
   startPrepare(context);

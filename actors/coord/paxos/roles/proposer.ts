@@ -31,7 +31,7 @@ const RESEND_BYTES_MAX = 4 * 1024 * 1024;
 const RESEND_BACKOFF_FACTOR_MAX = 8;
 
 export function onPromise(context: Context, message: Promised): void {
-  const { state, me, lifecycle, options } = context;
+  const { state, me, lifecycle } = context;
   if (message.ballot !== state.candidacy?.ballot) return;
   if (message.from === me) state.candidacy.isOwnPromiseSaved = true;
   addChunk(context, message);
@@ -40,7 +40,7 @@ export function onPromise(context: Context, message: Promised): void {
     message.entries.filter((entry) => entry.slot <= message.decidedUpTo),
   );
   if (lifecycle.role() !== 'preparing') return;
-  if (isMajority(state.configuration, completePromises(context), options.injectedBugs)) {
+  if (isMajority(state.configuration, completePromises(context))) {
     lifecycle.send({ type: 'ELECTED' });
     startLeading(context);
   } else requestNextChunks(context, message);
@@ -175,12 +175,12 @@ export function onAccepted(context: Context, message: Accepted): void {
  * decided.
  */
 function decideVoted(context: Context, leadership: Leadership, ballot: Ballot): void {
-  const { state, options, me } = context;
+  const { state, me } = context;
   while (state.leadership === leadership) {
     const slot = (state.decidedUpTo + 1) as Slot;
     const proposal = leadership.inFlight.get(slot);
     if (proposal === undefined) return;
-    if (!isMajority(state.configuration, proposal.votes, options.injectedBugs)) return;
+    if (!isMajority(state.configuration, proposal.votes)) return;
     leadership.inFlight.delete(slot);
     const entry = state.log.entries.get(slot);
     assert(entry?.ballot === ballot, 'a slot was lost while it was in flight');

@@ -62,10 +62,8 @@ function updateRole(context: Context): void {
  * gave it.
  */
 function mayKeepLeading(context: Context): boolean {
-  const { injectedBugs } = context.options;
   if (!mayCampaign(context)) return false;
-  if (injectedBugs?.has('new-members-not-asked')) return true;
-  return isMajority(context.state.configuration, completePromises(context), injectedBugs);
+  return isMajority(context.state.configuration, completePromises(context));
 }
 
 /** A removed leader steps down by itself, so followers need not wait for the election timeout. */

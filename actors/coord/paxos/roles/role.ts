@@ -68,11 +68,6 @@ export function isKnownRemoved({ state }: Context, member: MemberId, decidedUpTo
 }
 
 /** Only a member whose vote counts may campaign. */
-export function mayCampaign({ state, me, disk, options }: Context): boolean {
-  if (!state.mayVote) return false;
-  return (
-    votesIn(state.configuration, me, disk) ||
-    (options.injectedBugs?.has('wiped-disk-votes') === true &&
-      state.configuration.members.some((member) => member.id === me))
-  );
+export function mayCampaign({ state, me, disk }: Context): boolean {
+  return state.mayVote && votesIn(state.configuration, me, disk);
 }

@@ -11,7 +11,6 @@
  * not by the path to them.
  */
 
-import { type InjectedBugs, NO_INJECTED_BUGS } from '#actors/core/injected-bugs.ts';
 import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
 import { PaxosCore } from '../core.ts';
@@ -52,7 +51,6 @@ export interface World {
   /** If false, saves complete at once, and crashes lose only what is in memory. */
   readonly savesTakeTime: boolean;
   readonly statesMax: number;
-  readonly injectedBugs?: InjectedBugs;
 }
 
 export interface Exploration {
@@ -342,7 +340,6 @@ class Explorer {
       nowMs: 0,
       messageBytesMax: 4096,
       slotsInFlightMax: this.world.proposalsMax,
-      injectedBugs: this.world.injectedBugs ?? NO_INJECTED_BUGS,
     };
     return new PaxosCore(options, state);
   }

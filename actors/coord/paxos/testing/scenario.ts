@@ -22,7 +22,6 @@
  *   status | log 1
  */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import {
   type Ballot,
   ballotCounter,
@@ -35,8 +34,8 @@ import { decodeQuorumMessage, encodeQuorumMessage, type QuorumMessage } from '..
 import { TestMember } from './test-member.ts';
 
 /** Throws if two members decide different values in a slot. */
-export function runScenario(text: string, injectedBugs?: InjectedBugs): string {
-  const scenario = new Scenario(injectedBugs);
+export function runScenario(text: string): string {
+  const scenario = new Scenario();
   const lines: string[] = [];
   for (const line of text.split('\n')) {
     if (line.startsWith('> ')) {
@@ -63,11 +62,6 @@ class Scenario {
   private readonly decided = new Map<number, string>();
   private isQuiet = false;
   private trace: string[] = [];
-  private readonly injectedBugs: InjectedBugs | undefined;
-
-  constructor(injectedBugs: InjectedBugs | undefined) {
-    this.injectedBugs = injectedBugs;
-  }
 
   step(words: string[]): string[] {
     this.trace = [];
@@ -174,7 +168,6 @@ class Scenario {
         messageBytesMax: number('chunk'),
         slotsInFlightMax: number('window'),
         keptSlotsMax: number('kept'),
-        injectedBugs: this.injectedBugs,
       });
       this.members.set(id, member);
       this.roles.set(id, ids.includes(id) ? 'following' : 'catchingUp');

@@ -3,7 +3,6 @@
  * randomized tests.
  */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import { assert } from '#protocol/core/errors.ts';
 import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
@@ -24,7 +23,6 @@ export interface TestMemberOptions {
   readonly keptSlotsMax?: number;
   /** Values beyond this size are evicted from memory. */
   readonly memoryBytesMax?: number;
-  readonly injectedBugs?: InjectedBugs;
 }
 
 const testTiming = {
@@ -148,7 +146,6 @@ export class TestMember {
         memoryBytesMax: options.memoryBytesMax ?? Number.POSITIVE_INFINITY,
         read: (slot) => valueOnDisk(disk, slot),
       },
-      injectedBugs: options.injectedBugs,
     };
     this.core = new PaxosCore(core);
   }

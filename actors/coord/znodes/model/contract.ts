@@ -194,20 +194,14 @@ export interface SnapshotReader {
 }
 
 export interface ZnodeStateFactory {
-  empty(
-    configuration: Configuration,
-    injectedBugs?: import('#actors/core/injected-bugs.ts').InjectedBugs,
-  ): ZnodeState;
+  empty(configuration: Configuration): ZnodeState;
   /** Throws LOG_DAMAGED unless the chunks are a complete snapshot. */
-  restore(
-    chunks: Iterable<Uint8Array>,
-    injectedBugs?: import('#actors/core/injected-bugs.ts').InjectedBugs,
-  ): ZnodeState;
+  restore(chunks: Iterable<Uint8Array>): ZnodeState;
   /**
    * Like `restore`, one chunk at a time: a large tree takes seconds, during which a member has
    * other work.
    */
-  beginRestore(injectedBugs?: import('#actors/core/injected-bugs.ts').InjectedBugs): StateRestorer;
+  beginRestore(): StateRestorer;
 }
 
 /** Throws LOG_DAMAGED as soon as the chunks are invalid, and is unusable afterwards. */

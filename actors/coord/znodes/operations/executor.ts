@@ -1,6 +1,5 @@
 /** Decodes one operation of an entry, checks it against its session, and executes it. */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
 import type {
@@ -27,12 +26,10 @@ import { writeZnode } from './writes.ts';
 export class OperationExecutor {
   private readonly tree: Tree;
   private readonly sessionStore: SessionStore;
-  private readonly injectedBugs: InjectedBugs;
 
-  constructor(tree: Tree, sessionStore: SessionStore, injectedBugs: InjectedBugs) {
+  constructor(tree: Tree, sessionStore: SessionStore) {
     this.tree = tree;
     this.sessionStore = sessionStore;
-    this.injectedBugs = injectedBugs;
   }
 
   /** Returns steps only for operations that can be long, because most are too short to afford any. */
@@ -90,10 +87,8 @@ export class OperationExecutor {
       return applied(operation, zxid, failure('SESSION_MOVED'));
     if (number < 1)
       return applied(operation, zxid, failure('BAD_REQUEST', 'write numbers start at 1'));
-    if (number <= session.number && !this.injectedBugs.has('repeat-applied'))
-      return repeated(operation, session, zxid);
-    if (number > session.number + 1 && !this.injectedBugs.has('sequence-gap-skipped'))
-      return applied(operation, zxid, failure('SEQUENCE_GAP'));
+    if (number <= session.number) return repeated(operation, session, zxid);
+    if (number > session.number + 1) return applied(operation, zxid, failure('SEQUENCE_GAP'));
     const context: Context = {
       tree: this.tree,
       zxid,

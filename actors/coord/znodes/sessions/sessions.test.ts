@@ -389,21 +389,3 @@ describe('the session of a member', () => {
     expect(driver.state.session(testSessionId(5))).toMatchObject({ incarnation: 1, owner: 1 });
   });
 });
-
-describe('injected bugs', () => {
-  test('sequence-gap-skipped accepts a gap', () => {
-    const driver = new Driver(undefined, new Set(['sequence-gap-skipped'] as const));
-    const session = driver.open();
-    expect(toErrorCode(driver.apply(session.operation(create('/a'), { number: 4 })))).toBe(
-      'created',
-    );
-  });
-
-  test('repeat-applied applies a repeat again', () => {
-    const driver = new Driver(undefined, new Set(['repeat-applied'] as const));
-    const session = driver.open();
-    session.write(create('/s-', { sequential: true }));
-    driver.apply(session.operation(create('/s-', { sequential: true })));
-    expect(driver.state.children('/', []).names).toContain('s-0000000001');
-  });
-});

@@ -1,6 +1,5 @@
 /** Test helpers: a state machine, sessions in it, and builders for operations. */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { MemberId, SessionId, SessionIncarnation, Slot } from '#protocol/core/ids.ts';
 import {
   type AclEntry,
@@ -83,8 +82,8 @@ export const multi = (...operations: ZnodeOperation[]): Operation['body'] => ({
 export class Driver {
   state: ZnodeState;
 
-  constructor(state?: ZnodeState, injectedBugs?: InjectedBugs) {
-    this.state = state ?? znodeStates.empty({ members: [] }, injectedBugs);
+  constructor(state?: ZnodeState) {
+    this.state = state ?? znodeStates.empty({ members: [] });
   }
 
   get wallMs(): number {

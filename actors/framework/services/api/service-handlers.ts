@@ -145,8 +145,7 @@ function deploy(
 ): ServiceChangeReply {
   const { service: existing, owner, count, ...read } = readSpec(deps, spec, caller);
   const definition = { ...read.definition, payload };
-  if (!deps.injectedBugs.has('volume-not-grown'))
-    deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
+  deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
   deps.store.recordWrittenValues(service, definition);
   if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);

@@ -242,7 +242,7 @@ function observeCommand(deps: ApplicationDeps, service: Service): void {
   store.saveService(service);
   // A task is missing if the previous leader committed only this record, so it never ran.
   if (!isWanted || task === undefined || (run.isWithdrawn && task.attempt === undefined)) return;
-  if (task.state === 'TASK_FINISHED' || deps.injectedBugs.has('before-deploy-failure-ignored')) {
+  if (task.state === 'TASK_FINISHED') {
     markPrepared(service, getTargetVersion(service));
     finish(deps, service);
   } else failCommand(deps, service, describeFailure(service, task), task.message, run.taskId);

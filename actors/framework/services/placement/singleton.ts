@@ -17,12 +17,12 @@ import {
 
 /** Call this when the instance's task has ended, or its record is missing, and before its location is reset. */
 export function recordUnconfirmedEnd(
-  { store, injectedBugs }: ApplicationDeps,
+  { store }: ApplicationDeps,
   service: Service,
   { taskId, location }: Instance,
   task: InstanceTask | undefined,
 ): void {
-  if (!isSingleton(service) || injectedBugs.has('lost-singleton-replaced')) return;
+  if (!isSingleton(service)) return;
   const agentId = task?.attempt?.agentId ?? location?.agentId;
   if (agentId === undefined || (task !== undefined && !wasGivenUp(task))) return;
   const attemptId = task?.attempt?.attemptId ?? `${taskId}.unknown`;

@@ -22,14 +22,12 @@ export function markForShutdown(deps: Deps, instance: Instance): void {
 }
 
 export function retireForShutdown(deps: RolloutDeps, service: Service): void {
-  const { store, timers, injectedBugs } = deps;
+  const { store, timers } = deps;
   const marked = listInstances(service).filter(
     (instance) => instance.chart.outerState === 'active' && isMarked(deps, instance),
   );
   if (marked.length === 0) return;
-  const dependents = injectedBugs.has('dependents-not-awaited')
-    ? []
-    : listDependents(deps, service);
+  const dependents = listDependents(deps, service);
   const ending = dependents.filter((instance) => isMarked(deps, instance));
   if (ending.some((instance) => store.get(instance.service).owner === service.owner)) return;
   // Dependents that are not ending may be on agents that are about to announce their shutdown too.

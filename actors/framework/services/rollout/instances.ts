@@ -106,8 +106,7 @@ export class InstanceController {
     const isUnused =
       volatile.withdrawn !== undefined &&
       timers.isDue(service, volatile.withdrawn.atMs + getShutdownDelayMs(service, instance)) &&
-      (serviceHost.catalog.isDrained(taskId!, volatile.withdrawn.revision) ||
-        this.deps.injectedBugs.has('proxies-not-awaited'));
+      serviceHost.catalog.isDrained(taskId!, volatile.withdrawn.revision);
     const timeoutMs = Math.max(delaySeconds, timeoutSeconds) * 1000;
     if (isUnused || this.hasLasted(service, instance, timeoutMs))
       store.sendToInstance(instance, 'DRAINED');
@@ -125,9 +124,7 @@ export class InstanceController {
     }
     this.recordLocation(instance, task);
     volatile.isBusy = isBusy(task);
-    const event = this.deps.injectedBugs.has('readiness-ignored')
-      ? 'CHECKS_PASSED'
-      : toCheckEvent(task, getVersion(service, instance.version));
+    const event = toCheckEvent(task, getVersion(service, instance.version));
     if (instance.location !== undefined && instanceChart.canHandle(instance.chart, event))
       store.sendToInstance(instance, event);
     if (task.state === 'TASK_RUNNING') this.updateFiles(service, instance, task);
@@ -154,7 +151,6 @@ export class InstanceController {
     const { revision, files } = this.getLiveFiles(getVersion(service, instance.version));
     // The revision falls when a key is lost. The instance then keeps its files.
     if (revision <= (instance.filesRevision ?? 0)) return;
-    if (this.deps.injectedBugs.has('config-files-not-replaced')) return;
     const mayDie = instance.chart.value === 'starting' && files.some(({ signal }) => signal);
     if (mayDie && !this.hasLasted(service, instance, SIGNAL_STARTING_AFTER_MS)) return;
     const sent = instance.volatile.filesSent;

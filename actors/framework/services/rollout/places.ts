@@ -73,10 +73,7 @@ export class PlacePlan {
     const placed = planned.filter((one) => one.intent === 'keep' && this.hasAgent(one.instance));
     const wanted = new Set(goal.indexes).difference(new Set(placed.map(({ index }) => index)));
     const needsSuccessor = ({ index, intent, health }: Planned) =>
-      intent === 'replace' &&
-      (health === 'ready' || health === 'available') &&
-      wanted.has(index) &&
-      !this.deps.injectedBugs.has('successor-needs-no-room');
+      intent === 'replace' && (health === 'ready' || health === 'available') && wanted.has(index);
     const rules: RetirementRules<Planned> = {
       isSkipped: (one) => needsSuccessor(one) && this.skip(one.instance, version),
       mayRetire: (one) => {
@@ -160,8 +157,6 @@ export class PlacePlan {
       if (demands.get(id) !== undefined || isRetired(instance)) continue;
       const version = getVersion(service, instance.version);
       if (instance.volatile.waitingFor !== undefined && yieldsToDependency) continue;
-      if (this.deps.injectedBugs.has('instance-loses-place') && instance.chart.value === 'backoff')
-        continue;
       if (this.needsRoom(instance)) {
         const demand = this.request(id, instance.index, version, {
           avoided: this.listAvoided(instance),

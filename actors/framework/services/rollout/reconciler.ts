@@ -197,10 +197,6 @@ export class Reconciler {
     if (isUnreachable) health = 'unreachable';
     // An agent that this leader has not heard from may have died with the previous one.
     else if (chart.value === 'available' && agent !== 'away') health = 'available';
-    const { injectedBugs } = this.deps;
-    if (injectedBugs.has('starting-instance-counted') && chart.isActive) health = 'available';
-    if (injectedBugs.has('retired-instance-not-counted') && isRetired(instance))
-      health = 'unreachable';
 
     const { volumes, singleton } = version.settings;
     const stopsFirst = resolveAuto(version).update.maxSurge === 0;

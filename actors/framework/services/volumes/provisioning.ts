@@ -6,13 +6,13 @@ import { type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from './cl
 
 /** Returns why an instance with these volumes must not be submitted now, if it must not. */
 export function findVolumeObstacle(
-  { serviceHost, injectedBugs }: ServiceDeps,
+  { serviceHost }: ServiceDeps,
   volumes: readonly InstanceVolume[],
   owner: string,
 ): Obstacle | undefined {
   for (const { name, existing } of volumes) {
     const loss = serviceHost.volumes.explainLoss(name, owner);
-    if (loss !== undefined && !injectedBugs.has('lost-volume-replaced')) return { message: loss };
+    if (loss !== undefined) return { message: loss };
     const agentId = existing?.agentId;
     if (agentId !== undefined && serviceHost.getAgent(agentId) === undefined)
       return {

@@ -8,7 +8,6 @@ import type {
   LaunchListener,
   TaskPlacement,
 } from '#actors/client/system/launch-host.ts';
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Revocation } from '#protocol/agents/revocation.ts';
 import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
@@ -40,7 +39,6 @@ export interface AttemptControllerDeps {
   readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
   readonly observer: TaskObserver;
-  readonly injectedBugs?: InjectedBugs | undefined;
 }
 
 export class AttemptController implements LaunchListener {
@@ -214,8 +212,7 @@ export class AttemptController implements LaunchListener {
       lifecycle.send(task, 'ATTEMPT_DRAINED', { ...details, message });
       return;
     }
-    const isCounted = attempt.revocable && this.deps.injectedBugs?.has('revocation-uses-retry');
-    const event = toTaskEvent(task, isCounted ? { ...status, reason: undefined } : status);
+    const event = toTaskEvent(task, status);
     if (event === 'ATTEMPT_REFUSED' && attempt.series !== undefined) {
       this.takeBack(task, details);
       return;

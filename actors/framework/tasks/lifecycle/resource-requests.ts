@@ -1,6 +1,5 @@
 /** Keeps one resource request at the master for each queued task. */
 
-import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { LaunchHost, PlacementRequest } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
@@ -17,16 +16,14 @@ const REQUESTS_PER_CALL = 250;
 export class ResourceRequests {
   private readonly host: LaunchHost;
   private readonly clock: Clock;
-  private readonly injectedBugs: BundledDeps['injectedBugs'];
   /** The tasks whose request the master has, or will have at the end of the turn. */
   private readonly queued = new Set<TaskId>();
   private readonly unsent = new Map<TaskId, PlacementRequest>();
   private readonly withdrawn: TaskId[] = [];
 
-  constructor(host: LaunchHost, clock: Clock, injectedBugs: BundledDeps['injectedBugs']) {
+  constructor(host: LaunchHost, clock: Clock) {
     this.clock = clock;
     this.host = host;
-    this.injectedBugs = injectedBugs;
   }
 
   get hasUnsent(): boolean {
@@ -48,8 +45,6 @@ export class ResourceRequests {
     const position =
       element === undefined ? order : order + element.position / limits.arrayElements;
     const request = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
-    // With a unique kind per task, `unique` and `atMost` constraints never apply.
-    if (this.injectedBugs.has('class-not-notified')) request.kind = id;
     this.unsent.set(id, {
       id,
       order: position,

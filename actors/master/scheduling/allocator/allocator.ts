@@ -9,7 +9,6 @@
  * go before all of this (instance-scheduler.ts).
  */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import { omitGroup } from '#protocol/resources/constraints.ts';
 import { BackfillReservations } from '../backfill/reservations.ts';
@@ -41,7 +40,6 @@ export interface AllocatorOptions {
   /** Returns the wall time. Without it, no time passes. */
   readonly nowMs?: () => number;
   readonly minAllocatable?: typeof defaultMinAllocatable | undefined;
-  readonly injectedBugs?: InjectedBugs;
 }
 
 export class Allocator implements LedgerListener {
@@ -88,7 +86,6 @@ export class Allocator implements LedgerListener {
       candidates: this.candidates,
       nowMs,
       isBelowGuarantee: (role) => this.policy.isBelowGuarantee?.(ledger.roles.find(role)!) === true,
-      injectedBugs: options.injectedBugs,
       onLost: ({ requestId }) => this.backfiller.suspend(requestId),
       onReleased: (pool) => this.onCapacityIncreased(pool),
     });
@@ -117,7 +114,6 @@ export class Allocator implements LedgerListener {
     this.instances = new InstanceScheduler({
       ...shared,
       ...forInstances,
-      injectedBugs: options.injectedBugs,
       findReserved: (group) => this.rounds.findReserved(group),
       allocator: this,
     });

@@ -4,7 +4,6 @@
  */
 
 import type { Obstacle, PlaceListener, Room } from '#actors/client/system/service-host.ts';
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import {
   contains,
@@ -38,7 +37,6 @@ export interface InstanceSchedulerDeps {
   readonly reclaimed: Map<ResourcePool, Role>;
   readonly nowMs: () => number;
   readonly policy: () => Policy;
-  readonly injectedBugs: InjectedBugs | undefined;
   readonly findReserved: (group: RequestGroup) => ResourcePool | undefined;
   readonly allocator: {
     enqueue(request: PendingRequest): void;
@@ -331,9 +329,8 @@ export class InstanceScheduler {
   }
 
   private reserve(entry: QueueEntry): void {
-    const { reservations, quotas, injectedBugs } = this.deps;
+    const { reservations, quotas } = this.deps;
     const { request, group } = entry;
-    if (injectedBugs?.has('instance-gets-no-reservation')) return;
     if (quotas.findBlockingRole(entry) === undefined)
       reservations.addForInstance(request, group.requestClass);
   }

@@ -10,13 +10,11 @@
  * usually end before their time limits, and the instance must start then.
  */
 
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { inUnits, type Quantities } from '#protocol/resources/quantities.ts';
 import {
   countPorts,
   getAmount,
-  NOTHING,
   type ResourceRequest,
   type Resources,
   subtractResources,
@@ -68,7 +66,6 @@ export interface BackfillReservationsDeps {
   readonly onLost: (request: PendingRequest) => void;
   /** Less than before may be withheld in the pool. */
   readonly onReleased: (pool: ResourcePool) => void;
-  readonly injectedBugs?: InjectedBugs | undefined;
 }
 
 export class BackfillReservations {
@@ -107,13 +104,10 @@ export class BackfillReservations {
    */
   getAvailable(pool: ResourcePool, request?: PendingRequest): Resources {
     if (!this.byPool.has(pool)) return pool.free;
-    const { injectedBugs } = this.deps;
-    if (injectedBugs?.has('reservation-withholds-nothing')) return pool.free;
     const taken: ResourceRequest = { cpus: 0, mem: 0, disk: 0, gpus: 0, ports: 0 };
     const blocking = this.listBlocking(pool, request);
     if (blocking.length === 0) return pool.free;
     for (const { plan, request: holder } of blocking) {
-      if (injectedBugs?.has('reservation-withholds-agent')) return NOTHING;
       const claim = plan.claims.get(pool)!;
       const withheld = holder.instance === undefined ? claim.withheld : claim.needed;
       for (const name in withheld) {
@@ -145,7 +139,6 @@ export class BackfillReservations {
   /** Whether `request`, started after `delayMs`, reaches its time limit before the reservation is due. */
   endsBefore(reservation: Reservation, request: PendingRequest, delayMs = 0): boolean {
     if (reservation.request.instance !== undefined) return false;
-    if (this.deps.injectedBugs?.has('backfill-ignores-time-limits')) return false;
     const limitMs = getLimitMs(request);
     return (
       limitMs !== UNKNOWN_TIME && this.deps.nowMs() + delayMs + limitMs <= reservation.plan.startMs

@@ -68,7 +68,7 @@ describe('the ledger', () => {
     const [one] = [1, 2].map(() => ledger.allocate(agentId, consumer('f', 'r'), some(1), 1));
     expect(ledger.takeUnbalanced()).toEqual([]);
     ledger.release(one!);
-    ledger.releaseTwice(one!);
+    Object.assign(one!.pool, { allocated: some(0) });
     expect(ledger.takeUnbalanced()).toEqual([agentId]);
   });
 

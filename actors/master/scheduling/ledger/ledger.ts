@@ -13,7 +13,6 @@ import { type Quantities, toQuantities } from '#protocol/resources/quantities.ts
 import {
   addResources,
   contains,
-  isNegative,
   NOTHING,
   type Resources,
   subtractResources,
@@ -219,27 +218,6 @@ export class Ledger extends ResourcePools {
     pool.allocated = subtractResources(pool.allocated, resources);
     this.updateFree(pool);
     if (pool.agent !== undefined) this.listener?.onCapacityIncreased(pool);
-  }
-
-  /**
-   * For the injected bug `resource-freed-twice`: subtracts the allocation from its pool a second
-   * time.
-   */
-  releaseTwice({ pool, resources }: Allocation): void {
-    const own = pool as MutablePool;
-    const more = subtractResources(own.allocated, { ...resources, ports: [] });
-    if (isNegative(more)) return;
-    own.allocated = more;
-    this.updateFree(own);
-    if (pool.agent !== undefined) this.listener?.onCapacityIncreased(pool);
-  }
-
-  /** For an injected bug: releases the allocation without notifying the allocator. */
-  releaseSilently(allocation: Allocation): void {
-    const { listener } = this;
-    this.listener = undefined;
-    this.release(allocation);
-    this.listener = listener;
   }
 
   /** Returns the framework's account in the role, which stays alive until `releaseAccount`. */

@@ -46,8 +46,6 @@ export interface InstanceRules {
   readonly mayTakeInstances?: boolean;
   /** Instances with a higher cost, which is 0 or more, are preempted later. */
   readonly getInstanceCost?: (allocation: Allocation) => number;
-  /** For the injected bug `instances-preempted-first`. */
-  readonly sparesBatchWork?: boolean;
 }
 
 /** The planned placement of one rank, and its victims. */
@@ -71,7 +69,6 @@ export class PreemptionPlan {
   private readonly ledger: Ledger;
   private readonly guarantees: Guarantees;
   private readonly getInstanceCost: (allocation: Allocation) => number;
-  private readonly sparesBatchWork: boolean;
   private readonly ended = new Set<Allocation>();
   /** Copy-on-write: only the roles and pools that the plan changes. */
   private readonly allocated = new Map<Role, Tally>();
@@ -82,17 +79,12 @@ export class PreemptionPlan {
   constructor(
     ledger: Ledger,
     guarantees: Guarantees,
-    {
-      mayTakeInstances = true,
-      getInstanceCost = () => 0,
-      sparesBatchWork = false,
-    }: InstanceRules = {},
+    { mayTakeInstances = true, getInstanceCost = () => 0 }: InstanceRules = {},
   ) {
     this.ledger = ledger;
     this.guarantees = guarantees;
     this.mayTakeInstances = mayTakeInstances;
     this.getInstanceCost = getInstanceCost;
-    this.sparesBatchWork = sparesBatchWork;
   }
 
   /** The last resort has a budget of its own, since the first search may use up all of its. */
@@ -245,7 +237,7 @@ export class PreemptionPlan {
     this.examined += 1 + pool.allocations.size;
     const { onlyOffers } = this.guarantees;
     const candidates = [...pool.allocations]
-      .filter(({ isInstance }) => (isInstance ? this.takesInstances : !this.sparesBatchWork))
+      .filter(({ isInstance }) => !isInstance || this.takesInstances)
       .filter((allocation) => isOffer(allocation) || (!onlyOffers && need !== undefined))
       .filter(
         (allocation) => !this.ended.has(allocation) && this.isPreemptible(allocation, role, need),

@@ -1,7 +1,6 @@
 /** The dependencies and callbacks of a client connection. */
 
 import type { WatchTable } from '#actors/coord/znodes/model/contract.ts';
-import type { InjectedBugs } from '#actors/core/injected-bugs.ts';
 import type { Clock, Logger, Random, TcpConnection } from '#actors/ports/actor.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { Quorum } from '../../quorum.ts';
@@ -41,5 +40,4 @@ export interface ConnectionOptions {
   readonly admits: (isRenewal: boolean) => boolean;
   /** Reports the size of one flush. */
   readonly onFlush: (bytes: number) => void;
-  readonly injectedBugs?: InjectedBugs | undefined;
 }

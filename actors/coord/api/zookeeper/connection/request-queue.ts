@@ -6,7 +6,7 @@
  */
 
 import Denque from 'denque';
-import { costsUs, runAtOnce, type Steps } from '#actors/coord/znodes/model/steps.ts';
+import { costsUs, type Steps } from '#actors/coord/znodes/model/steps.ts';
 import { assert, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import type { Zxid } from '#protocol/core/ids.ts';
 import type { Identity, OperationResult } from '#protocol/znodes/operations.ts';
@@ -115,8 +115,6 @@ export class RequestQueue implements FrameConsumer {
     const isLong = isLongRead(request.type);
     if (waiting.isEmpty() && !isLong)
       options.quorum.scheduler.spend(this.execute(request, connection.receivedMs));
-    else if (options.injectedBugs?.has('read-overtakes-write'))
-      runAtOnce(this.executeInSteps(request, connection.receivedMs));
     else {
       if (isLong) this.longReadsWaiting += 1;
       if (waiting.push(request) === 1) this.runSteps(this.executeWaiting(connection.receivedMs));
