@@ -7,6 +7,7 @@
 import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
+import type { SituationCounts } from './core/situations.ts';
 import type { Violation } from './core/violations.ts';
 import { FaultInjector } from './faults/injector.ts';
 import { LoadCycle } from './faults/load-cycle.ts';
@@ -16,6 +17,7 @@ import type { Message } from './network/server.ts';
 import { type CoordNode, getCoordStatus, makeCoordNode } from './nodes/coord.ts';
 import { CLUSTER, type ClusterNode } from './nodes/node.ts';
 import { LogOracle } from './oracles/log-oracle.ts';
+import { emitProtocolEvents } from './oracles/protocol-events.ts';
 import { startBeforeUpgrade } from './upgrade.ts';
 import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
@@ -54,6 +56,7 @@ export interface RunResult {
   /** Number of tasks of the external framework. */
   readonly launches: number;
   readonly faults: Readonly<Record<string, number>>;
+  readonly situations: SituationCounts;
 }
 
 const serviceWorkloads = {
@@ -217,6 +220,8 @@ class Simulation {
     const { world } = this;
     const profile = profiles[this.options.profile];
     const random = world.random.fork('plan');
+    emitProtocolEvents(world, this.logOracle, this.nodes);
+    world.events.listen((_, event) => world.situations.observe(event));
     if (profile.upgrade)
       startBeforeUpgrade(world, this.logOracle, this.coords, random.between(3000, 20_000));
     for (const node of this.nodes.slice(profile.upgrade ? this.coords.length : 0))
@@ -244,6 +249,7 @@ class Simulation {
       tasks: this.tasks?.records.acknowledged.length ?? 0,
       launches: this.framework?.records.tasks.size ?? 0,
       faults: Object.fromEntries(this.injector.counts),
+      situations: this.world.situations.counts,
     };
   }
 

@@ -32,7 +32,7 @@ interface KnownSlot {
 export class LogOracle {
   private readonly violations: Violations;
   private readonly slots = new Map<number, KnownSlot>();
-  private readonly listeners: ((slot: AppliedSlot) => void)[] = [];
+  private readonly listeners: ((slot: AppliedSlot, member: string) => void)[] = [];
   readonly changes = new Map<string, TreeChange[]>();
   lastSlot = 0;
 
@@ -40,8 +40,8 @@ export class LogOracle {
     this.violations = violations;
   }
 
-  /** The listener is called once per slot, in slot order. */
-  onSlot(listener: (slot: AppliedSlot) => void): void {
+  /** The listener is called once per slot, in slot order, with the first member that applied it. */
+  onSlot(listener: (slot: AppliedSlot, member: string) => void): void {
     this.listeners.push(listener);
   }
 
@@ -61,7 +61,7 @@ export class LogOracle {
     this.lastSlot = Math.max(this.lastSlot, slot.slot);
     for (const { zxid, events } of slot.applied)
       for (const event of events) this.recordChange({ ...event, zxid, slot: slot.slot });
-    for (const listener of this.listeners) listener(slot);
+    for (const listener of this.listeners) listener(slot, member);
   }
 
   private compare(member: string, slot: AppliedSlot, value: string, known: KnownSlot): void {

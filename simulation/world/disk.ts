@@ -64,6 +64,7 @@ export class SimulatedDisk {
   private readonly scheduler: Scheduler;
   private readonly random: SeededRandom;
   syncs = 0;
+  onSync: (() => void) | undefined;
 
   constructor(scheduler: Scheduler, random: SeededRandom) {
     this.scheduler = scheduler;
@@ -225,6 +226,7 @@ export class SimulatedDisk {
   protected finish(count: number): void {
     const done = this.queue.splice(0, count);
     this.syncs++;
+    this.onSync?.();
     if (this.failNext !== undefined && this.broken === undefined) {
       this.broken = {
         code: this.failNext,

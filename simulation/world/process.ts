@@ -16,6 +16,7 @@ import type { HostProcesses } from '../processes/processes.ts';
 import type { SimulatedProxy } from '../processes/proxy.ts';
 import type { SimulatedVolumes } from '../processes/volumes.ts';
 import type { SimulatedDisk } from './disk.ts';
+import { createInspection } from './inspection.ts';
 import type { World } from './world.ts';
 
 /**
@@ -92,6 +93,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
     this.failure = undefined;
     this.actor = undefined;
     world.trace.record(this.name, 'start', `run ${this.runs}`);
+    world.events.emit(this.name, 'process started');
     const lifetime = new Lifetime(this.name);
     this.lifetime = lifetime;
     this.connections = [];
@@ -143,6 +145,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
   resume(): void {
     if (!this.isPaused) return;
     this.options.world.trace.record(this.name, 'resume');
+    this.options.world.events.emit(this.name, 'process resumed');
     this.lifetime?.resume();
   }
 
@@ -204,6 +207,9 @@ export class SimulatedProcess<A extends Actor = Actor> {
       random: this.random.fork(`run ${this.runs}`),
       transport: connect(''),
       log: this.logger({}),
+      ...(world.events.hasListeners && {
+        inspection: createInspection((event) => world.events.emit(this.name, event)),
+      }),
       ...(this.options.bulk === true && { bulk: connect('-bulk') }),
       ...(this.options.listens === true && {
         tcp: world.tcp.attach(this.name, lifetime),
@@ -217,7 +223,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
   }
 
   private logger(bound: Record<string, unknown>): Logger {
-    const { trace } = this.options.world;
+    const { trace, events } = this.options.world;
     const line =
       (level: string) =>
       (message: string, fields: Record<string, unknown> = {}) => {
@@ -228,6 +234,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
             describe({ ...bound, ...fields }),
           );
         else trace.record(this.name, level, message);
+        events.emit(this.name, `log ${message}`);
       };
     return {
       debug: line('debug'),

@@ -3,8 +3,10 @@
  * violations.
  */
 
+import { ProtocolEvents } from '../core/events.ts';
 import { SeededRandom } from '../core/random.ts';
 import { Scheduler } from '../core/scheduler.ts';
+import { Situations } from '../core/situations.ts';
 import { Trace } from '../core/trace.ts';
 import { Violations } from '../core/violations.ts';
 import { SimulatedHttp } from '../network/http.ts';
@@ -23,6 +25,8 @@ export interface WorldOptions {
 export class World {
   readonly seed: number;
   readonly scheduler = new Scheduler();
+  readonly events = new ProtocolEvents();
+  readonly situations = new Situations();
   readonly random: SeededRandom;
   readonly trace: Trace;
   readonly server: SimulatedServer;

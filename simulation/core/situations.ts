@@ -1,0 +1,67 @@
+/**
+ * The rare situations that a long campaign must reach. A checker that never sees its situation
+ * passes without evidence, so a campaign fails if one of these counts stays at zero.
+ */
+
+/**
+ * A pattern counts the events (core/events.ts) that match it. With `reported`, an oracle, a checker
+ * or a workload calls `world.situations.reach`.
+ */
+const situations = {
+  // The quorum
+  'a candidate loses its election': /^chart coordinator preparing > (following|preVoting)/,
+  'a leader is deposed': /^chart coordinator leading > following/,
+  'a leader transfers its leadership': /^log leadership transferred/,
+  'a coord fetches a snapshot': /^log snapshot transfer started/,
+  'a snapshot transfer fails': /^log snapshot transfer failed/,
+  'a coord finds its log damaged': /^log log damaged/,
+  'a coord finds a snapshot damaged': /^log snapshot damaged/,
+  'a coord loses its member session': /^log member session lost/,
+
+  // Sessions, watches and writes
+  'a session expires': /^applied session expired/,
+  'a session moves to another coord': /^applied session moved/,
+  'a write is in the log twice': /^applied duplicate/,
+
+  // Masters
+  'a master is deposed during its recovery': /^chart master elected.recovering > deposed/,
+  'a silenced master serves again': /^chart master \S+silenced > \S+serving/,
+  'a master extends its session': /^log pause observed/,
+  'a master removes an agent': /^log agent is removed/,
+  'an unreachable task runs again': /^chart task active.unreachable > active.running/,
+  'a task is preempted': /^log task is preempted/,
+  'a revocable task is evicted': /^log revocable task is evicted/,
+  'a deployment is rolled back': /^chart deployment \S+ > rolledBack/,
+
+  // Agents
+  'an agent rejects a deposed master': /^log rejecting message with stale epoch/,
+  'an agent finds its journal torn': /^log truncated torn tail/,
+  'an agent does not know an attempt': /^log attempt unknown to its agent/,
+} as const satisfies Record<string, RegExp | 'reported'>;
+
+export type Situation = keyof typeof situations;
+export type SituationCounts = Partial<Record<Situation, number>>;
+
+export const situationNames = Object.keys(situations) as Situation[];
+
+export class Situations {
+  readonly counts: SituationCounts = {};
+  private readonly byEvent = new Map<string, readonly Situation[]>();
+
+  reach(situation: Situation, times = 1): void {
+    this.counts[situation] = (this.counts[situation] ?? 0) + times;
+  }
+
+  /** Counts the situations whose pattern matches the event. */
+  observe(event: string): void {
+    let matching = this.byEvent.get(event);
+    if (matching === undefined) {
+      matching = situationNames.filter((name) => {
+        const pattern: RegExp | string = situations[name];
+        return pattern instanceof RegExp && pattern.test(event);
+      });
+      this.byEvent.set(event, matching);
+    }
+    for (const situation of matching) this.reach(situation);
+  }
+}
