@@ -6,6 +6,7 @@
 
 import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import { decode } from '#protocol/core/codec.ts';
+import { LeaseChecker } from './checkers/znodes/leases.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
 import type { SituationCounts } from './core/situations.ts';
 import type { Violation } from './core/violations.ts';
@@ -100,6 +101,8 @@ class Simulation {
     this.logOracle = new LogOracle(world.violations);
     const sessionOrder = new SessionOrderChecker(world.violations);
     this.logOracle.onSlot((slot) => sessionOrder.slot(slot));
+    const leases = new LeaseChecker(world);
+    this.logOracle.onSlot((slot) => leases.slot(slot));
     const members = random.pick(profile.coords);
     const { znodeClients, zookeeperClients = 0 } = profile;
     // Tiny slices pause within ordinary requests.
@@ -139,6 +142,8 @@ class Simulation {
     this.znodes = new ZnodeWorkload(world, this.logOracle, {
       znodeClients,
       zookeeperClients,
+      leases,
+      hasAbsences: Object.keys(profile.everyMs).length > 0,
       servers: this.coords.map(({ name }) => name),
     });
     this.workloads.push(this.znodes);
@@ -203,6 +208,7 @@ class Simulation {
       ...(services === undefined ? [] : [services.node]),
       ...(operators === undefined ? [] : [operators.node]),
     ];
+    for (const node of this.nodes) leases.observe(node);
     this.tasks = backfill || scheduling;
     this.framework = framework;
     this.injector = new FaultInjector({

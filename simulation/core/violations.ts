@@ -6,6 +6,9 @@ export type CheckerName =
   | 'equal-trees'
   | 'acknowledged-writes-present'
   | 'session-order'
+  /** No client trusts a session that any coord has expired. */
+  | 'session-lease'
+  | 'session-stays-ended'
   | 'reply-order'
   | 'sequential-order'
   | 'linearizable-reads'

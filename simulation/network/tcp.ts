@@ -19,6 +19,11 @@ export interface TcpWorld {
   readonly trace: Trace;
 }
 
+export interface DialHandlers extends TcpHandlers {
+  /** For checkers: called when the peer writes, however late the bytes arrive. */
+  peerWrote?(bytes: Uint8Array): void;
+}
+
 type Accept = (connection: TcpConnection) => TcpHandlers;
 /** `end` is a FIN and `reset` is an RST. Both close the connection. */
 type Segment = Uint8Array | 'end' | 'reset';
@@ -71,7 +76,7 @@ export class SimulatedTcp {
     node: string,
     lifetime: Lifetime,
     target: string,
-    handlers: TcpHandlers,
+    handlers: DialHandlers,
     port = ZOOKEEPER_PORT,
   ): TcpConnection {
     const near = this.makeEnd(node, lifetime, handlers);
@@ -134,7 +139,7 @@ class TcpEnd implements TcpConnection {
   isClosed = false;
   private readonly tcp: SimulatedTcp;
   private readonly lifetime: Lifetime;
-  private handlers: TcpHandlers | undefined;
+  private handlers: DialHandlers | undefined;
   private queue: Segment[] = [];
   private isPumping = false;
   private isSilenced = false;
@@ -172,6 +177,7 @@ class TcpEnd implements TcpConnection {
 
   write(bytes: Uint8Array): void {
     if (!this.lifetime.mayCall() || this.isClosed || this.hasEnded) return;
+    if (this.peer?.isClosed === false) this.peer.handlers?.peerWrote?.(bytes);
     this.queue.push(...this.splitIntoSegments(bytes));
     this.pump();
   }

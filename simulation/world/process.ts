@@ -6,7 +6,7 @@
 
 import { SKIPPED_RECORD } from '#actors/client/system/skipped-records.ts';
 import { Host, type HostedPorts } from '#actors/core/host.ts';
-import type { Actor, Logger } from '#actors/ports/actor.ts';
+import type { Actor, Clock, Logger } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type ClockError, PERFECT_CLOCK, SimulatedClock } from '../core/clock.ts';
 import { type CrashKind, Lifetime } from '../core/lifetime.ts';
@@ -59,6 +59,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
   failure: unknown;
   private readonly options: ProcessOptions<A>;
   private readonly random: SeededRandom;
+  private readonly turnListeners: ((actor: Actor, clock: Clock) => void)[] = [];
   private lifetime: Lifetime | undefined;
   private host: Host<HostedPorts> | undefined;
   private connections: SimulatedConnection[] = [];
@@ -109,7 +110,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
     host.start((hosted) => {
       const actor = this.options.create(hosted, this.runs, lifetime);
       this.actor = actor;
-      return this.withInvariantChecks(actor);
+      return this.withInvariantChecks(actor, ports.clock);
     });
   }
 
@@ -163,13 +164,18 @@ export class SimulatedProcess<A extends Actor = Actor> {
     });
   }
 
+  /** The listener is called after each turn of every run, with the clock of that run. */
+  onTurnEnd(listener: (actor: Actor, clock: Clock) => void): void {
+    this.turnListeners.push(listener);
+  }
+
   breakConnections(how: 'clean' | 'silent'): void {
     for (const connection of this.connections) connection.sever(how);
     this.options.world.tcp.sever(this.name, how);
   }
 
   /** Wraps the actor so that its invariants are checked periodically. */
-  private withInvariantChecks(actor: A & { invariants?(): void }): Actor {
+  private withInvariantChecks(actor: A & { invariants?(): void }, clock: Clock): Actor {
     let turns = 0;
     const check = () => {
       if (turns++ % TURNS_PER_CHECK === 0) actor.invariants?.();
@@ -181,6 +187,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
       },
       endTurn: () => {
         actor.endTurn();
+        for (const listener of this.turnListeners) listener(actor, clock);
         check();
       },
       stop: (done) => actor.stop(done),

@@ -3,6 +3,7 @@
 import type { Actor } from '#actors/ports/actor.ts';
 import { checkAcknowledgedWrites } from '../../checkers/znodes/acknowledged-writes.ts';
 import { checkClientOrder } from '../../checkers/znodes/client-order.ts';
+import type { LeaseChecker } from '../../checkers/znodes/leases.ts';
 import { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
 import { checkSequentialOrder } from '../../checkers/znodes/sequential-order.ts';
 import { checkWatchOrder } from '../../checkers/znodes/watch-order.ts';
@@ -12,6 +13,7 @@ import { History } from '../../records/znode-history.ts';
 import { workloadPaths } from '../../records/znode-paths.ts';
 import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
+import { Absences } from './absences.ts';
 import { FinalReader } from './final-reader.ts';
 import { ZnodeClient } from './znode-client.ts';
 import { ZookeeperClient } from './zookeeper-client.ts';
@@ -21,6 +23,9 @@ export interface ZnodeWorkloadOptions {
   readonly zookeeperClients: number;
   /** Names of the coords that ZooKeeper clients connect to. */
   readonly servers: readonly string[];
+  readonly leases: LeaseChecker;
+  /** Whether clients may be paused or cut off for about a session timeout. */
+  readonly hasAbsences: boolean;
 }
 
 /** A client of either API. */
@@ -37,6 +42,7 @@ export class ZnodeWorkload implements Workload {
   readonly nodes: readonly ClusterNode<TreeClient>[];
   private readonly world: World;
   private readonly logOracle: LogOracle;
+  private readonly absences: Absences;
   private reader: ClusterNode<FinalReader> | undefined;
   private stopped = false;
 
@@ -47,7 +53,7 @@ export class ZnodeWorkload implements Workload {
     const registers = random.integer(1, 3);
     const slowestMs = random.pick([20, 60, 200]);
     const outstandingMax = random.pick([1, 4, 16]);
-    const sessionTimeoutMs = random.pick([2000, 4000, 10_000]);
+    const sessionTimeoutMs = random.pick([2000, 2000, 2000, 4000, 10_000]);
     const overNats = Array.from({ length: options.znodeClients }, (_, index) => {
       const name = `client${index + 1}`;
       return makeClientNode(world, name, (ports, run) => {
@@ -74,6 +80,8 @@ export class ZnodeWorkload implements Workload {
           name,
           run,
           replies,
+          sessionTimeoutMs,
+          trust: (session, forMs) => options.leases.trust(name, session, forMs),
           registers,
           outstandingMax,
           servers: options.servers,
@@ -87,10 +95,14 @@ export class ZnodeWorkload implements Workload {
       });
     });
     this.nodes = [...overNats, ...overTcp];
+    this.absences = new Absences(world, options.servers);
+    if (options.hasAbsences)
+      for (const node of this.nodes) this.absences.add(node, sessionTimeoutMs);
   }
 
   stopIssuing(): void {
     this.stopped = true;
+    this.absences.stop();
     for (const node of this.nodes) node.process.actor?.stopIssuing();
   }
 

@@ -7,9 +7,10 @@ import { createBody, readBody, setBody } from '#actors/coord/api/zookeeper/testi
 import { JuteReader, type JuteWriter } from '#actors/coord/api/zookeeper/wire/jute.ts';
 import { opcodes } from '#actors/coord/api/zookeeper/wire/opcodes.ts';
 import { ByteView } from '#actors/coord/codec/byte-view.ts';
-import type { Actor, Ports, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
+import type { Actor, Ports, TcpConnection } from '#actors/ports/actor.ts';
 import type { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
 import type { SeededRandom } from '../../core/random.ts';
+import type { DialHandlers } from '../../network/tcp.ts';
 import type { ClientOperation, History, HistoryEntry } from '../../records/znode-history.ts';
 import { workloadPaths } from '../../records/znode-paths.ts';
 import { type Reply, ZookeeperConnection } from './zookeeper-connection.ts';
@@ -18,9 +19,12 @@ export interface ZookeeperClientOptions {
   readonly name: string;
   readonly run: number;
   readonly servers: readonly string[];
-  readonly dial: (server: string, handlers: TcpHandlers) => TcpConnection;
+  readonly dial: (server: string, handlers: DialHandlers) => TcpConnection;
   readonly history: History;
   readonly replies: ReplyOrderChecker;
+  readonly sessionTimeoutMs: number;
+  /** Called whenever the client gets a reason to trust its session for `forMs` from now. */
+  readonly trust: (session: string, forMs: number) => void;
   readonly random: SeededRandom;
   readonly registers: number;
   readonly thinkMs: readonly [number, number];
@@ -67,16 +71,13 @@ export class ZookeeperClient implements Actor {
   constructor(ports: Ports, options: ZookeeperClientOptions) {
     this.ports = ports;
     this.options = options;
-    const { servers, dial, random, replies } = options;
     this.connection = new ZookeeperConnection(ports, {
-      servers,
-      dial,
-      random,
-      replies,
+      ...options,
       sessionName: () => this.sessionName,
       connected: (isNew) => {
         if (isNew) this.setUp();
         else if (this.armed.size > 0) this.connection.setWatches([...this.armed]);
+        this.watchQueue();
       },
       expired: () => this.expired(),
       event: (path) => this.recordEvent(path),
@@ -136,6 +137,15 @@ export class ZookeeperClient implements Actor {
       if (reply.kind === 'reply' && reply.error === 0 && session === this.sessions)
         this.ownReady = true;
     });
+  }
+
+  /** A persistent watch sends events also to a client that the coord no longer hears. */
+  private watchQueue(): void {
+    const body = (out: JuteWriter) => {
+      out.string(workloadPaths.queue);
+      out.int(0);
+    };
+    this.connection.sendRequest(opcodes.addWatch, body, () => undefined);
   }
 
   private next(): void {

@@ -11,9 +11,10 @@ import {
 } from '#actors/coord/api/zookeeper/testing/frames.ts';
 import type { JuteWriter } from '#actors/coord/api/zookeeper/wire/jute.ts';
 import { opcodes, specialXids } from '#actors/coord/api/zookeeper/wire/opcodes.ts';
-import type { Ports, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
+import type { Ports, TcpConnection } from '#actors/ports/actor.ts';
 import type { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
 import type { SeededRandom } from '../../core/random.ts';
+import type { DialHandlers } from '../../network/tcp.ts';
 
 /** `lost`: the connection ended before the reply arrived. */
 export type Reply =
@@ -22,7 +23,10 @@ export type Reply =
 
 export interface ZookeeperConnectionOptions {
   readonly servers: readonly string[];
-  readonly dial: (server: string, handlers: TcpHandlers) => TcpConnection;
+  readonly dial: (server: string, handlers: DialHandlers) => TcpConnection;
+  readonly sessionTimeoutMs: number;
+  /** Called whenever the client gets a reason to trust its session for `forMs` from now. */
+  readonly trust: (session: string, forMs: number) => void;
   readonly random: SeededRandom;
   readonly replies: ReplyOrderChecker;
   /** Returns the name of the current session, for the checkers. */
@@ -38,9 +42,9 @@ const RECONNECT_MS = [50, 300] as const;
  * Like ZooKeeper's client: ping after a third of the session timeout, and disconnect after two
  * thirds without data.
  */
-const TICK_MS = 500;
-const PING_AFTER_MS = 3000;
-const SILENCE_MAX_MS = 6500;
+const PING_SHARE = 1 / 3;
+const SILENCE_SHARE = 2 / 3;
+const TICK_SHARE = 1 / 20;
 const NO_PASSWORD = Buffer.alloc(16);
 const HEADER_BYTES = 16;
 const SESSION_EXPIRED = -112;
@@ -110,23 +114,36 @@ export class ZookeeperConnection {
     const { options, ports } = this;
     this.pieces = Buffer.alloc(0);
     this.lastReceivedMs = ports.clock.monotonicMs();
-    const handlers: TcpHandlers = {
+    let granted: { session: string; timeoutMs: number } | undefined;
+    const handlers: DialHandlers = {
+      // Any bytes count, even just before a close, because the close can be lost.
+      peerWrote: (bytes) => {
+        granted ??= parseConnectResponse(Buffer.from(bytes.subarray(4)));
+        if (granted.timeoutMs > 0)
+          options.trust(granted.session, granted.timeoutMs * SILENCE_SHARE);
+      },
       data: (bytes) => this.connection === connection && this.receive(bytes),
       drained: () => undefined,
       closed: () => this.connection === connection && this.lost(),
     };
     const connection: TcpConnection = options.dial(options.random.pick(options.servers), handlers);
     this.connection = connection;
-    connection.write(connectRequest(this.session, this.password, this.lastZxid));
+    connection.write(
+      connectRequest(this.session, this.password, this.lastZxid, false, options.sessionTimeoutMs),
+    );
   }
 
   private tick(): void {
     const { clock } = this.ports;
-    clock.after(TICK_MS, () => {
+    const { sessionTimeoutMs } = this.options;
+    clock.after(sessionTimeoutMs * TICK_SHARE, () => {
       const nowMs = clock.monotonicMs();
-      if (this.connection !== undefined && nowMs - this.lastReceivedMs > SILENCE_MAX_MS)
+      if (
+        this.connection !== undefined &&
+        nowMs - this.lastReceivedMs > sessionTimeoutMs * SILENCE_SHARE
+      )
         this.drop();
-      else if (this.isOpen && nowMs - this.sentMs > PING_AFTER_MS)
+      else if (this.isOpen && nowMs - this.sentMs > sessionTimeoutMs * (PING_SHARE - TICK_SHARE))
         this.send(
           specialXids.ping,
           opcodes.ping,
