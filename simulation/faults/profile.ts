@@ -110,6 +110,7 @@ export type ProfileName =
   | 'stateful'
   | 'zookeeper'
   | 'observers'
+  | 'clients'
   | 'locks'
   | 'long-sessions'
   | 'slow-disks'

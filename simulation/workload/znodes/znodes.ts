@@ -51,7 +51,7 @@ export class ZnodeWorkload implements Workload {
     this.logOracle = logOracle;
     const random = world.random.fork('znode workload');
     const registers = random.integer(1, 3);
-    const slowestMs = random.pick([20, 60, 200]);
+    const slowestMs = random.pick([40, 200, 600, 3000]);
     const outstandingMax = random.pick([1, 4, 16]);
     const sessionTimeoutMs = random.pick([2000, 2000, 2000, 4000, 10_000]);
     const overNats = Array.from({ length: options.znodeClients }, (_, index) => {
