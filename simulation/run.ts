@@ -118,12 +118,11 @@ class Simulation {
       concurrentWritersMin: world.random.fork('crowd').pick([2, 16]),
       ...(hasTinySlices && { workSliceUs: 3 }),
     };
-    // The profiles `day` and `services` are long and test the master, so they avoid the cost of very
-    // frequent snapshots.
+    // Profiles that test only masters and agents avoid the cost of very frequent snapshots.
     const limits: Partial<CoordLimits> =
-      profile.day === undefined && !profile.services
+      profile.masters === 0 || znodeClients > 0
         ? randomLimits
-        : { snapshotSlots: 50, keptSlots: 10 };
+        : { snapshotSlots: 150, keptSlots: 10 };
     this.coords = Array.from({ length: members + (profile.observers ?? 0) }, (_, index) =>
       makeCoordNode({
         world,

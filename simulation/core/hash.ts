@@ -1,3 +1,5 @@
+import { crc32 } from 'node:zlib';
+
 /** A fast, non-cryptographic 64-bit hash for traces and for comparing values. */
 export class Hash64 {
   private low = 0x811c9dc5;
@@ -16,8 +18,8 @@ export class Hash64 {
   }
 
   bytes(bytes: Uint8Array): this {
-    for (let index = 0; index < bytes.length; index++) this.mix(bytes[index]!);
-    this.mix(-2);
+    this.mix(crc32(bytes));
+    this.mix(bytes.length);
     return this;
   }
 

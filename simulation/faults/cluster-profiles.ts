@@ -2,6 +2,9 @@
 import { goodNetwork, lateNetwork, roughNetwork } from './networks.ts';
 import type { Profile } from './profile.ts';
 
+/** Replication doubles the cost of a run, and the quorum has profiles of its own. */
+const MOSTLY_ONE_COORD = [1, 1, 1, 1, 1, 1, 1, 3];
+
 export const clusterProfiles = {
   'no-faults': {
     name: 'no-faults',
@@ -47,7 +50,7 @@ export const clusterProfiles = {
   failover: {
     name: 'failover',
     description: 'masters and agents crash, pause and are partitioned',
-    coords: [3],
+    coords: MOSTLY_ONE_COORD,
     masters: 3,
     agents: 3,
     znodeClients: 0,
@@ -67,7 +70,7 @@ export const clusterProfiles = {
   late: {
     name: 'late',
     description: 'masters crash while their messages to agents are in flight',
-    coords: [3],
+    coords: MOSTLY_ONE_COORD,
     masters: 3,
     agents: 3,
     znodeClients: 0,
@@ -81,7 +84,7 @@ export const clusterProfiles = {
   restarts: {
     name: 'restarts',
     description: 'agents restart gracefully, while masters crash and messages are delayed',
-    coords: [3],
+    coords: MOSTLY_ONE_COORD,
     masters: 2,
     agents: 3,
     znodeClients: 0,
@@ -96,7 +99,7 @@ export const clusterProfiles = {
   bursts: {
     name: 'bursts',
     description: 'short tasks run in series, while masters, agents and their hosts crash',
-    coords: [3],
+    coords: MOSTLY_ONE_COORD,
     masters: 2,
     agents: 2,
     znodeClients: 0,
@@ -141,7 +144,7 @@ export const clusterProfiles = {
   frameworks: {
     name: 'frameworks',
     description: 'an external framework beside submitted tasks, with crashes and partitions',
-    coords: [3],
+    coords: MOSTLY_ONE_COORD,
     masters: 2,
     agents: 3,
     znodeClients: 0,
@@ -172,8 +175,7 @@ export const clusterProfiles = {
   services: {
     name: 'services',
     description: 'services are deployed and changed, while all kinds of processes crash and pause',
-    // Replication takes most of a run's time.
-    coords: [1, 1, 1, 3],
+    coords: MOSTLY_ONE_COORD,
     masters: 2,
     agents: 3,
     znodeClients: 0,
@@ -349,7 +351,7 @@ export const clusterProfiles = {
   day: {
     name: 'day',
     description: 'an operator, users and a framework, in alternating busy and quiet periods',
-    coords: [3],
+    coords: MOSTLY_ONE_COORD,
     masters: 2,
     agents: 5,
     znodeClients: 0,
@@ -375,7 +377,7 @@ export const clusterProfiles = {
   'day-of-bursts': {
     name: 'day-of-bursts',
     description: 'short tasks run in series, while an operator changes quotas and policies',
-    coords: [3],
+    coords: MOSTLY_ONE_COORD,
     masters: 2,
     agents: 3,
     znodeClients: 0,

@@ -6,6 +6,8 @@ import { MasterActor } from '#actors/master/master.ts';
 import { policyNames } from '#protocol/cluster/role-api.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
+import type { LogOracle } from '../oracles/log-oracle.ts';
 import { SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
 import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
@@ -13,9 +15,13 @@ import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node
 export function makeMasterNode(
   world: World,
   number: number,
+  logOracle?: LogOracle,
   timing?: Partial<MasterTiming>,
 ): ClusterNode<MasterActor> {
   const name = `master${number}`;
+  // Listing 256 buckets, most of them empty, at every scan would take a third of a run's time.
+  const readsAllBuckets = logOracle === undefined || world.random.fork('buckets').chance(0.05);
+  const listBuckets = readsAllBuckets ? undefined : () => listUsedBuckets(logOracle);
   return {
     kind: 'master',
     name,
@@ -37,10 +43,17 @@ export function makeMasterNode(
           bundled: bundledTasks(ports, {
             cluster: CLUSTER,
             masterId: `${name}-${run}` as MasterId,
+            listBuckets,
           }),
           // Short enough for the warm standby to scan during a run of a few seconds.
           timing: { standbyScanMs: 2_500, ...timing },
         }),
     }),
   };
+}
+
+function listUsedBuckets({ changes }: LogOracle): string[] {
+  return taskBuckets.filter((bucket) =>
+    changes.get(`${treePaths.tasks}/${bucket}`)?.some(({ type }) => type === 'childrenChanged'),
+  );
 }

@@ -58,7 +58,7 @@ export class BackfillWorkload implements Workload {
     this.checker = new BackfillChecker(world.violations);
     this.processes = new ProcessOracle(world.violations, AGENT);
     this.masters = Array.from({ length: profile.masters }, (_, index) =>
-      makeMasterNode(world, index + 1),
+      makeMasterNode(world, index + 1, logOracle),
     );
     this.agents = Array.from({ length: profile.agents }, (_, index) =>
       makeAgentNode({

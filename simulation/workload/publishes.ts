@@ -68,7 +68,7 @@ export class PublishWorkload implements Workload {
     this.random = world.random.fork('publishes');
     this.injectsFaults = profile.publishes === 'masterFaults';
     this.nodes = Array.from({ length: this.random.pick([2, profile.masters]) }, (_, index) =>
-      makeMasterNode(world, index + 1),
+      makeMasterNode(world, index + 1, logOracle),
     );
     logOracle.onSlot((slot) => {
       for (const operation of appliedOperations(slot)) {

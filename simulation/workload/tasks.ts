@@ -103,7 +103,7 @@ export class TaskWorkload implements Workload {
     // A third of the runs ping their few agents like those of a large cluster (decision 97).
     const pings = world.random.fork('cluster size').pick([{}, {}, { idlePingsPerSecond: 1 }]);
     const masters = numbers(profile.masters).map((number) =>
-      makeMasterNode(world, number, { ...pings, ...profile.masterTiming }),
+      makeMasterNode(world, number, logOracle, { ...pings, ...profile.masterTiming }),
     );
     this.shutdown = new SimulatedShutdown(profile.agents);
     const agents = numbers(profile.agents).map(

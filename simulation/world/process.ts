@@ -23,7 +23,7 @@ import type { World } from './world.ts';
  * Invariants are checked once per this many turns. Checking every turn would take a fifth of the
  * run time.
  */
-const TURNS_PER_CHECK = 4;
+const TURNS_PER_CHECK = 16;
 
 export interface ProcessOptions<A extends Actor> {
   readonly world: World;

@@ -3,7 +3,7 @@
 import { assert } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
-import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import { internSubtrees } from '../../shared/interning.ts';
@@ -39,8 +39,10 @@ export class TaskRecovery {
   private readonly tasks: Task[] = [];
   private readonly arrays: Task[] = [];
   private readonly elements: RecoveredElement[] = [];
+  private readonly listBuckets: () => Iterable<string>;
 
-  constructor(deps: TreeReaderDeps) {
+  constructor(deps: TreeReaderDeps, listBuckets: () => Iterable<string>) {
+    this.listBuckets = listBuckets;
     this.reader = new TreeReader(deps);
     this.work = new TimeSlicer(deps.clock);
   }
@@ -55,6 +57,7 @@ export class TaskRecovery {
       accounting.recover(this.reader);
       readTasks(
         this.reader,
+        this.listBuckets(),
         (found) => this.collect(found),
         (...args) => this.skip(...args),
       );
@@ -119,6 +122,7 @@ export class TaskRecovery {
  */
 export function readTasks(
   reader: TreeReader,
+  buckets: Iterable<string>,
   found: (task: RecoveredRecord) => void = () => undefined,
   unreadable: (id: TaskId, error: unknown, hasState: boolean) => void = () => undefined,
 ): void {
@@ -143,7 +147,7 @@ export function readTasks(
       }),
     );
   };
-  for (const bucket of taskBuckets) {
+  for (const bucket of buckets) {
     const parent = `${treePaths.tasks}/${bucket}`;
     const readIfTask: typeof read = (name, keep) => {
       const path = `${parent}/${name}`;

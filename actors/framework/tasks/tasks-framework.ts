@@ -12,6 +12,7 @@ import type { FrameworkId } from '#protocol/core/ids.ts';
 import { type FrameworkInfo, REQUESTED_OFFERS } from '#protocol/frameworks/framework-api.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import { taskBuckets } from '#protocol/znodes/paths.ts';
 import {
   type BundledDeps,
   type BundledFramework,
@@ -76,6 +77,8 @@ const INFO: FrameworkInfo = {
 
 export interface TasksOptions extends ReplicaOptions {
   readonly retention?: Partial<Retention>;
+  /** The buckets that may contain tasks; by default all. The simulator leaves out the empty ones. */
+  readonly listBuckets?: (() => Iterable<string>) | undefined;
 }
 
 /**
@@ -90,12 +93,13 @@ export function bundledTasks(
   const replica = new HistoryReplica({ ...ports, history }, options);
   const timeMs = Math.min(defaultRetention.timeMs, replica.historyLimits.timeMs);
   const retention = { ...defaultRetention, timeMs, ...options.retention };
+  const { listBuckets = () => taskBuckets } = options;
   return {
     id: ID,
     info: INFO,
-    create: (deps) => new TasksFramework(deps, replica, retention),
+    create: (deps) => new TasksFramework(deps, replica, retention, listBuckets),
     preload: (reader, found) =>
-      readTasks(reader, (task) => {
+      readTasks(reader, listBuckets(), (task) => {
         // An element's launch needs its array, and one that has not started will change soon.
         if ('node' in task || task.attempt?.startedAtMs === undefined) return;
         for (const launch of listStoredLaunches(task)) found(launch);
@@ -128,7 +132,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   private readonly historyMs: number;
 
-  constructor(deps: BundledDeps, replica: HistoryReplica, retention: Retention) {
+  constructor(
+    deps: BundledDeps,
+    replica: HistoryReplica,
+    retention: Retention,
+    listBuckets: () => Iterable<string>,
+  ) {
     const { clock, log } = deps.ports;
     const { taskStore } = this;
     const metrics = new MetricsCollector(clock);
@@ -171,7 +180,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.lifecycle = new TaskLifecycle(lifecycleDeps);
     this.attempts = new AttemptController({ ...deps, ...lifecycleDeps, lifecycle: this.lifecycle });
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
-    this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory });
+    this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory }, listBuckets);
     // Scheduled submissions have no client to reject: an oversized gang waits, and `explain` shows
     // why.
     const submit = (submission: Submission) =>

@@ -64,7 +64,7 @@ export class FullQueueWorkload implements Workload {
       queuedMsMax: 2 * 1000 * Math.max(...BATCH_SECONDS),
     });
     this.masters = Array.from({ length: profile.masters }, (_, index) =>
-      makeMasterNode(world, index + 1),
+      makeMasterNode(world, index + 1, logOracle),
     );
     this.agents = Array.from({ length: profile.agents }, (_, index) =>
       makeAgentNode({

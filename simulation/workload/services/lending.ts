@@ -53,7 +53,7 @@ export class LendingWorkload implements Workload {
       maximum: BATCH,
     });
     this.masters = Array.from({ length: profile.masters }, (_, index) =>
-      makeMasterNode(world, index + 1),
+      makeMasterNode(world, index + 1, logOracle),
     );
     this.agents = Array.from({ length: profile.agents }, (_, index) =>
       makeAgentNode({

@@ -44,7 +44,7 @@ export class PreemptionWorkload implements Workload {
     const preemption = new PreemptionChecker(violations, this.oracle, 'small');
     const beforeDeploy = new BeforeDeployChecker(violations);
     const masters = Array.from({ length: profile.masters }, (_, index) =>
-      makeMasterNode(world, index + 1),
+      makeMasterNode(world, index + 1, logOracle),
     );
     const agents = Array.from({ length: profile.agents }, (_, index) =>
       makeAgentNode({
