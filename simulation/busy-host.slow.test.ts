@@ -1,7 +1,7 @@
 /** A cluster on a busy host keeps its leaders, and still replaces those that fail (decision 65). */
 import { describe, expect, test } from 'vitest';
 import { Cluster, type Pending, subjects } from '#actors/coord/testing/cluster.ts';
-import { startBusyHost } from './faults/busy-host.ts';
+import { startBusyHost } from './faults/kinds/busy-host.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
 import { SYSTEM_DIGEST } from './nodes/node.ts';

@@ -1,34 +1,44 @@
 /**
- * Entry point of the deterministic simulation. `npm run simulate -- --seed N` runs one seed and
- * prints its trace; `--seeds N` runs many and lists those that failed. Exits with 1 if an invariant
- * was violated.
+ * Entry point of the deterministic simulation: runs one seed and prints its trace, or runs a
+ * campaign and lists the seeds that failed. Exits with 1 if an invariant was violated.
  */
+import { randomInt } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { campaign } from './campaign.ts';
+import { describeViolations, type Job, type Outcome, runCampaign } from './campaign/campaign.ts';
+import { formatCommand, Tally } from './campaign/tally.ts';
 import type { ProfileName } from './faults/profile.ts';
-import { getDefaultProfile, profiles } from './faults/profiles.ts';
-import { type RunResult, run } from './run.ts';
+import { profileNames, profiles } from './faults/profiles.ts';
+import type { RunResult } from './run.ts';
 
 const HELP = `npm run simulate -- [options]
 
   --seed N          runs one seed and prints what happened
-  --seeds N         runs N seeds, on all processors
-  --from M          the first of them (1)
-  --profile NAME    ${Object.keys(profiles).join(', ')}; without it the seed picks
-  --quiet           only the outcome of --seed
-  --jobs N          processes for --seeds
+  --seeds N         runs N seeds, with the profiles in turn
+  --cpu-minutes N   runs new seeds for this much cpu time, which the profiles share equally;
+                    without --profile, it fails if a counted situation is never reached
+  --from N          the first seed (1 with --seeds, random with --cpu-minutes)
+  --profile A,B     only these profiles
+  --quiet           prints no trace, and no line for a seed that passes
+  --jobs N          worker processes (one for each processor)
 
 Profiles:
 ${Object.values(profiles)
-  .map(({ name, description }) => `  ${name.padEnd(12)} ${description}`)
+  .map(({ name, description }) => `  ${name.padEnd(17)} ${description}`)
   .join('\n')}
 `;
+
+/** The slowest seeds take about ten cpu seconds. */
+const SEED_TIMEOUT_MS = 300_000;
+const FAILURES_PRINTED = 5;
 
 const { values } = parseArgs({
   options: {
     seed: { type: 'string' },
     seeds: { type: 'string' },
-    from: { type: 'string', default: '1' },
+    'cpu-minutes': { type: 'string' },
+    from: { type: 'string' },
     profile: { type: 'string' },
     jobs: { type: 'string' },
     quiet: { type: 'boolean', default: false },
@@ -43,27 +53,25 @@ function exitWithUsage(text: string): never {
   process.exit(2);
 }
 
-function parseInteger(name: string, text: string): number {
-  const number = Number(text);
-  return Number.isSafeInteger(number) && number >= 0
-    ? number
-    : exitWithUsage(`--${name} takes a whole number, not ${text}`);
+function readInteger(name: 'seed' | 'seeds' | 'from' | 'jobs', min: number): number | undefined {
+  if (values[name] === undefined) return undefined;
+  const number = Number(values[name]);
+  if (Number.isSafeInteger(number) && number >= min) return number;
+  return exitWithUsage(`--${name} takes a whole number of at least ${min}, not ${values[name]}`);
 }
 
-if (values.profile !== undefined && !(values.profile in profiles))
-  exitWithUsage(`unknown profile ${values.profile}`);
-const chosen = {
-  ...(values.profile !== undefined && { profile: values.profile as ProfileName }),
-};
+const chosen = (values.profile?.split(',') as ProfileName[] | undefined) ?? profileNames;
+for (const name of chosen)
+  if (!profileNames.includes(name)) exitWithUsage(`unknown profile ${name}`);
 
-function formatCommand(result: RunResult): string {
-  return `npm run simulate -- --seed ${result.seed} --profile ${result.profile}`;
+function toJob(seed: number): Job {
+  return { seed, profile: chosen[seed % chosen.length]! };
 }
 
-function printViolations(result: RunResult): void {
-  for (const { checker, atMs, text } of result.violations.slice(0, 5))
-    print(`  ${checker} at ${atMs.toFixed(3)} ms: ${text}`);
-  if (result.violations.length > 5) print(`  and ${result.violations.length - 5} more`);
+function printFailures(failures: readonly string[]): void {
+  for (const failure of failures.slice(0, FAILURES_PRINTED)) print(`  ${failure}`);
+  if (failures.length > FAILURES_PRINTED) print(`  and ${failures.length - FAILURES_PRINTED} more`);
+  process.exitCode = 1;
 }
 
 function describe(result: RunResult): string {
@@ -73,51 +81,71 @@ function describe(result: RunResult): string {
   return `${(result.virtualMs / 1000).toFixed(1)} virtual seconds, ${result.steps} events, ${result.slots} slots, ${result.operations} operations, ${result.tasks} tasks, ${result.launches} launches, trace ${result.traceHash}; faults: ${faults || 'none'}`;
 }
 
-function runOne(seed: number): void {
-  const profile = chosen.profile ?? getDefaultProfile(seed);
-  print(`seed ${seed}, profile ${profile}`);
+async function runOne(job: Job): Promise<void> {
+  // In a campaign only the workers need the actors, which take seconds to load.
+  const { run } = await import('./run.ts');
+  print(`seed ${job.seed}, profile ${job.profile}`);
   const startedMs = performance.now();
-  const result = run({ ...chosen, seed, profile, ...(!values.quiet && { print }) });
+  const result = run({ ...job, ...(!values.quiet && { print }) });
   print(`${describe(result)}; ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
   if (result.violations.length === 0) {
     print('no violations');
     return;
   }
   print(`VIOLATIONS (${result.violations.length}):`);
-  printViolations(result);
-  process.exitCode = 1;
+  printFailures(describeViolations(result));
 }
 
-async function runMany(seeds: number, from: number): Promise<void> {
-  print(
-    `seeds ${from} to ${from + seeds - 1}${chosen.profile ? `, profile ${chosen.profile}` : ''}`,
-  );
-  const startedMs = performance.now();
-  const { results, failed } = await campaign({
-    ...chosen,
-    from,
-    seeds,
-    ...(values.jobs !== undefined && { jobs: parseInteger('jobs', values.jobs) }),
-    onResult: (result) => {
-      if (result.violations.length > 0) {
-        print(
-          `seed ${result.seed} ${result.profile}: FAILED; reproduce with: ${formatCommand(result)}`,
-        );
-        printViolations(result);
-      } else if (!values.quiet) print(`seed ${result.seed} ${result.profile}: ${describe(result)}`);
-      return undefined;
+function printOutcome(outcome: Outcome): void {
+  const { seed, profile, result, failures } = outcome;
+  if (result === undefined || failures.length > 0) {
+    print(`seed ${seed} ${profile}: FAILED; reproduce with: ${formatCommand(outcome)}`);
+    printFailures(failures);
+  } else if (!values.quiet) print(`seed ${seed} ${profile}: ${describe(result)}`);
+}
+
+async function runMany(tally: Tally, nextJob: () => Job | undefined): Promise<void> {
+  const interruption = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => interruption.abort());
+  const workers = readInteger('jobs', 1) ?? availableParallelism();
+  setMaxListeners(workers, interruption.signal);
+  await runCampaign({
+    nextJob,
+    workers,
+    seedTimeoutMs: SEED_TIMEOUT_MS,
+    signal: interruption.signal,
+    onOutcome: (outcome) => {
+      tally.add(outcome);
+      printOutcome(outcome);
     },
   });
-  const seconds = (performance.now() - startedMs) / 1000;
-  print(
-    `${results.length} seeds in ${seconds.toFixed(1)} s (${(results.length / seconds).toFixed(1)} a second), ${failed.length} with violations`,
-  );
-  for (const result of failed) print(`  ${formatCommand(result)}`);
-  if (failed.length > 0) process.exitCode = 1;
+  print(tally.format());
+  if (nextJob() !== undefined) printFailures(['the campaign was interrupted']);
 }
 
+async function runSeeds(seeds: number): Promise<void> {
+  let seed = readInteger('from', 0) ?? 1;
+  const end = seed + seeds;
+  print(`seeds ${seed} to ${end - 1}`);
+  await runMany(new Tally(chosen), () => (seed < end ? toJob(seed++) : undefined));
+}
+
+async function runForCpuTime(minutes: string): Promise<void> {
+  const budgetMs = Number(minutes) * 60_000;
+  if (!(budgetMs > 0)) exitWithUsage(`--cpu-minutes takes a positive number, not ${minutes}`);
+  let seed = readInteger('from', 0) ?? randomInt(1e11);
+  print(`seeds from ${seed}, for ${minutes} cpu minutes`);
+  const tally = new Tally(chosen);
+  await runMany(tally, () =>
+    tally.cpuMs < budgetMs ? { seed: seed++, profile: tally.startProfile() } : undefined,
+  );
+  if (values.profile !== undefined) return;
+  for (const situation of tally.listUnreached()) printFailures([`never reached: ${situation}`]);
+}
+
+const [seed, seeds] = [readInteger('seed', 0), readInteger('seeds', 1)];
 if (values.help) print(HELP);
-else if (values.seed !== undefined) runOne(parseInteger('seed', values.seed));
-else if (values.seeds !== undefined)
-  await runMany(parseInteger('seeds', values.seeds), parseInteger('from', values.from));
-else exitWithUsage('--seed or --seeds is required');
+else if (seed !== undefined) await runOne(toJob(seed));
+else if (seeds !== undefined) await runSeeds(seeds);
+else if (values['cpu-minutes'] !== undefined) await runForCpuTime(values['cpu-minutes']);
+else exitWithUsage('--seed, --seeds or --cpu-minutes is required');

@@ -4,19 +4,21 @@
  * final checks.
  */
 
-import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { LeaseChecker } from './checkers/znodes/leases.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
+import { SeededRandom } from './core/random.ts';
 import type { SituationCounts } from './core/situations.ts';
 import type { Violation } from './core/violations.ts';
 import { FaultInjector } from './faults/injector.ts';
+import { isUnreliable } from './faults/kinds/message-types.ts';
 import { LoadCycle } from './faults/load-cycle.ts';
 import type { ProfileName } from './faults/profile.ts';
 import { profiles } from './faults/profiles.ts';
+import { drawTuning } from './faults/tuning.ts';
 import type { Message } from './network/server.ts';
 import { type CoordNode, getCoordStatus, makeCoordNode } from './nodes/coord.ts';
-import { CLUSTER, type ClusterNode } from './nodes/node.ts';
+import type { ClusterNode } from './nodes/node.ts';
 import { LogOracle } from './oracles/log-oracle.ts';
 import { emitProtocolEvents } from './oracles/protocol-events.ts';
 import { startBeforeUpgrade } from './upgrade.ts';
@@ -92,6 +94,7 @@ class Simulation {
     const profile = profiles[options.profile];
     this.world = new World({
       seed: options.seed,
+      tuning: drawTuning(new SeededRandom(options.seed).fork('tuning'), profile),
       isUnreliable,
       describe,
       ...(options.print && { print: options.print }),
@@ -105,29 +108,10 @@ class Simulation {
     this.logOracle.onSlot((slot) => leases.slot(slot));
     const members = random.pick(profile.coords);
     const { znodeClients, zookeeperClients = 0 } = profile;
-    // Tiny slices pause within ordinary requests.
-    const hasTinySlices = profile.masters === 0 && world.random.fork('slices').chance(0.5);
-    // The type annotations make a renamed limit a compile error instead of an ignored key.
-    const randomLimits: Partial<CoordLimits> = {
-      segmentBytes: random.pick([2000, 20_000, 1_000_000]),
-      preallocateBytes: 3000,
-      snapshotSlots: random.pick([10, 50, 200, 100_000]),
-      snapshotChunkBytes: random.pick([100, 2000, 256 * 1024]),
-      keptSlots: random.pick([1, 20, 4096]),
-      memoryBytes: 2048,
-      concurrentWritersMin: world.random.fork('crowd').pick([2, 16]),
-      ...(hasTinySlices && { workSliceUs: 3 }),
-    };
-    // Profiles that test only masters and agents avoid the cost of very frequent snapshots.
-    const limits: Partial<CoordLimits> =
-      profile.masters === 0 || znodeClients > 0
-        ? randomLimits
-        : { snapshotSlots: 150, keptSlots: 10 };
     this.coords = Array.from({ length: members + (profile.observers ?? 0) }, (_, index) =>
       makeCoordNode({
         world,
         logOracle: this.logOracle,
-        limits,
         member: index + 1,
         members,
         isObserver: index >= members,
@@ -225,6 +209,7 @@ class Simulation {
     const { world } = this;
     const profile = profiles[this.options.profile];
     const random = world.random.fork('plan');
+    world.trace.record('run', 'tuning', JSON.stringify(world.tuning));
     emitProtocolEvents(world, this.logOracle, this.nodes);
     world.events.listen((_, event) => world.situations.observe(event));
     if (profile.upgrade)
@@ -309,15 +294,6 @@ class Simulation {
       })
       .join(', ');
   }
-}
-
-/**
- * Messages between actors carry a ballot, slot, epoch, attempt or update id, so their protocols
- * tolerate loss, duplication and reordering.
- */
-function isUnreliable(subject: string): boolean {
-  const [cluster, kind] = subject.split('.', 2);
-  return cluster === CLUSTER && (kind === 'quorum' || kind === 'master' || kind === 'agent');
 }
 
 /** Formats a MessagePack or JSON payload for the printed trace. */

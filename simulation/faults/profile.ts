@@ -32,6 +32,12 @@ export const faultKinds = [
   'storm',
   'stopAgent',
   'busyHost',
+  'pauseServer',
+  'pauseAllCoords',
+  'isolateNode',
+  'cutOneWay',
+  'loseMessageTypes',
+  'delayMessageTypes',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -85,6 +91,14 @@ export interface Profile {
   /** Probability that a run enables a given fault kind of its profile. */
   readonly kindChance: number;
   readonly network: (random: SeededRandom) => NetworkSettings;
+}
+
+/**
+ * Whether the profile's checkers allow a server to be late or unreachable for any time. That holds
+ * for the quorum's checkers, and for those of every profile with partitions or pauses.
+ */
+export function toleratesDelays({ masters, everyMs }: Profile): boolean {
+  return masters === 0 || everyMs.partition !== undefined || everyMs.pause !== undefined;
 }
 
 export type ProfileName =

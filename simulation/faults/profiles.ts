@@ -1,4 +1,4 @@
-/** All profiles by name, and the default profile of each seed. */
+/** All profiles by name. */
 import { clusterProfiles } from './cluster-profiles.ts';
 import { lendingProfiles } from './lending-profiles.ts';
 import type { Profile, ProfileName } from './profile.ts';
@@ -10,29 +10,4 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = {
   ...lendingProfiles,
 };
 
-/** The default profile of a seed is taken from this list, round robin. */
-const rotation: readonly ProfileName[] = [
-  'quorum',
-  'cluster',
-  'disks',
-  'failover',
-  'partitions',
-  'frameworks',
-  'sessions',
-  'observers',
-  'failover',
-  'no-faults',
-  'power',
-  'wipes',
-  'duel',
-  'late',
-  'slow',
-  'services',
-  'zookeeper',
-  'locks',
-  'long-sessions',
-];
-
-export function getDefaultProfile(seed: number): ProfileName {
-  return rotation[seed % rotation.length]!;
-}
+export const profileNames = Object.keys(profiles) as readonly ProfileName[];

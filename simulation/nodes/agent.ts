@@ -82,7 +82,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           total,
           attributes,
           version: 'simulated',
-          timing: { starvationMs: STARVATION_MS },
+          timing: { starvationMs: STARVATION_MS, ...world.tuning.agentTiming },
           digest: SYSTEM_DIGEST,
           tasksAtStop: () => (shutdown?.agents.has(name) ? 'requeue' : 'keep'),
           hostShutdown: shutdown?.attach(name, proxy),

@@ -26,7 +26,7 @@ export interface CoordNode extends ClusterNode<CoordActor> {
 export interface CoordNodeOptions {
   readonly world: World;
   /** Small limits trigger snapshots, segment rotation and log compaction within seconds. */
-  readonly limits: Partial<CoordLimits>;
+  readonly limits?: Partial<CoordLimits>;
   readonly logOracle: LogOracle;
   readonly member: number;
   readonly members: number;
@@ -80,7 +80,8 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
           cluster: CLUSTER,
           member,
           systemDigest: SYSTEM_DIGEST,
-          limits: options.limits,
+          limits: { ...world.tuning.coordLimits, ...options.limits },
+          timing: { ...world.tuning.coordTiming },
           ...(options.hasGateway && { zookeeper: simulatedGateway }),
           observe: { applied: (slot) => logOracle.applied(name, slot) },
           ...(!node.wiped &&

@@ -12,6 +12,11 @@ import { SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
 import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
 
+export function isLeadingMaster({ process }: ClusterNode): boolean {
+  const { actor, isRunning } = process;
+  return isRunning && actor instanceof MasterActor && actor.state().startsWith('elected');
+}
+
 export function makeMasterNode(
   world: World,
   number: number,
@@ -46,7 +51,7 @@ export function makeMasterNode(
             listBuckets,
           }),
           // Short enough for the warm standby to scan during a run of a few seconds.
-          timing: { standbyScanMs: 2_500, ...timing },
+          timing: { standbyScanMs: 2_500, ...world.tuning.masterTiming, ...timing },
         }),
     }),
   };

@@ -3,6 +3,10 @@
  * violations.
  */
 
+import type { AgentTiming } from '#actors/agent/model/options.ts';
+import type { CoordLimits } from '#actors/coord/config/limits.ts';
+import type { CoordTiming } from '#actors/coord/config/timing.ts';
+import type { MasterTiming } from '#actors/master/config/options.ts';
 import { ProtocolEvents } from '../core/events.ts';
 import { SeededRandom } from '../core/random.ts';
 import { Scheduler } from '../core/scheduler.ts';
@@ -14,7 +18,16 @@ import type { Message } from '../network/server.ts';
 import { SimulatedServer } from '../network/server.ts';
 import { SimulatedTcp } from '../network/tcp.ts';
 
+/** The settings in which the servers of a run differ from the defaults. */
+export interface Tuning {
+  readonly coordLimits?: Partial<CoordLimits>;
+  readonly coordTiming?: Partial<CoordTiming>;
+  readonly masterTiming?: Partial<MasterTiming>;
+  readonly agentTiming?: Partial<AgentTiming>;
+}
+
 export interface WorldOptions {
+  readonly tuning?: Tuning;
   readonly seed: number;
   /** Receives the trace line by line. */
   readonly print?: (line: string) => void;
@@ -24,6 +37,7 @@ export interface WorldOptions {
 
 export class World {
   readonly seed: number;
+  readonly tuning: Tuning;
   readonly scheduler = new Scheduler();
   readonly events = new ProtocolEvents();
   readonly situations = new Situations();
@@ -36,6 +50,7 @@ export class World {
 
   constructor(options: WorldOptions) {
     this.seed = options.seed;
+    this.tuning = options.tuning ?? {};
     this.random = new SeededRandom(options.seed);
     this.trace = new Trace(() => this.scheduler.nowMs, options.print);
     this.violations = new Violations(this.trace, () => this.scheduler.nowMs);

@@ -3,9 +3,9 @@
  * then waits for its next turn. Now and then it waits much longer, as a real process does when a
  * garbage collection needs many turns.
  */
-import type { SeededRandom } from '../core/random.ts';
-import type { SimulatedProcess } from '../world/process.ts';
-import type { World } from '../world/world.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import type { SimulatedProcess } from '../../world/process.ts';
+import type { World } from '../../world/world.ts';
 
 export interface BusyHostOptions {
   /** The upper limit of most pauses. */

@@ -1,0 +1,107 @@
+/**
+ * Draws the timings and limits of a run, as FoundationDB's BUGGIFY does. Small limits make a run of
+ * seconds reach what takes a real cluster hours, and other timings change which timer fires first.
+ * Every combination of the listed values and the defaults must be a valid configuration.
+ */
+import type { AgentTiming } from '#actors/agent/model/options.ts';
+import type { CoordLimits } from '#actors/coord/config/limits.ts';
+import type { CoordTiming } from '#actors/coord/config/timing.ts';
+import type { MasterTiming } from '#actors/master/config/options.ts';
+import type { SeededRandom } from '../core/random.ts';
+import type { Tuning } from '../world/world.ts';
+import { type Profile, toleratesDelays } from './profile.ts';
+
+type Choices<Settings> = { readonly [Name in keyof Settings]?: readonly Settings[Name][] };
+
+/** Always drawn, because no run would reach a snapshot with the defaults. */
+const storageLimits: Choices<CoordLimits> = {
+  segmentBytes: [2000, 20_000, 1_000_000],
+  preallocateBytes: [3000],
+  snapshotSlots: [10, 50, 200, 100_000],
+  snapshotChunkBytes: [100, 2000, 256 * 1024],
+  keptSlots: [1, 20, 4096],
+  memoryBytes: [2048],
+};
+
+/** Profiles that test only masters and agents avoid the cost of very frequent snapshots. */
+const cheapStorageLimits: Choices<CoordLimits> = { snapshotSlots: [150], keptSlots: [10] };
+
+const batchingLimits: Choices<CoordLimits> = {
+  slotsInFlight: [1, 2, 4, 8],
+  slotsBeforeBatching: [1, 2, 64],
+  fullBatchOperations: [1, 4],
+  concurrentWritersMin: [2],
+};
+
+/** Tiny slices pause within ordinary requests, which is too expensive beside masters. */
+const sliceLimits: Choices<CoordLimits> = { workSliceUs: [3, 3, 30] };
+
+const coordTiming: Choices<CoordTiming> = {
+  heartbeatMs: [80],
+  electionTimeoutMs: [300, 700],
+  resendMs: [60, 500],
+  // At most `quiesceAfterMs`.
+  commitIndexLingerMs: [5, 50],
+  quiesceAfterMs: [300, 2000],
+  reportLingerMs: [1, 40],
+  shutdownTimeoutMs: [50],
+  snapshotPauseMs: [20],
+  transferTimeoutMs: [300],
+  groupCommitLingerMs: [1, 20],
+};
+
+const masterTiming: Choices<MasterTiming> = {
+  sessionTimeoutMs: [2000, 4000],
+  tickMs: [100],
+  // At least twice `pingIntervalMs`.
+  pingTimeoutMs: [2000, 4000],
+  agentRemoveTimeoutMs: [1000, 4000],
+  removalIntervalMs: [1000],
+  agentReregisterTimeoutMs: [3000, 6000],
+  resendMs: [300, 1000],
+  standbyScanMs: [700, 20_000],
+};
+
+const agentTiming: Choices<AgentTiming> = {
+  registrationBackoffMinMs: [20, 500],
+  registrationBackoffMaxMs: [1000],
+  updateLingerMs: [1, 200],
+  updateRetryMinMs: [250, 2000],
+  updateRetryMaxMs: [4000],
+  stopAcknowledgeMs: [100],
+  journalCompactBytes: [2000, 20_000],
+};
+
+export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
+  const chance = random.pick([0, 0.3, 0.6, 0.9]);
+  // Checkers that measure delays assume the default timings.
+  const timingChance = toleratesDelays(profile) ? chance : 0;
+  const testsQuorum = profile.masters === 0 || profile.znodeClients > 0;
+  return {
+    coordLimits: {
+      ...draw(random, testsQuorum ? storageLimits : cheapStorageLimits, 1),
+      ...draw(random, batchingLimits, chance),
+      ...draw(random, sliceLimits, profile.masters === 0 ? 0.5 : 0),
+    },
+    coordTiming: draw(random.fork('coord'), coordTiming, timingChance),
+    masterTiming: {
+      ...draw(random.fork('master'), masterTiming, timingChance),
+      ...profile.masterTiming,
+    },
+    agentTiming: draw(random.fork('agent'), agentTiming, timingChance),
+  };
+}
+
+/** Each setting gets one of its choices with probability `chance`, or else keeps its default. */
+function draw<Settings>(
+  random: SeededRandom,
+  choices: Choices<Settings>,
+  chance: number,
+): Partial<Settings> {
+  const drawn: Partial<Settings> = {};
+  for (const name of Object.keys(choices) as (keyof Settings & string)[]) {
+    const own = random.fork(name);
+    if (own.chance(chance)) drawn[name] = own.pick(choices[name]!);
+  }
+  return drawn;
+}
