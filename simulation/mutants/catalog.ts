@@ -1,8 +1,25 @@
 /** All mutants. simulation/README.md says how to add one. */
+
+import { agentMutants } from './catalog/agent.ts';
+import { clientMutants } from './catalog/client.ts';
+import { coordMutants } from './catalog/coord.ts';
+import { leaseMutants } from './catalog/leases.ts';
+import { masterMutants } from './catalog/master.ts';
 import { paxosMutants } from './catalog/paxos.ts';
+import { schedulingMutants } from './catalog/scheduling.ts';
+import { serviceMutants } from './catalog/services.ts';
 import { type Mutant, MutantError } from './core/mutant.ts';
 
-export const mutants: readonly Mutant[] = [...paxosMutants];
+export const mutants: readonly Mutant[] = [
+  ...paxosMutants,
+  ...coordMutants,
+  ...leaseMutants,
+  ...clientMutants,
+  ...masterMutants,
+  ...schedulingMutants,
+  ...agentMutants,
+  ...serviceMutants,
+];
 
 export function getMutant(name: string): Mutant {
   const mutant = mutants.find((one) => one.name === name);

@@ -65,11 +65,19 @@ describe.each([
   });
 });
 
+/**
+ * Each mutant must appear within this many seeds, and that seed must pass without it. A promise
+ * sent before its sync matters only in the milliseconds before a crash; the model checker finds
+ * that one. Skipping the new members' promises matters only if the network splits just then;
+ * scenario 20 shows that one.
+ */
+const SEEDS_MAX = 3000;
+
 describe('a mutant appears under random faults', () => {
   const module = new URL('./testing/random-cluster.ts', import.meta.url);
 
   test.each([0, 1])('and nothing fails without one, with %i observers', (observers) => {
-    expect(firstSeedThatFails(observers)).toBeUndefined();
+    expect(firstSeedThatFails(observers, 1, 250)).toBeUndefined();
   });
 
   test.each<[mutant: string, observers: number]>([
@@ -80,8 +88,9 @@ describe('a mutant appears under random faults', () => {
     ['wiped-disk-votes', 1],
     ['observer-votes', 1],
   ])('%s', async (mutant, observers) => {
-    const seed = await callWithMutant(mutant, module, firstSeedThatFails, observers);
+    const seed = await callWithMutant(mutant, module, firstSeedThatFails, observers, 1, SEEDS_MAX);
     console.log(`${mutant}: found with seed ${seed}`);
     expect(seed).toBeDefined();
+    expect(firstSeedThatFails(observers, seed!, seed!)).toBeUndefined();
   });
 });

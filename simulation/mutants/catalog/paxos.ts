@@ -1,4 +1,4 @@
-/** Made-up bugs of the consensus protocol. */
+/** Bugs of the consensus protocol. */
 import type { Mutant } from '../core/mutant.ts';
 
 export const paxosMutants: readonly Mutant[] = [
@@ -104,6 +104,35 @@ export const paxosMutants: readonly Mutant[] = [
         file: 'actors/coord/paxos/roles/acceptor.ts',
         find: 'storeProposal(context, message) && state.mayVote',
         replace: 'storeProposal(context, message)',
+      },
+    ],
+  },
+  {
+    name: 'admission-lost-at-restart',
+    description: 'An admitted member restarts without its vote, and awaits a leader that needs it.',
+    fix: '5fc207a9',
+    edits: [
+      {
+        file: 'actors/coord/paxos/roles/reconfiguration.ts',
+        find: 'state.decidedUpTo > state.decidedRecorded',
+        replace: 'false',
+      },
+      {
+        file: 'actors/coord/paxos/roles/pre-vote.ts',
+        find: 'onPeerCommitIndex(context, message.from, message.decidedUpTo);\n}',
+        replace: '}',
+      },
+    ],
+  },
+  {
+    name: 'observer-keeps-silent-leader',
+    description: 'An observer that is cut off never forgets its leader.',
+    fix: '218f8eed',
+    edits: [
+      {
+        file: 'actors/coord/paxos/roles/election.ts',
+        find: 'state.leader = undefined;\n  armElection(context);',
+        replace: 'armElection(context);',
       },
     ],
   },

@@ -21,8 +21,11 @@ export interface Mutant {
 
 /** A mutant is unknown, does not apply, or does not load. This never counts as finding its bug. */
 export class MutantError extends Error {
+  readonly problem: string;
+
   constructor(mutant: string, problem: string) {
     super(`mutant ${mutant}: ${problem}`);
+    this.problem = problem;
   }
 }
 

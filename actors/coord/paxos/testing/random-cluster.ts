@@ -265,13 +265,6 @@ function mayHaveProposedMembers({ core }: TestMember): boolean {
   );
 }
 
-/**
- * Each mutant must appear within this many seeds, and the same seeds must pass without it. A promise
- * sent before its sync matters only in the milliseconds before a crash; the model checker finds
- * that one. Skipping the new members' promises matters only if the network splits just then;
- * scenario 20 shows that one.
- */
-const SEEDS_MAX = 250;
 const MANY_FAULTS: Faults = {
   loss: 0.2,
   repeat: 0.3,
@@ -285,8 +278,12 @@ const MANY_FAULTS: Faults = {
   transferLeadership: 0,
 };
 
-export function firstSeedThatFails(observers: number): number | undefined {
-  for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+export function firstSeedThatFails(
+  observers: number,
+  from: number,
+  to: number,
+): number | undefined {
+  for (let seed = from; seed <= to; seed++) {
     try {
       new Cluster(3, observers, seed, observers > 0).run(5_000, MANY_FAULTS);
     } catch {

@@ -1,0 +1,168 @@
+/** Bugs of the agent. */
+import type { Mutant } from '../core/mutant.ts';
+
+export const agentMutants: readonly Mutant[] = [
+  {
+    name: 'stale-epoch-accepted',
+    description: 'The agent obeys a deposed master.',
+    edits: [
+      {
+        file: 'actors/agent/master/registration.ts',
+        find: 'if (message.epoch < this.highestEpoch)',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    name: 'update-forgotten-before-acknowledgement',
+    description: 'The agent forgets a status update as soon as it has sent it.',
+    edits: [
+      {
+        file: 'actors/agent/status-updates/status-update-manager.ts',
+        find: 'this.deps.send(updates);',
+        replace:
+          'if (this.deps.send(updates)) for (const { attemptId, number } of updates) this.acknowledge(attemptId, number);',
+      },
+    ],
+  },
+  {
+    name: 'eviction-omitted',
+    description:
+      'The agent does not evict revocable attempts for a launch that needs their resources.',
+    edits: [
+      {
+        file: 'actors/agent/attempts/attempt-manager.ts',
+        find: '=> this.revoke(attempt, verdict),',
+        replace: '=> undefined,',
+      },
+    ],
+  },
+  {
+    name: 'lent-memory-ignored',
+    description: 'The agent starts a task in memory that revocable attempts still use.',
+    edits: [
+      {
+        file: 'actors/agent/attempts/attempt-manager.ts',
+        find: 'this.revocable.makeRoomFor(message, decorated)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'grace-period-capped',
+    description: 'At a shutdown an instance gets a tenth of its grace period.',
+    edits: [
+      {
+        file: 'actors/agent/master/instance-stopper.ts',
+        find: 'this.signal(entry, graceMs);',
+        replace: 'this.signal(entry, graceMs / 10);',
+      },
+    ],
+  },
+  {
+    name: 'journal-trusts-page-cache',
+    description: 'After a failed sync, recovery relies on records that are only in the page cache.',
+    fix: '9258aca1',
+    edits: [
+      {
+        file: 'actors/agent/checkpoint/journal.ts',
+        find: 'truncate(FILE, frames.end, 0)',
+        replace: 'truncate(FILE, frames.end)',
+      },
+    ],
+  },
+  {
+    name: 'zeros-read-as-record',
+    description: 'Zeros that a crash left in the journal pass as an empty record.',
+    fix: '9258aca1',
+    edits: [
+      {
+        file: 'actors/agent/checkpoint/frames.ts',
+        find: 'length === 0 || length',
+        replace: 'length',
+      },
+    ],
+  },
+  {
+    name: 'checkpointed-launch-survives-pause',
+    description:
+      'After a pause the agent starts a checkpointed attempt that the master may have given up.',
+    fix: '99d03985',
+    edits: [
+      {
+        file: 'actors/agent/attempts/attempt-manager.ts',
+        find: 'if (this.deps.mayLaunch()) this.runner.begin',
+        replace: 'if (true) this.runner.begin',
+      },
+    ],
+  },
+  {
+    name: 'launch-before-registration',
+    description: 'An agent that has lost its master obeys launches before it has registered again.',
+    fix: '1d1cee8d',
+    edits: [
+      {
+        file: 'actors/agent/master/registration.ts',
+        find: 'mayLaunch(): boolean {',
+        replace: 'mayLaunch(): boolean { return true;',
+      },
+    ],
+  },
+  {
+    name: 'stopping-agent-loses-tasks',
+    description:
+      'A stopping agent reports the launches that it refuses as lost, so they are not requeued.',
+    fix: 'f517b272',
+    edits: [
+      {
+        file: 'actors/agent/model/launch-rejections.ts',
+        find: "'REASON_AGENT_DRAINING'",
+        replace: "'REASON_AGENT_REMOVED'",
+      },
+    ],
+  },
+  {
+    name: 'kill-of-ended-attempt-unanswered',
+    description: 'The agent does not answer the kill of an attempt that has a tombstone.',
+    fix: 'f517b272',
+    edits: [
+      {
+        file: 'actors/agent/attempts/attempt-manager.ts',
+        find: 'this.reject(attemptId, this.tombstones.has(attemptId)',
+        replace:
+          'if (!this.tombstones.has(attemptId)) this.reject(attemptId, this.tombstones.has(attemptId)',
+      },
+    ],
+  },
+  {
+    name: 'signal-before-checkpoint',
+    description:
+      'The agent signals a task before the reason is durable, and misreports its end after a crash.',
+    fix: 'ecaa57d7',
+    edits: [
+      {
+        file: 'actors/agent/attempts/attempt-runner.ts',
+        find: '{ ...reason, saved: false }',
+        replace: '{ ...reason, saved: true }',
+      },
+      {
+        file: 'actors/agent/attempts/attempt-runner.ts',
+        find: 'if (attempt.stopping === stopping) this.onStoppingSaved(attempt);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'presence-lost-at-reconnect',
+    description:
+      'The agent does not repeat a report of its presence that a disconnection has lost.',
+    fix: 'fc5596c3',
+    edits: [
+      {
+        file: 'actors/agent/master/presence.ts',
+        find: 'this.seek();\n      this.changed();',
+        replace: 'this.seek();',
+      },
+    ],
+  },
+];

@@ -1,0 +1,205 @@
+/** Bugs of the master and of its framework for tasks, outside scheduling. */
+import type { Mutant } from '../core/mutant.ts';
+
+export const masterMutants: readonly Mutant[] = [
+  {
+    name: 'launch-forgotten-before-acknowledgement',
+    description: 'The master forgets a launch whose final status is not acknowledged.',
+    edits: [
+      {
+        file: 'actors/master/launches/lifecycle.ts',
+        find: 'launch.framework.launchOwner.onStatus(launch, details);\n    this.forgetIfOver(launch);',
+        replace:
+          'launch.framework.launchOwner.onStatus(launch, details); this.forgetIfOver(launch, true);',
+      },
+      {
+        file: 'actors/master/launches/lifecycle.ts',
+        find: 'forgetIfOver(launch: Launch)',
+        replace: 'forgetIfOver(launch: Launch, isEarly = false)',
+      },
+      {
+        file: 'actors/master/launches/lifecycle.ts',
+        find: "'ended' && launch.pending.length === 0",
+        replace: "'ended' && (isEarly || launch.pending.length === 0)",
+      },
+    ],
+  },
+  {
+    name: 'status-skipped',
+    description: 'An acknowledgement also removes the next status update.',
+    edits: [
+      {
+        file: 'actors/master/launches/status-sender.ts',
+        find: 'launch.pending.shift();',
+        replace: 'launch.pending.shift(); if (launch.pending.length > 1) launch.pending.shift();',
+      },
+    ],
+  },
+  {
+    name: 'offer-not-returned',
+    description: 'A new subscription leaks the resources of the earlier offers.',
+    edits: [
+      {
+        file: 'actors/master/offers/offer-manager.ts',
+        find: 'closeAll(framework: Framework): void {',
+        replace:
+          'closeAll(framework: Framework): void { for (const offer of framework.offers) offer.allocations.clear();',
+      },
+    ],
+  },
+  {
+    name: 'answered-before-written',
+    description: 'The master answers a request before its writes are committed.',
+    edits: [
+      {
+        file: 'actors/master/leadership/leadership.ts',
+        find: 'afterCommit,\n      mayServe',
+        replace: 'afterCommit: (effect) => effect(), mayServe',
+      },
+    ],
+  },
+  {
+    name: 'operators-not-recovered',
+    description: 'A new leader ignores the stored roles, policy and maintenance.',
+    edits: [
+      {
+        file: 'actors/master/operators/operators.ts',
+        find: 'recover(reader: RecordReader): void {',
+        replace: 'recover(reader: RecordReader): void { return;',
+      },
+    ],
+  },
+  {
+    name: 'last-receipts-not-read',
+    description: 'A new leader skips the last receipts of its predecessor.',
+    edits: [
+      {
+        file: 'actors/master/submissions/listener.ts',
+        find: 'this.follower.applyStored(first, latest);',
+        replace:
+          'if (this.sink) this.follower.startAt(next); this.follower.applyStored(first, latest);',
+      },
+    ],
+  },
+  {
+    name: 'unmatched-receipts-ignored',
+    description: 'A master retains a request whose receipt arrived first.',
+    edits: [
+      {
+        file: 'actors/master/submissions/listener.ts',
+        find: 'this.unmatched.has(digest)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'retained-requests-not-served',
+    description: 'A new leader drops the requests that it retained as a standby.',
+    edits: [
+      {
+        file: 'actors/master/submissions/listener.ts',
+        find: "this.lifecycle.send({ type: 'ELECTED' });",
+        replace: "this.requests.clear(); this.lifecycle.send({ type: 'ELECTED' });",
+      },
+    ],
+  },
+  {
+    name: 'receipt-read-before-request',
+    description:
+      'A starting standby discards the receipts that it reads, though their requests may still arrive.',
+    fix: 'b35c67b6',
+    edits: [
+      {
+        file: 'actors/master/submissions/listener.ts',
+        find: 'this.follower.applyStored(first, latest);',
+        replace:
+          'this.follower.applyStored(first, latest); if (this.isStarting) for (const [digest] of latest) if (this.unmatched.has(digest)) this.unmatched.take(digest);',
+      },
+    ],
+  },
+  {
+    name: 'late-subscribe-ends-newer-one',
+    description: 'A late SUBSCRIBE ends a newer subscription of the same instance.',
+    fix: 'b6300794',
+    edits: [
+      {
+        file: 'actors/master/api/nats/framework-handler.ts',
+        find: 'subscriptions.isSuperseded(call.events)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'repeated-subscribe-fails-over',
+    description: 'A duplicated SUBSCRIBE tells a framework that another instance has taken over.',
+    fix: 'e7a990c5',
+    edits: [
+      {
+        file: 'actors/master/api/nats/framework-handler.ts',
+        find: 'subscriptions.find(call.events)',
+        replace: 'undefined',
+      },
+    ],
+  },
+  {
+    name: 'repeated-call-applied',
+    description: 'The master applies a duplicated call of a framework twice.',
+    fix: '04d81f1d',
+    edits: [
+      {
+        file: 'actors/master/frameworks/calls/call-handler.ts',
+        find: 'framework.stream?.isDuplicate(call.sequence) !== true',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'registration-stays-incomplete',
+    description: 'An agent whose epochAccepted was lost is never asked to register again.',
+    fix: '82812407',
+    edits: [
+      {
+        file: 'actors/master/agents/liveness.ts',
+        find: "if (agent.chart.state === 'registering')",
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    name: 'launch-written-before-release',
+    description: 'A launch can be committed before the end of the task whose resources it takes.',
+    fix: '24711a97',
+    edits: [
+      {
+        file: 'actors/framework/tasks/lifecycle/attempts.ts',
+        find: 'taskStore.writeLast(task);\n    return rejections;',
+        replace: 'return rejections;',
+      },
+    ],
+  },
+  {
+    name: 'refused-launch-uses-attempt',
+    description: 'A launch that an agent refuses counts as a lost attempt.',
+    fix: '161c4b9f',
+    edits: [
+      {
+        file: 'actors/framework/tasks/lifecycle/statuses.ts',
+        find: 'refusalReasons.includes(reason)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'task-written-before-dependency',
+    description:
+      'A task can be committed before its dependency, which a new leader then takes as satisfied.',
+    fix: '9cba40ea',
+    edits: [
+      {
+        file: 'actors/framework/tasks/store/task-store.ts',
+        find: 'op !== undefined && namesOtherTasks(change.task)',
+        replace: 'false',
+      },
+    ],
+  },
+];

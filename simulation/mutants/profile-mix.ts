@@ -1,0 +1,67 @@
+/**
+ * Chooses the profiles that search for a mutant. The choice depends only on the directories that it
+ * edits and on what each profile runs, so a mutant cannot point the search at its bug.
+ */
+import type { Profile, ProfileName } from '../faults/profile.ts';
+import { profiles } from '../faults/profiles.ts';
+import type { Mutant } from './core/mutant.ts';
+
+type ProfileFilter = (profile: Profile) => boolean;
+
+const hasOnlyQuorum: ProfileFilter = ({ masters }) => masters === 0;
+const hasMasters: ProfileFilter = ({ masters }) => masters > 0;
+const hasAgents: ProfileFilter = ({ agents }) => agents > 0;
+const hasServices: ProfileFilter = ({ services, fullQueue, preemption }) =>
+  Boolean(services || fullQueue || preemption);
+const hasContention: ProfileFilter = ({ day, backfill, lending, fullQueue, preemption }) =>
+  Boolean(day || backfill || lending || fullQueue || preemption);
+
+/** The first row that matches a file applies. */
+const areas: readonly (readonly [directory: RegExp, name: string, ProfileFilter])[] = [
+  [/^(actors\/coord|machines\/quorum)\//, 'coord', hasOnlyQuorum],
+  [/^actors\/client\//, 'client', hasOnlyQuorum],
+  [/^(actors\/framework|machines)\/services\//, 'services', hasServices],
+  [/^(actors\/(master|framework)|machines\/scheduling)\//, 'master', hasMasters],
+  [/^(actors|machines)\/agent\//, 'agent', hasAgents],
+  [/^/, 'shared', () => true],
+];
+
+/** Directories whose code only some workloads of their area use much. */
+const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
+  [/^actors\/coord\/api\/zookeeper\//, ({ zookeeperClients }) => Boolean(zookeeperClients)],
+  [/^actors\/master\/submissions\//, ({ publishes }) => Boolean(publishes)],
+  [/^actors\/master\/operators\//, ({ day }) => Boolean(day)],
+  [/^actors\/master\/scheduling\//, hasContention],
+  [
+    /^actors\/(master\/(frameworks|offers)|framework\/sdk)\//,
+    ({ framework }) => Boolean(framework),
+  ],
+  [/^actors\/agent\/(services|volumes)\//, hasServices],
+];
+
+/** A specialty's profiles together get this multiple of the cpu time that its whole area gets. */
+const SPECIALTY_WEIGHT = 3;
+
+const findArea = (file: string) => areas.find(([directory]) => directory.test(file))!;
+
+export function getArea({ edits }: Mutant): string {
+  const [, name] = findArea(edits[0]!.file);
+  return name;
+}
+
+/** Returns each profile's relative share of the cpu time. */
+export function weighProfiles({ edits }: Mutant): Map<ProfileName, number> {
+  const weights = new Map<ProfileName, number>();
+  const share = (weight: number, chosen: readonly Profile[]) => {
+    for (const { name } of chosen)
+      weights.set(name, (weights.get(name) ?? 0) + weight / chosen.length);
+  };
+  for (const { file } of edits) {
+    const [, , isInArea] = findArea(file);
+    const candidates = Object.values(profiles).filter(isInArea);
+    share(1, candidates);
+    for (const [directory, isSpecial] of specialties)
+      if (directory.test(file)) share(SPECIALTY_WEIGHT, candidates.filter(isSpecial));
+  }
+  return weights;
+}

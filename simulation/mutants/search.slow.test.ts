@@ -1,0 +1,34 @@
+/** Tests the search with real child processes. `npm run mutants` measures the whole catalog. */
+import { expect, onTestFinished, test } from 'vitest';
+import { getMutant } from './catalog.ts';
+import type { Mutant } from './core/mutant.ts';
+import { search } from './search.ts';
+import { ENDLESS_LOOP, SeedRunner } from './seed-runner.ts';
+
+const options = { from: 1, budgetCpuSeconds: 120 };
+
+function insertCode(code: string, file = 'simulation/run.ts', find = 'simulation.run();'): Mutant {
+  return { name: 'test', description: '', edits: [{ file, find, replace: `${code} ${find}` }] };
+}
+
+// Most seeds find these, so a change that shifts the seeds does not matter.
+test.each(['event-after-answer', 'resource-freed-twice'])('%s is found', async (name) => {
+  const { found, cpuSeconds } = await search(getMutant(name), options);
+  expect(found).toBeDefined();
+  expect(cpuSeconds).toBeGreaterThan(0);
+});
+
+test.each([
+  ['SyntaxError', insertCode('(')],
+  ['ReferenceError', insertCode('undeclared();')],
+  ['does not load', insertCode('', 'package.json', '"workspaces"')],
+])('a broken mutant is an error and no find: %s', async (message, mutant) => {
+  await expect(search(mutant, options)).rejects.toThrow(message);
+});
+
+test('an endless loop is stopped', async () => {
+  const runner = new SeedRunner(insertCode('for (;;);'));
+  onTestFinished(() => runner.stop());
+  const { failure } = await runner.run({ seed: 1, profile: 'quorum' }, 4);
+  expect(failure?.checker).toBe(ENDLESS_LOOP);
+});
