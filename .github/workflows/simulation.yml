@@ -14,3 +14,13 @@ jobs:
       - uses: actions/setup-node@v4
         with: { node-version: 24 }
       - run: npm run simulate -- --cpu-minutes 180 --quiet
+
+  # Fails if new seeds find fewer than nine in ten of the known bugs.
+  mutants:
+    runs-on: ubuntu-latest
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 24 }
+      - run: npm run mutants

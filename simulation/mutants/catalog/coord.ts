@@ -130,4 +130,16 @@ export const coordMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'read-without-read-index',
+    description: 'A read without a session is served from the local tree, which may be stale.',
+    fix: '494aa955',
+    edits: [
+      {
+        file: 'actors/coord/replication/read-index.ts',
+        find: 'this.unsent.push(callback);',
+        replace: 'callback();',
+      },
+    ],
+  },
 ];

@@ -1,4 +1,4 @@
-/** Bugs of the master and of its framework for tasks, outside scheduling. */
+/** Bugs of the master and of frameworks, outside services and scheduling. */
 import type { Mutant } from '../core/mutant.ts';
 
 export const masterMutants: readonly Mutant[] = [
@@ -199,6 +199,19 @@ export const masterMutants: readonly Mutant[] = [
         file: 'actors/framework/tasks/store/task-store.ts',
         find: 'op !== undefined && namesOtherTasks(change.task)',
         replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'overtaken-instance-rejected',
+    description:
+      'The SDK treats an instance that is overtaken while it subscribes as rejected for good.',
+    fix: '0f45d020',
+    edits: [
+      {
+        file: 'actors/framework/sdk/retry-policy.ts',
+        find: "FAILED_OVER: 'DISMISSED',",
+        replace: '',
       },
     ],
   },
