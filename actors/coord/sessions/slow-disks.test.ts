@@ -63,3 +63,33 @@ test('the leader resends a large proposal ever less often while the followers sy
   expect(copies).toBeGreaterThanOrEqual(4);
   expect(copies).toBeLessThanOrEqual(7);
 });
+
+test.each([
+  { seconds: [0.7, 0.7] },
+  { seconds: [4, 4] },
+  { seconds: [0.001, 2] },
+  { seconds: [0.001, 0.001, 2, 3] },
+  { seconds: [1, 1, 1, 1] },
+])('members whose syncs take $seconds s replace a dead leader', ({ seconds }) => {
+  for (let seed = 1; seed <= 3; seed++) {
+    const cluster = new Cluster({ seed, members: seconds.length + 1 }).ready();
+    cluster.run(1000);
+    const leader = cluster.leader()!;
+    for (const [index, { disk }] of cluster.members.filter((each) => each !== leader).entries())
+      disk.settings = { ...GOOD_DISK, syncUs: [seconds[index]! * 1e6, seconds[index]! * 1.1e6] };
+    leader.process.crash('process');
+    const limitMs = 3000 + 4000 * Math.max(...seconds);
+    cluster.until('an election', () => cluster.leader() !== undefined, limitMs);
+  }
+});
+
+test('a candidate that receives no promise does not keep the others from electing', () => {
+  const cluster = new Cluster({ members: 5 }).ready();
+  const { server, scheduler } = cluster.world;
+  cluster.leader()!.process.crash('process');
+  const findCandidate = () => cluster.running().find(({ role }) => role === 'preparing');
+  while (findCandidate() === undefined) scheduler.step();
+  const { name } = cluster.member(findCandidate()!.id).process;
+  for (const { process } of cluster.members) server.block(process.name, name);
+  cluster.until('an election', () => cluster.leader() !== undefined, 3000);
+});

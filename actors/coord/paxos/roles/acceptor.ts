@@ -17,7 +17,7 @@ import type { Context } from '../model/state.ts';
 import { loadValue } from '../model/values.ts';
 import { acceptEntry, raisePromise } from './durable.ts';
 import { applyCommitIndex, followLeader } from './learner.ts';
-import { armElection, knownBallot, observeBallot, stepDown } from './role.ts';
+import { armElection, isSavingPromise, knownBallot, observeBallot, stepDown } from './role.ts';
 
 /**
  * Limits on what an acceptor stores above its commit index. A leader does not reach them unless the
@@ -48,18 +48,22 @@ export function onPrepare(context: Context, message: Prepare): void {
     });
     return;
   }
+  const isRepeated = message.ballot === state.promised;
+  if (isRepeated && isSavingPromise(context)) return;
   raisePromise(context, message.ballot);
+  const isComplete = sendPromise(context, message.from, message.ballot, message.after);
+  // A candidate that does not receive the promise must not keep this member from campaigning.
+  if (isRepeated && isComplete) return;
   stepDown(context, 'SUPERSEDED');
   armElection(context);
-  sendPromise(context, message.from, message.ballot, message.after);
 }
 
 /**
  * Sends the entries above `after` in chunks, once they are durable. A peer gets at most
  * `PROMISE_CHUNKS_MAX` chunks. The member's promise to itself is always complete, because undecided
- * values are in memory.
+ * values are in memory. Returns whether the chunks complete the promise.
  */
-export function sendPromise(context: Context, to: MemberId, ballot: Ballot, after: Slot): void {
+export function sendPromise(context: Context, to: MemberId, ballot: Ballot, after: Slot): boolean {
   const { state } = context;
   const entries = [...entriesBetween(state.log, after, state.log.lastSlot)];
   const chunks = splitIntoChunks(
@@ -90,6 +94,7 @@ export function sendPromise(context: Context, to: MemberId, ballot: Ballot, afte
     );
     chunkAfter = upTo;
   });
+  return sent === entries.length;
 }
 
 /** Loads each value lazily. */

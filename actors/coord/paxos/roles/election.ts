@@ -7,7 +7,13 @@ import { send } from '../model/outbox.ts';
 import type { Context } from '../model/state.ts';
 import { sendPreVote, startPreVote } from './pre-vote.ts';
 import { resendPrepare } from './prepare.ts';
-import { armElection, electionTimeoutFactor, mayCampaign, stepDown } from './role.ts';
+import {
+  armElection,
+  electionTimeoutFactor,
+  isSavingPromise,
+  mayCampaign,
+  stepDown,
+} from './role.ts';
 
 export function electionTick(context: Context, allowanceMs: number): void {
   const { state, lifecycle, options } = context;
@@ -17,7 +23,7 @@ export function electionTick(context: Context, allowanceMs: number): void {
     case 'catchingUp':
     case 'observing':
     case 'following':
-      if (isDue && mayCampaign(context)) startPreVote(context);
+      if (isDue && mayCampaign(context) && !isSavingPromise(context)) startPreVote(context);
       else if (isDue) pollPeers(context);
       return;
     case 'preVoting':

@@ -10,15 +10,10 @@ import { reachedByMajority, votesIn } from '../model/quorum.ts';
 import type { Confirmation, Context, Leadership } from '../model/state.ts';
 import { refuse } from './acceptor.ts';
 import { applyCommitIndex, followLeader } from './learner.ts';
-import { knownBallot, observeBallot } from './role.ts';
+import { knownBallot, observeBallot, SYNC_TIMEOUT_MS } from './role.ts';
 
 /** Marks a confirmation that waits for the next round to be sent. */
 const NO_ROUND = 0;
-/**
- * A leader that has not decided a proposal for this long stops confirming leases, so that clients
- * notice. It equals `syncLimit` times `tickTime` in ZooKeeper's sample zoo.cfg.
- */
-const COMMIT_TIMEOUT_MS = 10_000;
 
 export function confirmLeadership(
   context: Context,
@@ -38,8 +33,8 @@ function isEstablished({ state }: Context, leadership: Leadership): boolean {
 /**
  * A read index includes the slots in flight: followers count votes too, and may have replied to a
  * write already. A lease does not wait for them, or slow disks would cost all clients their leases.
- * It waits for the recovered slots, which may expire a session, and for a proposed configuration,
- * which decides whose acknowledgements count.
+ * It waits for a recovered or proposed configuration, which decides whose acknowledgements count,
+ * and for a write that has stalled, so that clients notice.
  */
 function chooseAwaitedSlot(
   { state }: Context,
@@ -47,7 +42,7 @@ function chooseAwaitedSlot(
   { purpose }: Confirmation,
 ): Slot {
   const oldest = inFlight.get((state.decidedUpTo + 1) as Slot);
-  const isStalled = oldest !== undefined && state.nowMs - oldest.proposedMs >= COMMIT_TIMEOUT_MS;
+  const isStalled = oldest !== undefined && state.nowMs - oldest.proposedMs >= SYNC_TIMEOUT_MS;
   return (purpose === 'read' || isStalled ? nextSlot - 1 : Math.max(recoverUpTo, barrier)) as Slot;
 }
 

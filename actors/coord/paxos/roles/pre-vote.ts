@@ -8,7 +8,13 @@ import { isMajority } from '../model/quorum.ts';
 import type { Context } from '../model/state.ts';
 import { onPeerCommitIndex } from './fetching.ts';
 import { startPrepare } from './prepare.ts';
-import { armElection, isKnownRemoved, knownBallot, observeBallot } from './role.ts';
+import {
+  armElection,
+  isKnownRemoved,
+  isSavingPromise,
+  knownBallot,
+  observeBallot,
+} from './role.ts';
 
 export function startPreVote(context: Context): void {
   const { state, me, disk, lifecycle } = context;
@@ -48,6 +54,7 @@ export function onPreVote(context: Context, message: PreVote): void {
     granted:
       state.mayVote &&
       isServable &&
+      !isSavingPromise(context) &&
       !isKnownRemoved(context, message.from, message.decidedUpTo) &&
       !hasLiveLeader(context, message),
     ballot: knownBallot(context),

@@ -6,7 +6,7 @@ import type { Candidacy, Context } from '../model/state.ts';
 import { PROMISE_CHUNKS_MAX, sendPromise } from './acceptor.ts';
 import { raisePromise } from './durable.ts';
 import { coveredUpTo } from './promises.ts';
-import { armElection, observeBallot, stepDown } from './role.ts';
+import { armPrepareTimeout, observeBallot, stepDown } from './role.ts';
 
 /**
  * Chooses a ballot greater than any seen, promises it, and broadcasts the prepare once that promise
@@ -17,7 +17,7 @@ export function startPrepare(context: Context): void {
   const ballot = makeBallot(ballotCounter(state.greatestBallot) + 1, me);
   raisePromise(context, ballot);
   state.candidacy = { ballot, promises: new Map(), isOwnPromiseSaved: false, sentMs: state.nowMs };
-  armElection(context);
+  armPrepareTimeout(context);
   sendAfterSave(context, 'all', {
     type: 'prepare',
     from: me,
@@ -50,7 +50,7 @@ export function requestNextChunks(context: Context, { from, index, last, upTo }:
   // them.
   if (coveredUpTo(candidacy.promises.get(from), state.decidedUpTo) !== upTo) return;
   candidacy.sentMs = state.nowMs;
-  armElection(context);
+  armPrepareTimeout(context);
   requestRemainder(context, candidacy, from);
 }
 

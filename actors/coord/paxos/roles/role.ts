@@ -12,6 +12,28 @@ import type { Context } from '../model/state.ts';
  */
 const BACKOFF_FACTOR = 4;
 
+/**
+ * How long a member waits for a majority's disks: a candidate for its promises, and a leader for a
+ * decision. It equals `syncLimit` times `tickTime` in ZooKeeper's sample zoo.cfg.
+ */
+export const SYNC_TIMEOUT_MS = 10_000;
+
+/**
+ * A candidate keeps its ballot while promises are synced, because a new ballot would need the same
+ * syncs again. That delays no other member: their own timers run meanwhile.
+ */
+export function armPrepareTimeout({ state }: Context): void {
+  state.electionDeadlineMs = state.nowMs + SYNC_TIMEOUT_MS;
+}
+
+/**
+ * Whether an election waits for this member's disk. It then neither starts nor supports another
+ * one, so that ballots cannot follow each other faster than a majority can store them.
+ */
+export function isSavingPromise({ state }: Context): boolean {
+  return state.deferred.some(({ message }) => message.type === 'promise');
+}
+
 export function armElection(context: Context, share = 1): void {
   const { state, options } = context;
   const timeoutMs = options.timing.electionTimeoutMs * electionTimeoutFactor(context);
