@@ -36,6 +36,8 @@ export class ClientConnection implements TcpHandlers {
   isReadOnly = false;
   state: 'handshaking' | 'opening' | 'open' | 'closing' | 'closed' = 'handshaking';
   isDirty = false;
+  /** Whether `out` has a reply, and not only watch events. */
+  hasUnsentReply = false;
   readonly acceptedMs: number;
   readonly statistics = new ConnectionStatistics();
   /** When the bytes that are being processed arrived. */
@@ -44,11 +46,9 @@ export class ClientConnection implements TcpHandlers {
   private readonly requests: RequestQueue;
   /** When the ConnectRequest arrived. */
   private connectRequestMs = 0;
-  /** When the handshake or a request last continued after waiting for the quorum or the scheduler. */
-  private waitEndedMs = 0;
   private lease: SessionLease | undefined;
-  /** True from `admitOutput` until that output is sent. */
-  private isOutputAdmitted = false;
+  /** When the session lease first held back a reply that is still unsent. */
+  private replyHeldSinceMs: number | undefined;
   private isPaused = false;
   private isDraining = false;
 
@@ -111,10 +111,9 @@ export class ClientConnection implements TcpHandlers {
     }
   }
 
-  /** The session lease counts a request that has waited as if it arrived now. */
+  /** Called when the scheduler lets a waiting request continue. */
   resumeAfterWait(): void {
     if (this.state !== 'open') return;
-    this.waitEndedMs = this.options.clock.monotonicMs();
     this.touchSession();
     this.processInput();
   }
@@ -124,36 +123,39 @@ export class ClientConnection implements TcpHandlers {
     this.requests.frames.endTurn();
   }
 
-  /**
-   * Called after a request was dispatched. The lease allowed its reply, and so allows all pending
-   * output. Otherwise a client that keeps sending would get nothing while confirmations are slow.
-   */
-  admitOutput(): void {
-    this.isOutputAdmitted = this.out.length > 0;
-  }
-
   /** Whether there is output, and the session lease allows it to be sent. */
   hasSendableOutput(nowMs: number): boolean {
-    if (this.out.length === 0) return false;
-    if (this.isOutputAdmitted || this.state !== 'open') return true;
-    return this.lease?.maySend(this.activeMs, nowMs) !== false;
+    return this.out.length > 0 && this.lease?.maySend(nowMs) !== false;
   }
 
   flush(nowMs: number): void {
     this.isDirty = false;
-    if (this.requests.isRunningSteps) return;
-    if (this.hasSendableOutput(nowMs)) {
-      this.isOutputAdmitted = false;
-      this.options.onFlush(this.out.length);
-      this.options.tcp.write(this.out.take());
-    } else if (this.out.length > 0) {
-      // Report the session again, as `leaseAllowsReply` does, and retry in the next turn.
-      this.touchSession();
-      this.markDirty();
-    }
+    if (this.requests.isRunningSteps || this.state === 'closed') return;
+    this.sendOutput(nowMs);
+    if (this.out.length > 0) this.holdOutput(nowMs);
     this.abortIfOverfull();
     if (this.isPaused || this.requests.frames.length > 0) this.processInput();
     if (this.isDraining) this.closeIfDrained();
+  }
+
+  /** The only place where a session's bytes reach the socket. */
+  private sendOutput(nowMs: number): void {
+    if (!this.hasSendableOutput(nowMs)) return;
+    this.hasUnsentReply = false;
+    this.replyHeldSinceMs = undefined;
+    this.options.onFlush(this.out.length);
+    this.options.tcp.write(this.out.take());
+  }
+
+  /**
+   * Retries in the next turn. A held reply asks for a new confirmation. Watch events wait for the
+   * client's next message instead, or they would keep the session of a dead client alive.
+   */
+  private holdOutput(nowMs: number): void {
+    this.markDirty();
+    if (!this.hasUnsentReply) return;
+    this.replyHeldSinceMs ??= nowMs;
+    this.touchSession();
   }
 
   abortIfOverfull(): void {
@@ -177,14 +179,15 @@ export class ClientConnection implements TcpHandlers {
    * A connection that is opening or closing its session stays open until that has been answered.
    */
   private closeIfDrained(): void {
-    if (this.state === 'handshaking' || (this.state === 'open' && this.outstanding === 0))
-      this.close();
+    const isAnswered = this.outstanding === 0 && !this.hasUnsentReply;
+    if (this.state === 'handshaking' || (this.state === 'open' && isAnswered)) this.close();
   }
 
-  /** Flushes pending output and closes the connection. */
+  /** Sends the pending output if the session lease allows it, and closes the connection. */
   close(): void {
     if (this.state === 'closed') return;
-    this.flushLast();
+    this.out.drop();
+    this.sendOutput(this.options.clock.monotonicMs());
     this.options.tcp.end();
     this.finish();
   }
@@ -192,11 +195,6 @@ export class ClientConnection implements TcpHandlers {
   abort(): void {
     this.options.tcp.destroy();
     this.finish();
-  }
-
-  private flushLast(): void {
-    this.out.drop();
-    if (this.out.length > 0) this.options.tcp.write(this.out.take());
   }
 
   private finish(): void {
@@ -214,7 +212,8 @@ export class ClientConnection implements TcpHandlers {
     // The client's pings are not read while its request waits.
     const { requests } = this;
     if (requests.frames.isWaitingForScheduler || requests.isRunningSteps) this.touchSession();
-    return this.state === 'open' && this.lease?.isExpiring(this.receivedMs, nowMs) === true;
+    if (this.state !== 'open' || this.lease === undefined) return false;
+    return this.lease.isExpiring(this.receivedMs, this.replyHeldSinceMs, nowMs);
   }
 
   /** Whether the session lease, the unsent replies and the quorum allow another request. */
@@ -236,13 +235,9 @@ export class ClientConnection implements TcpHandlers {
     );
   }
 
-  /** The time of the client's last activity, as the session lease counts it. */
-  private get activeMs(): number {
-    return Math.max(this.receivedMs, this.waitEndedMs);
-  }
-
+  /** A request whose reply would be held is not executed yet, so that the reply is not stale. */
   private leaseAllowsReply(): boolean {
-    if (this.lease?.mayAnswer(this.activeMs) !== false) return true;
+    if (this.lease?.maySend(this.receivedMs) !== false) return true;
     // Report the session again, because unacknowledged reports are dropped after a while.
     this.touchSession();
     return false;
@@ -298,6 +293,7 @@ export class ClientConnection implements TcpHandlers {
       isAborted: () => this.state !== 'opening',
       established: (established) => this.established(established),
       onResponseWritten: (isAccepted) => {
+        this.hasUnsentReply = true;
         this.markDirty();
         if (isAccepted) this.processInput();
         else this.close();
@@ -323,8 +319,7 @@ export class ClientConnection implements TcpHandlers {
     this.timeoutMs = timeoutMs;
     this.isReadOnly = isReadOnly;
     this.state = 'open';
-    this.waitEndedMs = this.options.clock.monotonicMs();
-    this.statistics.establishedMs = this.waitEndedMs;
+    this.statistics.establishedMs = this.options.clock.monotonicMs();
     // A read-only session is local to this coord and has no lease.
     if (!isReadOnly) this.lease = this.createLease(session);
     this.options.onSessionEstablished(this);

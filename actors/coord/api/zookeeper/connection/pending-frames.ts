@@ -112,7 +112,6 @@ export class PendingFrames {
     const { scheduler } = this.connection.options.quorum;
     const costUs = costsUs.request + frame.remaining * costsUs.byte;
     this.consumer.dispatch(frame);
-    this.connection.admitOutput();
     scheduler.spend(costUs);
   }
 

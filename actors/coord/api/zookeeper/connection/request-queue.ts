@@ -341,6 +341,7 @@ export class RequestQueue implements FrameConsumer {
     this.connection.notify(type, path, UNKNOWN_ZXID);
 
   private recordAnswered(request: QueuedRequest, zxid: number, nowMs: number): void {
+    this.connection.hasUnsentReply = true;
     const latencyMs = this.connection.statistics.recordReply(request, zxid, nowMs);
     this.options.onAnswered(latencyMs, isWrite(request.type));
   }

@@ -60,7 +60,7 @@ test.each([
   expect(holder.session !== undefined).toBe(isAnswered);
 });
 
-test('watch events reach a silent client, and do not keep its session alive', () => {
+test('a silent client gets watch events for a third of its timeout, and then expires', () => {
   const { cluster, owner, writer } = startCluster();
   const paths = Array.from({ length: 30 }, (_, index) => `/watched-${index}`);
   const silent = new ZooKeeperClient(cluster, owner, TIMEOUT_MS);
@@ -70,19 +70,34 @@ test('watch events reach a silent client, and do not keep its session alive', ()
     writer.request(create(path));
   }
   expect(silent.isClosed).toBe(true);
-  expect(silent.eventCount).toBeGreaterThanOrEqual(19);
+  expect(silent.eventCount).toBeGreaterThanOrEqual(6);
+  expect(silent.eventCount).toBeLessThanOrEqual(7);
 });
 
-test('a client that keeps sending stays connected while confirmations are slow', () => {
+test('a held watch event is sent after the next message of its client', () => {
+  const { cluster, owner, writer } = startCluster();
+  const client = new ZooKeeperClient(cluster, owner, TIMEOUT_MS);
+  client.request(exists('/watched', true));
+  cluster.run(TIMEOUT_MS / 2);
+  writer.request(create('/watched'));
+  cluster.run(100);
+  expect(client.eventCount).toBe(0);
+  expect(client.request(exists('/watched')).error).toBe(0);
+  expect(client.eventCount).toBe(1);
+});
+
+test.each([
+  { oneWayMs: 400, isLost: false },
+  { oneWayMs: 850, isLost: true },
+])('a client stays while confirmations take under a third of its timeout: %o', (each) => {
   const { cluster, owner } = startCluster();
   const { name } = owner.process;
   const holder = new LockHolder(cluster.world, name, { timeoutMs: TIMEOUT_MS, readEveryMs: 100 });
   cluster.until('there is a session', () => holder.session !== undefined);
-  // In the end a confirmation takes longer than a third of the timeout.
-  for (let delayMs = 10; delayMs <= 850; delayMs += 10) {
+  for (let delayMs = 10; delayMs <= each.oneWayMs; delayMs += 10) {
     cluster.world.server.delay(name, delayMs * 1000);
     cluster.run(200);
   }
   cluster.run(20_000);
-  expect(holder.lostMs).toBeUndefined();
+  expect(holder.lostMs !== undefined).toBe(each.isLost);
 });

@@ -1,21 +1,12 @@
 /**
- * The server-side session lease of a ZooKeeper client, which keeps locks safe when its coord is
- * partitioned.
+ * The session lease of a ZooKeeper client, which its coord keeps for it (decision 21).
  *
- * A client gives up its locks when its connection closes, or when it has received nothing for two
- * thirds of the session timeout. The next contender acquires once a leader has expired the session,
- * which is at least one timeout after a majority last confirmed it. Counting from that
- * confirmation:
+ * Any bytes make such a client trust its session for another two thirds of the timeout, and the
+ * close of its connection may never reach it. A leader expires the session no earlier than one
+ * timeout after the last activity that a majority has confirmed. So the coord sends bytes only in
+ * the first third of the timeout after that activity, whatever they are.
  *
- * - Requests that arrive in the first third of the timeout are answered. Later ones wait for a new
- *   confirmation, because each reply lets the client trust its session for another two thirds.
- * - Watch events and late replies have the same effect, so after the first third they wait too,
- *   until the client's last message is confirmed or its next request may be answered.
- * - After two thirds the connection is closed, which leaves the client time to move its session to
- *   another coord.
- *
- * An idle client pings after a third of the timeout, so in a healthy cluster nothing waits and
- * nothing is closed.
+ * An idle client pings after a third of the timeout, so in a healthy cluster no reply waits.
  */
 import { localReplyWindowMs, zookeeperReadTimeoutMs } from '#actors/core/session-margins.ts';
 
@@ -44,33 +35,24 @@ export class SessionLease {
     this.lastConfirmedMs = options.startedMs;
   }
 
-  /** Whether a request that arrived at `receivedMs` may be answered. */
-  mayAnswer(receivedMs: number): boolean {
+  /** Whether bytes may be sent to the client at `atMs`. */
+  maySend(atMs: number): boolean {
     const { timeoutMs, reportIntervalMs } = this.options;
-    return this.isConfirmedWithin(localReplyWindowMs(timeoutMs, reportIntervalMs), receivedMs);
+    return this.isConfirmedWithin(localReplyWindowMs(timeoutMs, reportIntervalMs), atMs);
   }
 
   /**
-   * Whether output may be sent to a client that was last active at `activeMs`. If that activity is
-   * confirmed, nothing is left to wait for: output itself must not renew the session, or watch
-   * events would keep the session of a dead client alive.
+   * Called periodically, with the time of the client's last message and the time since which a
+   * reply has been held. True if the connection should be closed, so that the client moves its
+   * session to another coord while there is time.
    */
-  maySend(activeMs: number, nowMs: number): boolean {
-    return this.mayAnswer(nowMs) || activeMs <= this.lastConfirmedMs;
-  }
-
-  /**
-   * Called periodically, with the time of the client's last message. True if the connection must be
-   * closed.
-   */
-  isExpiring(receivedMs: number, nowMs: number): boolean {
-    const isConfirmed = this.isConfirmedWithin(
-      zookeeperReadTimeoutMs(this.options.timeoutMs),
-      nowMs,
-    );
+  isExpiring(receivedMs: number, heldSinceMs: number | undefined, nowMs: number): boolean {
+    const readTimeoutMs = zookeeperReadTimeoutMs(this.options.timeoutMs);
     // If the client has been silent since the last confirmation, there is nothing to confirm.
-    this.failedChecks =
-      isConfirmed || receivedMs <= this.lastConfirmedMs ? 0 : this.failedChecks + 1;
+    const isConfirmed =
+      this.isConfirmedWithin(readTimeoutMs, nowMs) || receivedMs <= this.lastConfirmedMs;
+    const isReplyOverdue = heldSinceMs !== undefined && nowMs - heldSinceMs > readTimeoutMs;
+    this.failedChecks = isConfirmed && !isReplyOverdue ? 0 : this.failedChecks + 1;
     return this.failedChecks >= FAILED_CHECKS_MAX;
   }
 
