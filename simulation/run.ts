@@ -4,6 +4,7 @@
  * final checks.
  */
 
+import { FIRST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { LeaseChecker } from './checkers/znodes/leases.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
@@ -21,7 +22,7 @@ import { type CoordNode, getCoordStatus, makeCoordNode } from './nodes/coord.ts'
 import type { ClusterNode } from './nodes/node.ts';
 import { LogOracle } from './oracles/log-oracle.ts';
 import { emitProtocolEvents } from './oracles/protocol-events.ts';
-import { startBeforeUpgrade } from './upgrade.ts';
+import { scheduleFinalization } from './upgrade.ts';
 import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
@@ -80,6 +81,8 @@ export function run(options: RunOptions): RunResult {
 class Simulation {
   private readonly options: RunOptions;
   private readonly world: World;
+  /** Whether the cluster starts at the first cluster version. */
+  private readonly isUpgraded: boolean;
   private readonly logOracle: LogOracle;
   private readonly coords: readonly CoordNode[];
   private readonly workloads: Workload[] = [];
@@ -108,11 +111,14 @@ class Simulation {
     this.logOracle.onSlot((slot) => leases.slot(slot));
     const members = random.pick(profile.coords);
     const { znodeClients, zookeeperClients = 0 } = profile;
+    this.isUpgraded =
+      profile.upgrade ?? (profile.masters === 0 && world.random.fork('upgrade').chance(0.15));
     this.coords = Array.from({ length: members + (profile.observers ?? 0) }, (_, index) =>
       makeCoordNode({
         world,
         logOracle: this.logOracle,
         member: index + 1,
+        clusterVersion: this.isUpgraded ? FIRST_CLUSTER_VERSION : undefined,
         members,
         isObserver: index >= members,
         hasGateway: zookeeperClients > 0,
@@ -212,9 +218,8 @@ class Simulation {
     world.trace.record('run', 'tuning', JSON.stringify(world.tuning));
     emitProtocolEvents(world, this.logOracle, this.nodes);
     world.events.listen((_, event) => world.situations.observe(event));
-    if (profile.upgrade)
-      startBeforeUpgrade(world, this.logOracle, this.coords, random.between(3000, 20_000));
-    for (const node of this.nodes.slice(profile.upgrade ? this.coords.length : 0))
+    if (this.isUpgraded) scheduleFinalization(world, random.between(3000, 20_000));
+    for (const node of this.nodes)
       world.scheduler.after(random.between(0, 300_000), () => node.process.start());
     world.runForMs(random.between(100, 2000), () => this.hasViolation);
     this.injector.start();

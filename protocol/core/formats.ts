@@ -12,9 +12,9 @@ export const formatVersions = {
   /** A coord's log segments and snapshot files. */
   coordFiles: 2,
   /** The operations in one slot of the log. */
-  logEntry: 1,
+  logEntry: 2,
   /** The znodes and sessions inside a snapshot or a backup. */
-  znodeTree: 1,
+  znodeTree: 2,
   /** The masters' records under `/mesozoo`. That znode's data is the cluster version. */
   systemZnodes: 3,
   /** The SQLite schema of the task history. */
@@ -41,6 +41,9 @@ export const previousFormatVersions = {
   /** Both files now have the cluster version. Release 1.0 would ignore it, but not the number. */
   coordIdentity: 2,
   agentFiles: 1,
+  /** An entry without a ballot, and a tree to which only such entries were applied. */
+  logEntry: 1,
+  znodeTree: 1,
   /** The messages are the same, but their entries may have operations that release 1.0 lacks. */
   coordProtocol: 1,
   /** An agent registers with this number until it has stored a cluster version of 1.1 or later. */

@@ -30,6 +30,8 @@ export interface CoordNodeOptions {
   readonly logOracle: LogOracle;
   readonly member: number;
   readonly members: number;
+  /** That of the new cluster; the latest by default. */
+  readonly clusterVersion?: string | undefined;
   /** An observer starts without a bootstrap configuration, like a joining member. */
   readonly isObserver: boolean;
   /** Enables the ZooKeeper API. */
@@ -79,6 +81,7 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
         new CoordActor(ports as ConstructorParameters<typeof CoordActor>[0], {
           cluster: CLUSTER,
           member,
+          initialClusterVersion: options.clusterVersion,
           systemDigest: SYSTEM_DIGEST,
           limits: { ...world.tuning.coordLimits, ...options.limits },
           timing: { ...world.tuning.coordTiming },

@@ -50,7 +50,7 @@ import {
   checkRetirement,
   requestAdmission,
 } from './roles/reconfiguration.ts';
-import { armElection, stepDown } from './roles/role.ts';
+import { armElection, observeBallot, stepDown } from './roles/role.ts';
 
 const KEPT_SLOTS_MAX = 4096;
 
@@ -190,6 +190,10 @@ export class PaxosCore implements Paxos {
 
   confirmLeadership(id: number, purpose: ConfirmationPurpose): void {
     confirmLeadership(this.context, id, purpose);
+  }
+
+  observeBallot(ballot: Ballot): void {
+    observeBallot(this.context, ballot);
   }
 
   onLeaderGone(ballot: Ballot): void {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { NO_BALLOT } from '#protocol/core/ids.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { ByteReader } from '../codec/bytes.ts';
 import { defaultLimits } from '../config/limits.ts';
@@ -34,7 +35,7 @@ function leader() {
   const [coordLimits, timing] = [defaultLimits, defaultTiming];
   const groupCommit = new GroupCommit({ paxos, inbox, clock, coordLimits, timing });
   const turn = () => {
-    groupCommit.propose();
+    groupCommit.propose(NO_BALLOT);
     return proposed.splice(0);
   };
   const steps = {

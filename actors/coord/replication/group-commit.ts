@@ -7,6 +7,7 @@
  * leader lingers briefly until most of them have written again.
  */
 import { assert } from '#protocol/core/errors.ts';
+import type { Ballot } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { CoordLimits } from '../config/limits.ts';
@@ -49,8 +50,8 @@ export class GroupCommit {
     this.deps = deps;
   }
 
-  /** Called at the end of each turn: proposes the batches that need not wait. */
-  propose(): void {
+  /** Called at the end of each turn: proposes the batches that need not wait, as entries of `ballot`. */
+  propose(ballot: Ballot): void {
     const { paxos, inbox, clock, coordLimits } = this.deps;
     if (inbox.size === 0 && this.inFlightSizes.length === 0) return;
     for (let freeSlots = paxos.freeSlots(); freeSlots > 0; freeSlots = paxos.freeSlots()) {
@@ -58,7 +59,7 @@ export class GroupCommit {
       if (slots < this.inFlightSizes.length) this.sampleWriters(slots);
       if (inbox.size === 0 || this.shouldDelay(slots)) return;
       const waiting = inbox.size;
-      const bytes = encodeFramedEntry(clock.wallMs(), inbox.shiftBatch());
+      const bytes = encodeFramedEntry(clock.wallMs(), inbox.shiftBatch(), ballot);
       this.inFlightSizes.push(waiting - inbox.size);
       this.cancelLinger();
       const isProposed = paxos.propose({ kind: 'entry', bytes });

@@ -86,20 +86,6 @@ export class ReadIndex {
     paxos.confirmLeadership(id, purpose);
   }
 
-  /**
-   * Like `whenConfirmed`, but also waits until the proposals of earlier leaders are applied. `done`
-   * is dropped if the ballot changes meanwhile: a re-elected leader has forgotten which expiries it
-   * proposed under the previous one.
-   */
-  whenLeasesConfirmed(done: () => void): void {
-    const readBallot = () => this.deps.paxos().status().leaderBallot;
-    const ballot = readBallot();
-    const callback = () => {
-      if (readBallot() === ballot) done();
-    };
-    this.whenConfirmed((slot) => this.awaitingApply.push({ slot, callbacks: [callback] }), 'lease');
-  }
-
   /** Handles a confirmation by this member's Paxos core. */
   onConfirmed(id: number, slot: Slot): void {
     const callback = this.confirmationCallbacks.get(id);

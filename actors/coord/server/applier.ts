@@ -63,6 +63,7 @@ export class Applier implements ApplyListener {
     const { components } = this;
     const state = this.deps.tree();
     components.paxos.onSnapshotInstalled(state.slot, state.configuration);
+    components.paxos.observeBallot(state.ballot);
     this.steps = undefined;
     components.scheduler.isWriting = false;
     this.decided = this.decided.filter(({ slot }) => slot > state.slot);
@@ -174,17 +175,15 @@ export class Applier implements ApplyListener {
     // The reads that have waited for this operation go before the next one.
     if (scheduler.isWriting) scheduler.endSlice();
     scheduler.isWriting = false;
+    const { leases } = this.deps.leaderTracker;
     if (ended !== undefined) {
+      leases?.onIncarnationEnded(ended.session);
       for (const api of this.components.clientApis) api.handleSessionEnd(ended);
       this.components.expiry.onSessionEnded(ended.session);
       this.components.reports.onSessionEnded(ended.session);
     }
-    if (result.kind === 'session' && this.deps.leaderTracker.isLeading) {
-      const nowMs = this.deps.ports.clock.monotonicMs();
-      // A duplicate starts no new incarnation, so an expiry that is already proposed still ends it.
-      if (applied.repeat) this.components.expiry.touch(session, nowMs);
-      else this.components.expiry.onSessionStarted(session, nowMs);
-    }
+    if (result.kind === 'session' && !applied.repeat && leases !== undefined)
+      this.components.expiry.onSessionStarted(session, this.deps.ports.clock.monotonicMs());
     if (result.kind === 'error' && result.error.code === 'SEQUENCE_GAP') {
       // An earlier write of the session was lost in a leader change. Both are resent in order.
       if (this.components.outbox.hasEarlier(applied.tag)) return;

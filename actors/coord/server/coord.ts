@@ -7,6 +7,7 @@
  * records, applies decided slots (applier.ts) and finally replies to clients.
  */
 
+import { isFeatureEnabled, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { assert } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
@@ -29,6 +30,7 @@ import { LeaderTracker } from './leader-tracker.ts';
 import { describeMember, replyWithState } from './member-state.ts';
 import type { CoordOptions, CoordPorts } from './options.ts';
 import { PeerDispatcher } from './peer-dispatcher.ts';
+import { readClusterVersion } from './system-tree.ts';
 import { wireComponents } from './wiring.ts';
 
 /** The components, plus the coordinators that use nearly all of them. */
@@ -44,6 +46,7 @@ export class CoordActor implements Actor {
   private readonly options: CoordOptions;
   private readonly timing: CoordTiming;
   private readonly limits: CoordLimits;
+  private readonly initialClusterVersion: string;
   private readonly member: MemberId;
   private readonly subjects: Subjects;
   private readonly peers: PeerTransport;
@@ -59,6 +62,7 @@ export class CoordActor implements Actor {
     this.options = options;
     this.timing = { ...defaultTiming, ...options.timing };
     this.limits = { ...defaultLimits, ...options.limits };
+    this.initialClusterVersion = options.initialClusterVersion ?? LATEST_CLUSTER_VERSION;
     this.member = options.member;
     this.subjects = createSubjects(options.cluster);
     this.peers = new PeerTransport(ports, this.subjects);
@@ -153,7 +157,9 @@ export class CoordActor implements Actor {
       member,
       systemDigest,
       timing,
+      initialClusterVersion: this.initialClusterVersion,
       components,
+      leaderTracker,
       tree,
       send: (to, message) => dispatcher.sendTo(to, message),
       requestClusterId: () => peers.send('all', { type: 'clusterIdRequest', from: member }),
@@ -226,6 +232,7 @@ export class CoordActor implements Actor {
       components.readIndex.flush(this.ports.clock.monotonicMs());
       more = this.processOutput(components, components.paxos.takeOutput());
     }
+    components.dispatcher.confirmSessions();
     const digestReport = components.digestCheck.takeReport();
     if (digestReport !== undefined) this.peers.send('all', digestReport);
     components.leadershipTransfer.endTurn();
@@ -262,10 +269,14 @@ export class CoordActor implements Actor {
     return applied || output.confirmed.length > 0;
   }
 
-  private propose(components: Components): void {
-    this.proposeConfiguration(components.paxos);
-    components.membership.decideRequests();
-    components.groupCommit.propose();
+  private propose({ paxos, leaderTracker, membership, groupCommit }: Running): void {
+    const fence = leaderTracker.leases?.fence;
+    this.proposeConfiguration(paxos);
+    fence?.propose(paxos, this.tree(), () =>
+      isFeatureEnabled('entryBallots', readClusterVersion(this.tree(), this.initialClusterVersion)),
+    );
+    membership.decideRequests();
+    if (fence?.entryBallot !== undefined) groupCommit.propose(fence.entryBallot);
   }
 
   /**
@@ -295,7 +306,7 @@ export class CoordActor implements Actor {
     components.membership.tick(nowMs);
     if (nowMs - components.reports.unansweredSinceMs > 2 * this.timing.heartbeatMs)
       components.pings.replyToAll();
-    if (components.paxos.status().role === 'leading') components.housekeeper.expireSessions(nowMs);
+    components.housekeeper.expireSessions(nowMs);
   }
 
   // ── Status queries ──────────────────────────────────────────────────────────────────────────────────────────

@@ -12,10 +12,11 @@ import { ANONYMOUS, superIdentity } from '../api/identities.ts';
 import type { CoordTiming } from '../config/timing.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 import type { PeerMessage } from '../peers/peer-messages.ts';
-import { encodeOperation } from '../znodes/codec/operation-codec.ts';
+import { encodeTagged } from '../znodes/codec/operation-codec.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 import { costsUs, type Steps } from '../znodes/model/steps.ts';
 import type { Components } from './components.ts';
+import type { LeaderTracker } from './leader-tracker.ts';
 import { planSystemTree, readClusterVersion } from './system-tree.ts';
 
 export interface HousekeeperDeps {
@@ -23,7 +24,9 @@ export interface HousekeeperDeps {
   readonly member: MemberId;
   readonly systemDigest: SecretSource;
   readonly timing: CoordTiming;
+  readonly initialClusterVersion: string;
   readonly components: Components;
+  readonly leaderTracker: LeaderTracker;
   readonly tree: () => ZnodeState;
   /** Also delivers to this member itself. */
   readonly send: (to: MemberId, message: PeerMessage) => void;
@@ -110,19 +113,14 @@ export class Housekeeper {
 
   /** At the leader: proposes to close the sessions that have timed out. */
   expireSessions(nowMs: number): void {
-    const { components, ports, tree } = this.deps;
-    for (const { id, incarnation } of components.expiry.collectExpired(tree(), nowMs)) {
-      ports.log.info('session expired', { session: id });
-      components.inbox.push(
-        encodeOperation({
-          session: id,
-          incarnation,
-          number: 0,
-          tag: components.outbox.takeTag(),
-          identities: [],
-          body: { kind: 'closeSession', expired: true },
-        }),
-      );
+    const { components, ports, tree, leaderTracker } = this.deps;
+    const { leases } = leaderTracker;
+    if (leases === undefined || !leases.fence.isApplied(tree())) return;
+    for (const session of components.expiry.collectExpired(tree(), nowMs)) {
+      const operation = leases.expire(tree(), session);
+      if (operation === undefined) continue;
+      ports.log.info('session expired', { session: session.id });
+      components.inbox.push(encodeTagged(operation, components.outbox.takeTag()));
     }
   }
 
@@ -132,7 +130,7 @@ export class Housekeeper {
     if (components.scheduler.isWriting) return;
     // Looking up hundreds of paths would cost more than everything else that an idle leader does.
     if (tree().zxid === this.systemTreeCheckedZxid) return;
-    const operations = planSystemTree(tree(), systemDigest);
+    const operations = planSystemTree(tree(), systemDigest, this.deps.initialClusterVersion);
     if (operations.length === 0) {
       this.systemTreeCheckedZxid = tree().zxid;
       return;

@@ -3,6 +3,7 @@
  */
 import type { Ballot } from '#protocol/core/ids.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
+import { LeaseAuthority } from '../sessions/lease-authority.ts';
 import type { Components } from './components.ts';
 import type { CoordPorts } from './options.ts';
 
@@ -11,6 +12,8 @@ export class LeaderTracker {
   streamBallot: Ballot | undefined;
   /** Elections since the first leader that this process has known. */
   leaderChanges = 0;
+  /** Defined while this member leads, as of the last `refresh`. */
+  leases: LeaseAuthority | undefined;
   private role: PaxosStatus['role'] = 'recovering';
   private readonly components: Components;
   private readonly ports: Pick<CoordPorts, 'clock' | 'log'>;
@@ -20,25 +23,19 @@ export class LeaderTracker {
     this.ports = ports;
   }
 
-  /** As of the last `refresh`. */
-  get isLeading(): boolean {
-    return this.role === 'leading';
-  }
-
   /** Reads the core's status and reacts to changes. */
   refresh(): void {
     const { components, ports } = this;
     const { role, leader, leaderBallot: ballot } = components.paxos.status();
     if (role !== this.role) {
       ports.log.info('role changed', { role, ballot });
-      if (this.isLeading) this.dropProposals();
       this.role = role;
-      if (this.isLeading) this.onElected();
     }
+    // This member may have been deposed and re-elected since the last refresh.
+    const ownBallot = role === 'leading' ? ballot : undefined;
+    if (ownBallot !== this.leases?.fence.ballot) this.changeOwnBallot(ownBallot);
     if (leader !== undefined && ballot !== this.streamBallot) {
       ports.log.info('leader known', { leader, ballot });
-      // This member may have been deposed and re-elected since the last refresh.
-      if (this.isLeading) this.onElected();
       if (this.streamBallot !== undefined) this.leaderChanges += 1;
       this.streamBallot = ballot;
       components.ticker.housekeepSoon();
@@ -46,13 +43,10 @@ export class LeaderTracker {
     }
   }
 
-  private onElected(): void {
-    this.dropProposals();
+  /** Nothing that a leader holds outlives its ballot. The session owners resend their operations. */
+  private changeOwnBallot(ballot: Ballot | undefined): void {
+    this.leases = ballot === undefined ? undefined : new LeaseAuthority(ballot);
     this.components.expiry.reset(this.ports.clock.monotonicMs());
-  }
-
-  /** The session owners resend the dropped operations. */
-  private dropProposals(): void {
     this.components.inbox.clear();
     this.components.groupCommit.reset();
   }

@@ -30,6 +30,8 @@ export interface CoordOptions {
   readonly version?: string;
   /** Creates the cluster if the storage is empty; ignored if it already holds this cluster. */
   readonly bootstrap?: Bootstrap;
+  /** That of a new cluster. It has no older release to return to, so the default is the latest. */
+  readonly initialClusterVersion?: string | undefined;
   /** Data of any other cluster are refused, such as a disk from before a recovery. */
   readonly clusterId?: string | undefined;
   /** The `user:password` in the ACL of the system znodes. */

@@ -11,7 +11,7 @@ import {
   type SessionReportMessage,
 } from '../peers/peer-messages.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
-import type { KnownSessions } from '../sessions/expiry.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
 import type { Components } from './components.ts';
 import type { LeaderTracker } from './leader-tracker.ts';
 import type { CoordPorts } from './options.ts';
@@ -27,7 +27,7 @@ export interface PeerDispatcherDeps {
   readonly member: MemberId;
   readonly peers: PeerTransport;
   readonly leaderTracker: LeaderTracker;
-  readonly tree: () => KnownSessions;
+  readonly tree: () => ZnodeState;
 }
 
 export class PeerDispatcher {
@@ -62,6 +62,16 @@ export class PeerDispatcher {
     const { leader, leaderBallot } = this.components.paxos.status();
     if (leader === undefined || leaderBallot !== this.leaderTracker.streamBallot) return;
     for (const forward of this.components.outbox.takeForwards()) this.sendTo(leader, forward);
+  }
+
+  /** At the leader: replies to the session reports that it can confirm now. */
+  confirmSessions(): void {
+    const { leases } = this.leaderTracker;
+    if (leases === undefined) return;
+    for (const { report, doubtful } of leases.takeConfirmations(this.tree())) {
+      const { from, id } = report;
+      this.sendTo(from, { type: 'sessionReportConfirmed', from: this.member, id, doubtful });
+    }
   }
 
   /** A malformed message, or one of another protocol version, is logged and dropped. */
@@ -162,17 +172,15 @@ export class PeerDispatcher {
     }
   }
 
-  private receiveSessionReport({ from, id, agoMs, sessions }: SessionReportMessage): void {
-    if (!this.leaderTracker.isLeading) return;
-    const lastSeenMs = this.ports.clock.monotonicMs() - agoMs;
-    const { expiry, readIndex } = this.components;
-    for (const session of sessions) expiry.touch(session, lastSeenMs);
-    readIndex.whenLeasesConfirmed(() => {
-      // The sessions are checked only now, because a recovered expiry may have ended one meanwhile.
-      const doubtful = sessions.filter((session) => !expiry.mayConfirm(this.tree(), session));
-      this.sendTo(from, { type: 'sessionReportConfirmed', from: this.member, id, doubtful });
-    });
-    this.components.quiescence.onSessionReport();
+  private receiveSessionReport(report: SessionReportMessage): void {
+    this.leaderTracker.refresh();
+    const { leases } = this.leaderTracker;
+    if (leases === undefined) return;
+    const lastSeenMs = this.ports.clock.monotonicMs() - report.agoMs;
+    const { expiry, readIndex, quiescence } = this.components;
+    for (const session of report.sessions) expiry.touch(session, lastSeenMs);
+    readIndex.whenConfirmed(() => leases.onAcknowledged(report), 'lease');
+    quiescence.onSessionReport();
   }
 
   private receiveForward(forward: Forward): void {

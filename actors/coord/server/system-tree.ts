@@ -5,7 +5,6 @@ import {
   CLUSTER_VERSION_PATTERN,
   decodeClusterVersion,
   FIRST_CLUSTER_VERSION,
-  LATEST_CLUSTER_VERSION,
 } from '#protocol/core/cluster-version.ts';
 import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
@@ -25,26 +24,27 @@ const SYSTEM_PATHS: readonly string[] = [
   treePaths.frameworks,
 ];
 
-/** Returns the version that this member has applied. */
-export function readClusterVersion(state: ZnodeState): string {
-  const root = state.exists(treePaths.root) && state.view(treePaths.root, [superIdentity]);
-  const found = decodeClusterVersion(root?.data);
+/** Returns the version that this member has applied, or `ifMissing` before the system znodes exist. */
+export function readClusterVersion(state: ZnodeState, ifMissing = FIRST_CLUSTER_VERSION): string {
+  if (state.exists(treePaths.root) === undefined) return ifMissing;
+  const found = decodeClusterVersion(state.view(treePaths.root, [superIdentity]).data);
   // A coord must keep serving after a wrong write by hand, so that it can be corrected.
   return CLUSTER_VERSION_PATTERN.test(found) ? found : FIRST_CLUSTER_VERSION;
 }
 
-/**
- * Returns the operations that create the missing system znodes; empty if all exist. A new cluster
- * has no older release to return to, so it starts finalized.
- */
-export function planSystemTree(state: ZnodeState, systemDigest: SecretSource): ZnodeOperation[] {
+/** Returns the operations that create the missing system znodes; empty if all exist. */
+export function planSystemTree(
+  state: ZnodeState,
+  systemDigest: SecretSource,
+  clusterVersion: string,
+): ZnodeOperation[] {
   const missing = SYSTEM_PATHS.filter((path) => state.exists(path) === undefined);
   if (missing.length === 0) return [];
   const acl = systemAcl(systemDigest);
   return missing.map((path) => ({
     kind: 'create',
     path,
-    data: path === treePaths.root ? new TextEncoder().encode(LATEST_CLUSTER_VERSION) : NO_DATA,
+    data: path === treePaths.root ? new TextEncoder().encode(clusterVersion) : NO_DATA,
     acl,
     ephemeral: false,
     sequential: false,

@@ -81,10 +81,10 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     nowMs,
     messageBytesMax,
     slotsInFlightMax: coordLimits.slotsInFlight,
-    fenceSlots: coordLimits.slotsInFlight,
     keptSlotsMax: coordLimits.keptSlots,
     valuesOnDisk: { memoryBytesMax: coordLimits.memoryBytes, read: (slot) => log.read(slot) },
   });
+  paxos.observeBallot(data.state.ballot);
   // ZooKeeper's name, which its dashboards use.
   const syncLatency = new LatencySummary('fsynctime');
   const log: CoordLog = new CoordLog({

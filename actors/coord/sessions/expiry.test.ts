@@ -49,8 +49,7 @@ function world(count: number, timeoutMs: (index: number) => number = () => 2000,
     }
     return due;
   };
-  const mayConfirm = (index: number) => expiry.mayConfirm(state, idOf(index));
-  return { known, put, looks, expiry, run, wanted, mayConfirm };
+  return { known, put, looks, expiry, run, wanted };
 }
 
 describe('session expiry', () => {
@@ -85,12 +84,11 @@ describe('session expiry', () => {
   });
 
   it('is not extended further once the client is gone, whatever it got in an earlier silence', () => {
-    const { run, known, wanted, expiry, mayConfirm } = world(1);
+    const { run, known, wanted, expiry } = world(1);
     known.set(idOf(0), { ...known.get(idOf(0))!, clientNumbered: true });
     wanted.steps = 8;
     expect(run(0, 6000)).toEqual([]);
     expiry.touch(idOf(0), 6000);
-    expect(mayConfirm(0)).toBe(true);
     wanted.steps = 0;
     expect(run(6200, 9000)).toEqual([[idOf(0), 8200]]);
   });
@@ -101,11 +99,9 @@ describe('session expiry', () => {
     expect(run(9200, 11_400)).toEqual([[idOf(0), 11_200]]);
   });
 
-  it('is proposed again if it was not applied, and for a new incarnation', () => {
+  it('is due once for each incarnation', () => {
     const { run, expiry, put } = world(1);
-    const times = run(0, 8000).map(([, atMs]) => atMs);
-    expect(times).toHaveLength(2);
-    expect(times[1]! - times[0]!).toBeGreaterThanOrEqual(5000);
+    expect(run(0, 8000)).toHaveLength(1);
     put(0, 2000, 2);
     expiry.onSessionStarted(idOf(0), 8000);
     expect(run(8200, 11_000)).toHaveLength(1);
@@ -124,18 +120,6 @@ describe('session expiry', () => {
     run(0, 1800);
     expect(run(5000, 7000)).toEqual([]);
     expect(run(7200, 7600)).toHaveLength(3);
-  });
-
-  it('does not guarantee a session whose close was proposed before a pause', () => {
-    const { run, mayConfirm } = world(2, (index) => (index === 0 ? 2000 : 4000));
-    expect(run(0, 2400)).toHaveLength(1);
-    expect(run(5000, 5000)).toEqual([]);
-    expect([mayConfirm(0), mayConfirm(1)]).toEqual([false, true]);
-  });
-
-  it('guarantees only the sessions that exist, before its first check too', () => {
-    const { mayConfirm } = world(1);
-    expect([mayConfirm(0), mayConfirm(1)]).toEqual([true, false]);
   });
 
   it('ignores a late report of a session that has ended', () => {

@@ -1,6 +1,6 @@
 /**
- * Session expiry, at the leader. Only the leader's monotonic clock counts. A new leader, or one
- * that was paused, gives every session a full timeout.
+ * The leader's timers of sessions. Only its monotonic clock counts. A new leader, or one that was
+ * paused, gives every session a full timeout.
  *
  * As in ZooKeeper's `ExpiryQueue`, each session is in the time bucket of its next check, so only
  * sessions that may have expired are examined.
@@ -9,13 +9,11 @@
  * extension, and takes that back if the probe shows that the client has not asked for it
  * (extension-probe.ts). Expiring late is always safe.
  */
-import type { SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { sessionExtension } from '../../core/session-margins.ts';
 import type { SessionView, ZnodeState } from '../znodes/model/contract.ts';
 
-/** A close that was proposed but not applied is proposed again after this long. */
-const PROPOSE_AGAIN_MS = 5000;
 /**
  * One tick, so that a client waiting for a session to expire, such as a standby master, is not
  * delayed.
@@ -26,7 +24,7 @@ const PROBE_LEAD_MS = 400;
 /** Most sessions examined in one call; all of them can time out together. */
 const CHECKS_MAX = 1000;
 
-export type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
+type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
 
 interface TrackedSession {
   lastSeenMs: number;
@@ -34,8 +32,6 @@ interface TrackedSession {
   /** The steps of extension granted since `lastSeenMs`, and the most that the client may want. */
   steps: number;
   stepsMax: number;
-  /** The incarnation whose close was proposed, and when. */
-  proposed: { readonly incarnation: SessionIncarnation; readonly atMs: number } | undefined;
 }
 
 export class SessionExpiry {
@@ -91,17 +87,6 @@ export class SessionExpiry {
     tracked.stepsMax = sessionExtension.stepsMax;
   }
 
-  /**
-   * Whether the session is guaranteed to live for its timeout from its last activity: false if its
-   * close was proposed or it has already ended.
-   */
-  mayConfirm(state: KnownSessions, session: SessionId): boolean {
-    if (state.session(session) === undefined) return false;
-    const tracked = this.tracked.get(session);
-    // A new leader is about to give every untracked session a full timeout.
-    return tracked === undefined ? this.needsFullScan : tracked.proposed === undefined;
-  }
-
   onExtensionDeclined(session: SessionId, step: number): void {
     const tracked = this.tracked.get(session);
     if (tracked === undefined || tracked.steps < step) return;
@@ -122,9 +107,9 @@ export class SessionExpiry {
     this.checkedMs = untilMs;
   }
 
-  /** Returns sessions to close now, each once. If very many are due, later calls return the rest. */
+  /** Returns and forgets the timed-out sessions. If very many are due, later calls return the rest. */
   collectExpired(state: KnownSessions, nowMs: number): SessionView[] {
-    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.resumeAfterPause(nowMs);
+    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.reset(nowMs);
     this.checkedMs = nowMs;
     if (this.needsFullScan) this.trackAll(state, nowMs);
     const expired: SessionView[] = [];
@@ -162,16 +147,6 @@ export class SessionExpiry {
     return false;
   }
 
-  /** A close that is already proposed will still be applied, so the session must stay tracked. */
-  private resumeAfterPause(nowMs: number): void {
-    const closing = [...this.tracked].filter(([, { proposed }]) => proposed !== undefined);
-    this.reset(nowMs);
-    for (const [session, tracked] of closing) {
-      this.tracked.set(session, tracked);
-      this.schedule(session, tracked, nowMs + PROPOSE_AGAIN_MS);
-    }
-  }
-
   private computeExpiryMs(
     { lastSeenMs }: TrackedSession,
     { timeoutMs, clientNumbered }: SessionView,
@@ -180,7 +155,7 @@ export class SessionExpiry {
   }
 
   private isDue(tracked: TrackedSession, session: SessionView, nowMs: number): boolean {
-    const { id, incarnation } = session;
+    const { id } = session;
     const endMs = this.computeExpiryMs(tracked, session) + tracked.steps * sessionExtension.stepMs;
     if (session.clientNumbered && tracked.steps < tracked.stepsMax) {
       const isProbeDue = nowMs >= endMs - PROBE_LEAD_MS;
@@ -196,13 +171,7 @@ export class SessionExpiry {
       this.schedule(id, tracked, endMs);
       return false;
     }
-    const { proposed } = tracked;
-    if (proposed?.incarnation === incarnation && nowMs - proposed.atMs < PROPOSE_AGAIN_MS) {
-      this.schedule(id, tracked, proposed.atMs + PROPOSE_AGAIN_MS);
-      return false;
-    }
-    tracked.proposed = { incarnation, atMs: nowMs };
-    this.schedule(id, tracked, nowMs + PROPOSE_AGAIN_MS);
+    this.tracked.delete(id);
     return true;
   }
 
@@ -219,7 +188,6 @@ export class SessionExpiry {
       bucket: -1,
       steps: 0,
       stepsMax: sessionExtension.stepsMax,
-      proposed: undefined,
     };
     this.tracked.set(session, tracked);
     this.schedule(session, tracked, atMs - PROBE_LEAD_MS);

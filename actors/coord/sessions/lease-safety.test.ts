@@ -58,8 +58,12 @@ class LeaseObserver {
   }
 }
 
-test.each([1, 2])('an expiry that only a deposed leader stores is overwritten, seed %i', (seed) => {
-  const cluster = new Cluster({ seed }).ready();
+test.each([
+  { seed: 1, clusterVersion: '1.2' },
+  { seed: 2, clusterVersion: '1.2' },
+  { seed: 1, clusterVersion: '1.1' },
+])('an expiry that only a deposed leader stores has no effect: %o', (options) => {
+  const cluster = new Cluster(options).ready();
   const { server, scheduler } = cluster.world;
   const [client, first] = [cluster.client(), cluster.leader()!];
   const others = cluster.members.filter((member) => member !== first);

@@ -34,6 +34,7 @@ export interface ClusterOptions {
   /** Extra members with the next ids, empty disks and no bootstrap. The test starts them. */
   readonly spare?: number;
   readonly seed?: number;
+  readonly clusterVersion?: string;
   readonly limits?: Partial<CoordLimits>;
   readonly timing?: Partial<CoordTiming>;
   readonly systemDigest?: SecretSource;
@@ -161,6 +162,7 @@ export class Cluster {
           new CoordActor(ports as CoordPorts, {
             cluster: CLUSTER,
             member: id,
+            initialClusterVersion: options.clusterVersion,
             systemDigest: options.systemDigest ?? SYSTEM_DIGEST,
             ...(member.bootstrap && { bootstrap: { clusterId: 'test', members } }),
             ...(options.limits && { limits: options.limits }),

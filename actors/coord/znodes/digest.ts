@@ -1,4 +1,5 @@
 /** The digest of the replicated state, which members compare and snapshots record. */
+import { NO_BALLOT } from '#protocol/core/ids.ts';
 import type { ZnodeState } from './model/contract.ts';
 import { formatHash, hasher } from './model/hash.ts';
 import type { SessionStore } from './sessions/sessions.ts';
@@ -11,7 +12,12 @@ import type { Tree } from './store/tree.ts';
 export const DIGEST_FORMAT = 1;
 
 export function computeDigest(
-  { slot, zxid, configuration }: Pick<ZnodeState, 'slot' | 'zxid' | 'configuration'>,
+  {
+    slot,
+    zxid,
+    ballot,
+    configuration,
+  }: Pick<ZnodeState, 'slot' | 'zxid' | 'ballot' | 'configuration'>,
   tree: Tree,
   sessionStore: SessionStore,
 ): string {
@@ -20,6 +26,8 @@ export function computeDigest(
   hasher.begin(8);
   hasher.number(slot);
   hasher.number(zxid);
+  // A tree without a ballot has the digest that release 1.1 computes.
+  if (ballot !== NO_BALLOT) hasher.number(ballot);
   hasher.number(tree.size);
   hasher.word(nodes.high);
   hasher.word(nodes.low);

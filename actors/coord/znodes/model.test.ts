@@ -1,6 +1,7 @@
 /** The state machine against a naive model, over random sequences of operations. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { formatVersions } from '#protocol/core/formats.ts';
 import type { MemberId, SessionIncarnation, Slot } from '#protocol/core/ids.ts';
 import type { Operation, ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { encodeEntry } from './codec/entry-codec.ts';
@@ -454,7 +455,7 @@ describe('malformed entries', () => {
 
   test('stop the member if their format is newer, because other members may apply them', () => {
     const entry = encodeEntry(START_MS, []);
-    entry[0]! += 1;
+    entry[0] = formatVersions.logEntry + 1;
     expect(() => new Driver().state.apply(1 as Slot, entry)).toThrow('upgrade mesozoo');
   });
 

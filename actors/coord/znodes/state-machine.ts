@@ -5,7 +5,13 @@
  * executed (operations/). It leaves a cached reply and events for the watches (sessions/).
  */
 import { assert, InvariantError } from '#protocol/core/errors.ts';
-import type { SessionId, Slot, Zxid } from '#protocol/core/ids.ts';
+import {
+  type Ballot,
+  NO_BALLOT,
+  type SessionId,
+  type Slot,
+  type Zxid,
+} from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import {
   type AclEntry,
@@ -54,6 +60,7 @@ import { Tree } from './store/tree.ts';
 class ZnodeStateMachine implements ZnodeState {
   zxid: Zxid;
   slot: Slot;
+  ballot: Ballot;
   isBetweenSlots = true;
   configuration: Configuration;
   readonly tree: Tree;
@@ -61,7 +68,8 @@ class ZnodeStateMachine implements ZnodeState {
   private readonly executor: OperationExecutor;
   private running: Snapshot | undefined;
 
-  constructor(start: StateImage) {
+  constructor(start: StateImage, ballot = NO_BALLOT) {
+    this.ballot = ballot;
     this.slot = start.slot;
     this.zxid = start.zxid;
     this.configuration = start.configuration;
@@ -85,8 +93,12 @@ class ZnodeStateMachine implements ZnodeState {
     this.assertNext(slot);
     this.isBetweenSlots = false;
     const reader = new ByteReader(entry);
-    // A malformed entry is skipped entirely.
-    const { wallMs, count } = isEntryComplete(entry) ? readEntryHead(reader) : EMPTY_ENTRY;
+    const head = isEntryComplete(entry) ? readEntryHead(reader) : undefined;
+    // A malformed entry is skipped entirely, and so is one of a deposed leader that comes after an
+    // entry of its successor (replication/ballot-fence.ts).
+    const isSkipped = head === undefined || head.ballot < this.ballot;
+    if (!isSkipped) this.ballot = head.ballot;
+    const { wallMs, count } = isSkipped ? EMPTY_ENTRY : head;
     for (let index = 0; index < count; index++) {
       if (index > 0) yield undefined;
       reader.end = entry.length;
@@ -233,8 +245,8 @@ class ZnodeStateMachine implements ZnodeState {
   snapshot(chunkBytes: number): SnapshotReader {
     assert(this.running === undefined, 'a snapshot is already in progress');
     assert(this.isBetweenSlots, 'a snapshot started within a slot');
-    const { slot, zxid, configuration } = this;
-    const head = { slot, zxid, configuration };
+    const { slot, zxid, ballot, configuration } = this;
+    const head = { slot, zxid, ballot, configuration };
     this.running = new Snapshot(
       head,
       this.digest(),
@@ -273,6 +285,7 @@ export function toImage(state: ZnodeState): StateImage {
   return { slot, zxid, configuration, tree, sessions };
 }
 
+/** The state has no ballot, because a quorum that starts from an image counts its ballots anew. */
 export function fromImage(image: StateImage): ZnodeState {
   return new ZnodeStateMachine(image);
 }
@@ -297,7 +310,7 @@ export const znodeStates: ZnodeStateFactory = {
       addChunk: (chunk) => restore.addChunk(chunk),
       finish() {
         const { head, tree, sessions, digest } = restore.finish();
-        const state = new ZnodeStateMachine({ ...head, tree, sessions });
+        const state = new ZnodeStateMachine({ ...head, tree, sessions }, head.ballot);
         if (state.digest() !== digest) throw damaged('its digest does not match its content');
         return state;
       },

@@ -132,11 +132,6 @@ export interface PaxosOptions {
   /** Larger messages are split into chunks. */
   readonly messageBytesMax: number;
   readonly slotsInFlightMax: number;
-  /**
-   * How many no-ops a new leader decides above the reported slots; none by default. A value of
-   * `slotsInFlightMax` overwrites every unreported proposal of an earlier leader (decision 21).
-   */
-  readonly fenceSlots?: number;
   /** Most entries kept below the snapshot for members that lag slightly. */
   readonly keptSlotsMax?: number;
   /** If absent, all values stay in memory. */
@@ -192,15 +187,20 @@ export interface Paxos {
    */
   tick(nowMs: number, allowanceMs?: number): void;
   saved(token: number): void;
-  /** Returns false, with no effect, if this member does not lead or the window is full. */
+  /**
+   * Returns false, with no effect, if this member does not lead or the window is full. A
+   * configuration takes its slot at once, and is sent when all slots below it are decided.
+   */
   propose(value: Value): boolean;
   /** How many values `propose` would accept now; 0 unless leading. */
   freeSlots(): number;
   /**
    * Confirms with a majority, after this call, that this member still leads. The output has the
-   * slot that must be applied before the read is served, or before the leases are extended.
+   * slot that must be applied before a read is served.
    */
   confirmLeadership(id: number, purpose: ConfirmationPurpose): void;
+  /** Makes this member's later ballots greater than one that it knows only from a snapshot. */
+  observeBallot(ballot: Ballot): void;
   /** The leader of this ballot is known to be disconnected. */
   onLeaderGone(ballot: Ballot): void;
   /** The leader of this ballot has announced that it stepped down. */

@@ -70,6 +70,8 @@ export interface Leadership {
   recoverUpTo: Slot;
   /** Slot of the last proposed configuration. Nothing beyond it is proposed until it is decided. */
   barrier: Slot;
+  /** The configuration for `barrier`, while slots below it are in flight. */
+  waitingConfiguration: Value | undefined;
   readonly inFlight: Map<Slot, Proposal>;
   readonly lastContactMs: Map<MemberId, number>;
   /**

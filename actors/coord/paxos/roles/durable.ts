@@ -2,6 +2,7 @@
  * Changes to an acceptor's durable state, its promise and its accepted values. Each change emits a
  * log record.
  */
+import { assert } from '#protocol/core/errors.ts';
 import type { Ballot, Slot } from '#protocol/core/ids.ts';
 import type { Value } from '../model/contract.ts';
 import { putEntry } from '../model/log-view.ts';
@@ -27,6 +28,11 @@ export function acceptEntry(
   value: Value,
   decided: boolean,
 ): void {
-  putEntry(context.state.log, { slot, ballot, value, decided });
+  const { log, promised, decidedUpTo } = context.state;
+  const held = log.entries.get(slot);
+  assert(slot > decidedUpTo && held?.decided !== true, 'a decided slot would be overwritten');
+  assert(decided || ballot === promised, 'a proposal would be accepted against the promise');
+  assert(held === undefined || held.ballot < ballot, 'a value would replace one of a later ballot');
+  putEntry(log, { slot, ballot, value, decided });
   record(context, { kind: 'accept', slot, ballot, value });
 }

@@ -1,7 +1,7 @@
 /**
  * A candidate's collection of promises: reassembles their chunks and merges the reported entries.
  */
-import { type DiskId, type MemberId, NO_SLOT, type Slot } from '#protocol/core/ids.ts';
+import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Promised, ReportedEntry } from '../model/messages.ts';
 import type { Context, PromiseProgress } from '../model/state.ts';
 
@@ -68,16 +68,6 @@ export function lastReportedSlot(context: Context): Slot {
     for (const slot of progress.entries.keys()) if (slot > last) last = slot;
   }
   return last as Slot;
-}
-
-/**
- * Returns the last slot that a new leader must decide. An earlier leader may hold proposals above
- * the reported slots, but at most one window above them, because every chosen slot is reported.
- */
-export function lastSlotToRecover(context: Context): Slot {
-  const last = lastReportedSlot(context);
-  // No session exists before the first slot, so there is no expiry to overwrite.
-  return last === NO_SLOT ? last : ((last + (context.options.fenceSlots ?? 0)) as Slot);
 }
 
 /** Discards reported entries that are now decided. */

@@ -19,7 +19,7 @@ import {
   addChunk,
   completePromises,
   dropReports,
-  lastSlotToRecover,
+  lastReportedSlot,
   reportedAt,
 } from './promises.ts';
 import { planAdmission } from './reconfiguration.ts';
@@ -55,8 +55,9 @@ function startLeading(context: Context): void {
   state.leaderBallot = state.candidacy!.ballot;
   state.leadership = {
     nextSlot: (state.decidedUpTo + 1) as Slot,
-    recoverUpTo: lastSlotToRecover(context),
+    recoverUpTo: lastReportedSlot(context),
     barrier: NO_SLOT,
+    waitingConfiguration: undefined,
     inFlight: new Map(),
     lastContactMs: new Map(state.configuration.members.map(({ id }) => [id, state.nowMs])),
     round: 0,
@@ -84,6 +85,7 @@ export function advanceProposals(context: Context): void {
     leadership.nextSlot = (state.decidedUpTo + 1) as Slot;
   }
   proposeRecovered(context, leadership);
+  proposeWaitingConfiguration(context, leadership);
   confirmReached(context, leadership);
 }
 
@@ -121,8 +123,24 @@ export function propose(context: Context, value: Value): boolean {
     valueBytes(value) <= context.options.messageBytesMax,
     'a proposed value is larger than a message',
   );
-  proposeNext(context, leadership, value);
+  if (value.kind === 'configuration') {
+    leadership.barrier = leadership.nextSlot;
+    leadership.waitingConfiguration = value;
+    proposeWaitingConfiguration(context, leadership);
+  } else proposeNext(context, leadership, value);
   return true;
+}
+
+/**
+ * A configuration is sent only into the first undecided slot, so that the next leader either
+ * recovers it or overwrites it with its first entry. Further ahead it could stay unnoticed, and be
+ * recovered after a later configuration.
+ */
+function proposeWaitingConfiguration(context: Context, leadership: Leadership): void {
+  const { waitingConfiguration, barrier } = leadership;
+  if (waitingConfiguration === undefined || barrier > context.state.decidedUpTo + 1) return;
+  leadership.waitingConfiguration = undefined;
+  proposeNext(context, leadership, waitingConfiguration);
 }
 
 function proposeNext(context: Context, leadership: Leadership, value: Value): void {

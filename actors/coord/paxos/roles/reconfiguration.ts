@@ -16,7 +16,7 @@ import type { AdmissionRequest } from '../model/messages.ts';
 import { acknowledgeAccept, durableToken, record, send, sendCommitIndex } from '../model/outbox.ts';
 import { isMajority, isMember, votesIn } from '../model/quorum.ts';
 import type { Context } from '../model/state.ts';
-import { completePromises, lastReportedSlot, lastSlotToRecover } from './promises.ts';
+import { completePromises, lastReportedSlot } from './promises.ts';
 import { electSoon, mayCampaign, stepDown } from './role.ts';
 
 export function onConfigurationDecided(
@@ -52,7 +52,7 @@ function updateRole(context: Context): void {
   if (lastReportedSlot(context) === state.decidedUpTo) return;
   state.leadership.recoverUpTo = Math.max(
     state.leadership.recoverUpTo,
-    lastSlotToRecover(context),
+    lastReportedSlot(context),
   ) as Slot;
 }
 

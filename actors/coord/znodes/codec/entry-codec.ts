@@ -1,10 +1,12 @@
 /**
- * Encoding of an entry, the value of a slot: format (1 byte), wall time in milliseconds, number of
- * operations, then each operation (operation-codec.ts) prefixed with its length.
+ * Encoding of an entry, the value of a slot: format (1 byte), the ballot that first proposed it, wall
+ * time in milliseconds, number of operations, then each operation (operation-codec.ts) prefixed with
+ * its length. The previous format has no ballot, which NO_BALLOT stands for.
  */
 
 import { assert, MesozooError } from '#protocol/core/errors.ts';
-import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
+import { assertFormat, formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import { type Ballot, NO_BALLOT } from '#protocol/core/ids.ts';
 import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
 import { encodeFrames, type OperationFrames } from './operation-frames.ts';
 
@@ -14,16 +16,28 @@ const WALL_MS_MAX = 2 ** 48;
 const entryWriter = new ByteWriter(64 * 1024);
 
 /** `wallMs` is truncated to whole milliseconds. */
-export function encodeEntry(wallMs: number, operations: readonly Uint8Array[]): Uint8Array {
-  return encodeFramedEntry(wallMs, [encodeFrames(operations)]);
+export function encodeEntry(
+  wallMs: number,
+  operations: readonly Uint8Array[],
+  ballot = NO_BALLOT,
+): Uint8Array {
+  return encodeFramedEntry(wallMs, [encodeFrames(operations)], ballot);
 }
 
 /** Like `encodeEntry`, for operations that already have their length prefixes. */
-export function encodeFramedEntry(wallMs: number, frames: readonly OperationFrames[]): Uint8Array {
+export function encodeFramedEntry(
+  wallMs: number,
+  frames: readonly OperationFrames[],
+  ballot = NO_BALLOT,
+): Uint8Array {
   const whole = Math.floor(wallMs);
   assert(whole >= 0 && whole < WALL_MS_MAX, 'wall time is out of range');
   entryWriter.clear();
-  entryWriter.u8(formatVersions.logEntry);
+  if (ballot === NO_BALLOT) entryWriter.u8(previousFormatVersions.logEntry);
+  else {
+    entryWriter.u8(formatVersions.logEntry);
+    entryWriter.varuint(ballot);
+  }
   entryWriter.varuint(whole);
   entryWriter.varuint(frames.reduce((sum, { count }) => sum + count, 0));
   entryWriter.reserve(frames.reduce((sum, { bytes }) => sum + bytes.length, 0));
@@ -33,24 +47,31 @@ export function encodeFramedEntry(wallMs: number, frames: readonly OperationFram
 
 /** Throws MesozooError BAD_REQUEST. The operations are views of `bytes`. */
 export function decodeEntry(bytes: Uint8Array): {
+  readonly ballot: Ballot;
   readonly wallMs: number;
   readonly operations: readonly Uint8Array[];
 } {
   const reader = new ByteReader(bytes);
-  const { wallMs, count } = readEntryHead(reader);
+  const { ballot, wallMs, count } = readEntryHead(reader);
   const operations: Uint8Array[] = [];
   for (let index = 0; index < count; index++) operations.push(reader.block());
   reader.finish();
-  return { wallMs, operations };
+  return { ballot, wallMs, operations };
 }
 
-export function readEntryHead(reader: ByteReader): { wallMs: number; count: number } {
-  assertFormat('logEntry', reader.u8(), 'an entry of the replicated log');
+export function readEntryHead(reader: ByteReader): {
+  ballot: Ballot;
+  wallMs: number;
+  count: number;
+} {
+  const format = reader.u8();
+  assertFormat('logEntry', format, 'an entry of the replicated log');
+  const ballot = format === formatVersions.logEntry ? (reader.varuint() as Ballot) : NO_BALLOT;
   const wallMs = reader.varuint();
   if (wallMs >= WALL_MS_MAX) throw decodeError('the time is too large');
   const count = reader.varuint();
   if (count > reader.remaining) throw decodeError('unexpected end of data');
-  return { wallMs, count };
+  return { ballot, wallMs, count };
 }
 
 /**

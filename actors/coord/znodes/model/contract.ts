@@ -5,7 +5,14 @@
  * `apply` is deterministic, including its failures. The time comes from the entry, so members at
  * the same slot have equal trees. Reads are local.
  */
-import type { MemberId, SessionId, SessionIncarnation, Slot, Zxid } from '#protocol/core/ids.ts';
+import type {
+  Ballot,
+  MemberId,
+  SessionId,
+  SessionIncarnation,
+  Slot,
+  Zxid,
+} from '#protocol/core/ids.ts';
 import type {
   AclEntry,
   Configuration,
@@ -86,6 +93,8 @@ export interface ZnodeState {
   readonly zxid: Zxid;
   /** The last slot that is applied completely. */
   readonly slot: Slot;
+  /** The greatest ballot of the applied entries; NO_BALLOT before the cluster version 1.2. */
+  readonly ballot: Ballot;
   /** False while `applyInSteps` is unfinished. A snapshot or digest then belongs to no slot. */
   readonly isBetweenSlots: boolean;
   /** The configuration after `slot`. */

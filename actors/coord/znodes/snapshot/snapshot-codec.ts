@@ -4,14 +4,16 @@
  */
 
 import { assert } from '#protocol/core/errors.ts';
-import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
-import type {
-  DiskId,
-  MemberId,
-  SessionId,
-  SessionIncarnation,
-  Slot,
-  Zxid,
+import { assertFormat, formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import {
+  type Ballot,
+  type DiskId,
+  type MemberId,
+  NO_BALLOT,
+  type SessionId,
+  type SessionIncarnation,
+  type Slot,
+  type Zxid,
 } from '#protocol/core/ids.ts';
 import { validateAcl } from '#protocol/znodes/acl.ts';
 import type { Configuration, QuorumMember } from '#protocol/znodes/operations.ts';
@@ -32,6 +34,7 @@ const kinds = { head: 1, session: 2, node: 3, end: 4 } as const;
 export interface SnapshotHead {
   readonly slot: Slot;
   readonly zxid: Zxid;
+  readonly ballot: Ballot;
   readonly configuration: Configuration;
 }
 export interface SessionImage extends SessionRecord {
@@ -51,10 +54,17 @@ export type SnapshotRecord =
 
 const body = new ByteWriter(64 * 1024);
 
-export function writeHead(target: ByteWriter, { slot, zxid, configuration }: SnapshotHead): void {
+export function writeHead(
+  target: ByteWriter,
+  { slot, zxid, ballot, configuration }: SnapshotHead,
+): void {
   const { members, observers = [] } = configuration;
   begin(kinds.head);
-  body.u8(formatVersions.znodeTree);
+  if (ballot === NO_BALLOT) body.u8(previousFormatVersions.znodeTree);
+  else {
+    body.u8(formatVersions.znodeTree);
+    body.varuint(ballot);
+  }
   body.varuint(slot);
   body.varuint(zxid);
   body.varuint(members.length);
@@ -185,7 +195,9 @@ function readBody(reader: ByteReader, kind: number): SnapshotRecord {
 }
 
 function readHead(reader: ByteReader): SnapshotHead {
-  assertFormat('znodeTree', reader.u8(), "the snapshot's znode tree");
+  const format = reader.u8();
+  assertFormat('znodeTree', format, "the snapshot's znode tree");
+  const ballot = format === formatVersions.znodeTree ? (reader.varuint() as Ballot) : NO_BALLOT;
   const slot = reader.varuint() as Slot;
   const zxid = reader.varuint() as Zxid;
   const members = readList(reader, () => {
@@ -197,7 +209,12 @@ function readHead(reader: ByteReader): SnapshotHead {
     id: reader.varuint() as MemberId,
     ...readAddress(reader),
   }));
-  return { slot, zxid, configuration: { members, ...(observers.length > 0 && { observers }) } };
+  return {
+    slot,
+    zxid,
+    ballot,
+    configuration: { members, ...(observers.length > 0 && { observers }) },
+  };
 }
 
 function readAddress(reader: ByteReader): Pick<QuorumMember, 'address'> {
