@@ -115,18 +115,29 @@ export type WriteOperation =
   /** Atomic, with a single zxid. */
   | { readonly kind: 'multi'; readonly operations: readonly ZnodeOperation[] };
 
+export interface NewSession {
+  readonly password: Uint8Array;
+  readonly timeoutMs: number;
+  readonly owner: MemberId;
+  readonly clientNumbered: boolean;
+}
+
+/**
+ * Opens the session `id`, as a numbered write in the member session of its owner. A late copy is
+ * then a duplicate, and cannot open a session again that has ended.
+ */
+export interface SessionCreation extends NewSession {
+  readonly kind: 'createSession';
+  readonly id: SessionId;
+}
+
 /**
  * Operations on sessions. If the owner numbers a session's writes, the numbers restart at 1 with
  * each incarnation. If the client does (`clientNumbered`), they continue across incarnations.
  */
 export type SessionOperation =
-  | {
-      readonly kind: 'openSession';
-      readonly password: Uint8Array;
-      readonly timeoutMs: number;
-      readonly owner: MemberId;
-      readonly clientNumbered: boolean;
-    }
+  /** Replaced by `SessionCreation` once entries carry ballots. */
+  | ({ readonly kind: 'openSession' } & NewSession)
   /**
    * Attaches the session to a new (or the same) owner and increments its incarnation. A wrong
    * password fails with SESSION_EXPIRED.
@@ -170,7 +181,7 @@ export interface Operation {
    */
   readonly tag: number;
   readonly identities: readonly Identity[];
-  readonly body: WriteOperation | WritePart | SessionOperation;
+  readonly body: WriteOperation | WritePart | SessionCreation | SessionOperation;
 }
 
 export type OperationResult =

@@ -3,6 +3,7 @@ import type { MemberId, SessionId } from '#protocol/core/ids.ts';
 import type { Identity, Operation, WriteOperation } from '#protocol/znodes/operations.ts';
 import type { ReconfigArguments, ReconfigDone } from '../membership/membership.ts';
 import type { OperationDone } from '../replication/forwarding.ts';
+import type { SessionStart } from '../sessions/member-session.ts';
 import type { WorkScheduler } from '../timing/work-scheduler.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 
@@ -25,6 +26,8 @@ export interface Quorum {
    * Submits a write that has no session, using the coord's own session. May also throw UNAVAILABLE.
    */
   submitForMember(body: WriteOperation, identities: readonly Identity[], done: OperationDone): void;
+  /** Opens a new session, or attaches one to this coord. Throws TOO_MANY_REQUESTS. */
+  startSession(session: SessionId, body: SessionStart, done: OperationDone): void;
   /**
    * Read index: calls `done` once the local state includes everything committed before this call.
    * Never calls it while there is no majority.

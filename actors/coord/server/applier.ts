@@ -68,7 +68,7 @@ export class Applier implements ApplyListener {
     components.scheduler.isWriting = false;
     this.decided = this.decided.filter(({ slot }) => slot > state.slot);
     for (const api of components.clientApis) api.handleSnapshotInstalled();
-    components.memberSession.check(state);
+    components.memberSession.check();
     // The snapshot may already contain operations in flight. Resend them all: the state machine
     // detects duplicates.
     const { streamBallot } = this.deps.leaderTracker;
@@ -169,7 +169,7 @@ export class Applier implements ApplyListener {
   }
 
   onApplied(applied: Applied): void {
-    const { session, result, ended } = applied;
+    const { session, result, created, ended } = applied;
     const { scheduler } = this.components;
     this.outcomes?.push(applied);
     // The reads that have waited for this operation go before the next one.
@@ -183,7 +183,10 @@ export class Applier implements ApplyListener {
       this.components.reports.onSessionEnded(ended.session);
     }
     if (result.kind === 'session' && !applied.repeat && leases !== undefined)
-      this.components.expiry.onSessionStarted(session, this.deps.ports.clock.monotonicMs());
+      this.components.expiry.onSessionStarted(
+        created ?? session,
+        this.deps.ports.clock.monotonicMs(),
+      );
     if (result.kind === 'error' && result.error.code === 'SEQUENCE_GAP') {
       // An earlier write of the session was lost in a leader change. Both are resent in order.
       if (this.components.outbox.hasEarlier(applied.tag)) return;

@@ -139,7 +139,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
         timing.housekeepingMs,
       ),
   });
-  const memberSession = new MemberSession(member, submit, logger);
+  const memberSession = new MemberSession(member, submit, tree, logger);
   const membership = new MembershipManager({
     member,
     disk: data.identity.disk,
@@ -195,6 +195,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
       quiescence.unquiesce();
       return outbox.submitInParts(write, done, assertLargeRequestsEnabled);
     },
+    startSession: (session, body, done) => memberSession.startSession(session, body, done),
     submitForMember: (body, identities, done) => memberSession.write(body, identities, done),
     readIndex: (done) => {
       quiescence.unquiesce();

@@ -89,7 +89,8 @@ test.each([
   expect(hasSession(cluster.leader()!, session)).toBe(true);
 });
 
-test('a duplicate of its opening does not renew a session whose expiry is in flight', () => {
+/** Opens a session at a follower. `resend` repeats that in a new stream, as after a snapshot. */
+function openRepeatably() {
   const cluster = new Cluster().ready();
   const [client, leader, owner] = [cluster.client(), cluster.leader()!, cluster.follower()];
   let forward: Forward | undefined;
@@ -100,12 +101,27 @@ test('a duplicate of its opening does not renew a session whose expiry is in fli
   });
   cluster.run(20);
   const session = openSessionAt(client, owner, { timeoutMs: TIMEOUT_MS });
+  const resent = { ...forward!, stream: 'another', after: 0, runs: [1, 1] };
+  const resend = () => client.send(subjects.quorumMember(leader.id), encodePeerMessage(resent));
+  return { cluster, client, leader, session, resend };
+}
+
+test('a duplicate of its opening does not open a session that has ended', () => {
+  const { cluster, leader, session, resend } = openRepeatably();
+  cluster.until('the expiry', () => !hasSession(leader, session));
+  const lastSlot = readLastSlot(leader);
+  resend();
+  cluster.run(200);
+  expect(readLastSlot(leader)).toBeGreaterThan(lastSlot);
+  expect(hasSession(leader, session)).toBe(false);
+});
+
+test('a duplicate of its opening does not renew a session whose expiry is in flight', () => {
+  const { cluster, client, leader, session, resend } = openRepeatably();
   cluster.run(500);
   for (const { disk } of cluster.members) disk.settings = { ...GOOD_DISK, syncUs: [3e6, 3e6 + 1] };
-  // The owner resends its operations in a new stream, as after a snapshot. The duplicate is applied
-  // after the expiry was proposed, and 3 s before the expiry is applied.
-  const resent = { ...forward!, stream: 'another', after: 0, runs: [1, 1] };
-  client.send(subjects.quorumMember(leader.id), encodePeerMessage(resent));
+  // The duplicate is applied after the expiry was proposed, and 3 s before the expiry is applied.
+  resend();
   cluster.run(3300);
 
   const lease = new LeaseObserver(cluster, client, session);
@@ -129,7 +145,6 @@ test('a report that arrives during recovery does not confirm a session that reco
   first.process.crash('process');
   cluster.until('a second leader', () => cluster.leader() !== undefined);
   const second = cluster.leader()!;
-  // After its first tick, the new leader tracks the session.
   cluster.run(30);
   expect(hasSession(second, session)).toBe(true);
 

@@ -1,13 +1,21 @@
 /**
- * A member's own session, used for writes of clients that have no session. Each restart opens a new
- * incarnation, which fences the operations of the previous process.
+ * A member's own session, used to open clients' sessions and for writes of clients that have none.
+ * Each restart opens a new incarnation, which fences the operations of the previous process.
  */
 import { assert, MesozooError } from '#protocol/core/errors.ts';
-import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
+import {
+  type MemberId,
+  NO_BALLOT,
+  type SessionId,
+  type SessionIncarnation,
+} from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type {
   Identity,
   Operation,
   OperationResult,
+  SessionCreation,
+  SessionOperation,
   WriteOperation,
 } from '#protocol/znodes/operations.ts';
 import type { Logger } from '../../ports/actor.ts';
@@ -19,21 +27,30 @@ function memberSessionId(member: MemberId): SessionId {
   return member.toString(16).padStart(16, '0') as SessionId;
 }
 
+const NOT_OPEN = 'this member has not reached the quorum yet; retry later';
+/** The fields of an operation that begins an incarnation. */
+const UNNUMBERED = { incarnation: 0 as SessionIncarnation, number: 0, identities: [] } as const;
+
+export type SessionStart = Extract<SessionOperation, { kind: 'openSession' | 'attachSession' }>;
 export type Submit = (operation: Omit<Operation, 'tag'>, done: OperationDone) => void;
 
 export class MemberSession {
   readonly id: SessionId;
   private readonly member: MemberId;
   private readonly submit: Submit;
+  private readonly tree: () => ZnodeState;
   private readonly log: Logger;
   private incarnation: SessionIncarnation | undefined;
   private number = 0;
   private isOpening = false;
+  /** Clients' sessions that can be opened once this one is. */
+  private readonly waiting: { id: SessionId; body: SessionStart; done: OperationDone }[] = [];
 
-  constructor(member: MemberId, submit: Submit, log: Logger) {
+  constructor(member: MemberId, submit: Submit, tree: () => ZnodeState, log: Logger) {
     this.id = memberSessionId(member);
     this.member = member;
     this.submit = submit;
+    this.tree = tree;
     this.log = log;
   }
 
@@ -46,28 +63,50 @@ export class MemberSession {
     if (this.isOpen || this.isOpening) return;
     this.isOpening = true;
     const body = { kind: 'memberSession', owner: this.member } as const;
-    const operation = { incarnation: 0 as SessionIncarnation, number: 0, identities: [], body };
-    this.submit({ session: this.id, ...operation }, (result) => {
+    this.submit({ session: this.id, ...UNNUMBERED, body }, (result) => {
       this.isOpening = false;
       if (result.kind === 'session') {
         this.incarnation = result.incarnation;
         this.number = result.number;
         this.log.info('member session opened', { incarnation: result.incarnation });
+        this.startWaiting();
       } else {
         this.log.warn('member session refused', { result });
       }
     });
   }
 
-  /** Throws UNAVAILABLE while the session is not open, and whatever `submit` throws. */
-  write(body: WriteOperation, identities: readonly Identity[], done: OperationDone): void {
-    const { incarnation } = this;
-    if (incarnation === undefined) {
-      throw new MesozooError(
-        'UNAVAILABLE',
-        'this member has not reached the quorum yet; retry later',
-      );
+  /** Opens or attaches a client's session. Throws TOO_MANY_REQUESTS. */
+  startSession(id: SessionId, body: SessionStart, done: OperationDone): void {
+    const isNew = body.kind === 'openSession';
+    if (isNew && !this.isOpen) {
+      if (this.waiting.length >= limits.operationsWaiting)
+        throw new MesozooError('TOO_MANY_REQUESTS', NOT_OPEN);
+      this.waiting.push({ id, body, done });
+    } else if (isNew && this.tree().ballot !== NO_BALLOT)
+      this.write({ ...body, kind: 'createSession', id }, [], done);
+    else this.submit({ session: id, ...UNNUMBERED, body }, done);
+  }
+
+  private startWaiting(): void {
+    for (const { id, body, done } of this.waiting.splice(0)) {
+      try {
+        this.startSession(id, body, done);
+      } catch (error) {
+        if (!(error instanceof MesozooError)) throw error;
+        done({ kind: 'error', error: error.toBody() }, this.tree().zxid);
+      }
     }
+  }
+
+  /** Throws UNAVAILABLE while the session is not open, and whatever `submit` throws. */
+  write(
+    body: WriteOperation | SessionCreation,
+    identities: readonly Identity[],
+    done: OperationDone,
+  ): void {
+    const { incarnation } = this;
+    if (incarnation === undefined) throw new MesozooError('UNAVAILABLE', NOT_OPEN);
     const number = this.number + 1;
     this.submit({ session: this.id, incarnation, number, identities, body }, (result, zxid) => {
       if (isFenced(result)) this.onFenced(incarnation);
@@ -77,8 +116,8 @@ export class MemberSession {
   }
 
   /** Called after a snapshot was installed, which may not contain this incarnation. */
-  check(state: ZnodeState): void {
-    const view = state.session(this.id);
+  check(): void {
+    const view = this.tree().session(this.id);
     if (this.incarnation !== undefined && view?.incarnation !== this.incarnation) {
       this.onFenced(this.incarnation);
     }

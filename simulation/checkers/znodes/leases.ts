@@ -26,11 +26,11 @@ export class LeaseChecker {
   }
 
   slot({ slot, applied }: AppliedSlot): void {
-    for (const { session, result, repeat, ended } of applied) {
-      if (result.kind === 'session' && !repeat && this.ended.has(session))
+    for (const { session, result, repeat, created = session, ended } of applied) {
+      if (result.kind === 'session' && !repeat && this.ended.has(created))
         this.world.violations.report(
           'session-stays-ended',
-          `slot ${slot} opened session ${session} again after its end`,
+          `slot ${slot} opened session ${created} again after its end`,
         );
       if (ended === undefined || ended.reason === 'moved') continue;
       this.ended.add(ended.session);

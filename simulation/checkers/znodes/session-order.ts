@@ -33,12 +33,9 @@ export class SessionOrderChecker {
   }
 
   private operation(slot: number, one: Applied): void {
-    const { session, number, result, repeat } = one;
-    if (result.kind === 'session') {
-      if (!repeat)
-        this.sessions.set(session, { incarnation: result.incarnation, number: result.number });
-      return;
-    }
+    const { session, number, result, repeat, created = session } = one;
+    if (result.kind === 'session' && !repeat)
+      this.sessions.set(created, { incarnation: result.incarnation, number: result.number });
     if (number === 0 || repeat) return;
     if (result.kind === 'error' && notConsumed.has(result.error.code)) return;
     const progress = this.sessions.get(session);

@@ -4,7 +4,7 @@ import type { Ports } from '#actors/ports/actor.ts';
 import { isRetired, type SecretSource } from '#protocol/auth/keyring.ts';
 import type { PayloadFormat } from '#protocol/core/codec.ts';
 import { assert, type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
-import type { SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
+import type { SessionId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { isInbox } from '#protocol/nats/subjects.ts';
 import type { OperationResult } from '#protocol/znodes/operations.ts';
@@ -16,7 +16,6 @@ import type { PendingRequest } from './pending-request.ts';
 import type { SessionTable } from './session-table.ts';
 import { parseOwnerPing, parseSessionRequest, type SessionBody } from './validation.ts';
 
-const NO_INCARNATION = 0 as SessionIncarnation;
 const SESSION_ID_BYTES = 8;
 const PASSWORD_BYTES = 16;
 const TOKEN_BYTES = 16;
@@ -71,16 +70,10 @@ export class SessionRequestHandler {
       timeoutMs: clampTimeout(body.timeoutMs),
       owner: this.quorum.member,
     };
-    const operation = {
-      session: id,
-      incarnation: NO_INCARNATION,
-      number: 0,
-      identities: ANONYMOUS,
-      body: attaching
-        ? ({ kind: 'attachSession', ...common } as const)
-        : ({ kind: 'openSession', ...common, clientNumbered: body.numbered } as const),
-    };
-    this.quorum.submit(operation, (result) => {
+    const start = attaching
+      ? ({ kind: 'attachSession', ...common } as const)
+      : ({ kind: 'openSession', ...common, clientNumbered: body.numbered } as const);
+    this.quorum.startSession(id, start, (result) => {
       if (result.kind === 'error') {
         request.failWith(result.error);
         return;
@@ -196,7 +189,7 @@ export class SessionRequestHandler {
       timeoutMs,
       owner: this.quorum.member,
     } as const;
-    this.quorum.submit({ ...operation, incarnation: NO_INCARNATION, body }, (attached) => {
+    this.quorum.startSession(id, body, (attached) => {
       if (attached.kind === 'error') {
         request.failWith(attached.error);
         return;

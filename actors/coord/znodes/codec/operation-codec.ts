@@ -9,16 +9,18 @@ import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids
 import {
   type AclEntry,
   type Identity,
+  type NewSession,
   type Operation,
   permissions,
   type WriteOperation,
   type ZnodeOperation,
 } from '#protocol/znodes/operations.ts';
-import { EMPTY_VIEW, NO_INTERNING, type StringInterner } from '../../codec/byte-view.ts';
+import { NO_INTERNING, type StringInterner } from '../../codec/byte-view.ts';
 import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
 import { openAcl } from '../model/acl.ts';
 import { costsUs, type Steps } from '../model/steps.ts';
 import { readAcl, writeAcl } from './acl-codec.ts';
+import { readIdentities, writeIdentities } from './identity-codec.ts';
 
 const kindCodes = {
   create: 1,
@@ -33,6 +35,7 @@ const kindCodes = {
   memberSession: 10,
   removeStale: 11,
   part: 16,
+  createSession: 17,
 } as const satisfies Record<Operation['body']['kind'], number>;
 
 const EPHEMERAL = 1;
@@ -61,10 +64,7 @@ type Create = Extract<ZnodeOperation, { kind: 'create' }>;
  */
 export type MutableCreate = { -readonly [Field in keyof Create]: Create[Field] };
 
-const NO_IDENTITIES: readonly Identity[] = Object.freeze([]);
-
 const writer = new ByteWriter();
-const blockWriter = new ByteWriter();
 
 export function encodeOperation(operation: Operation): Uint8Array {
   return encodeTagged(operation, operation.tag);
@@ -79,7 +79,7 @@ export function encodeTagged(operation: Omit<Operation, 'tag'>, tag: number): Ui
   writeCount(operation.incarnation, 'incarnation');
   writeCount(operation.number, 'number');
   writer.u32(tag);
-  writeIdentities(operation.identities);
+  writeIdentities(writer, operation.identities);
   writeBody(body);
   return writer.take();
 }
@@ -104,7 +104,9 @@ function writeBody(body: Operation['body']): void {
       writer.block(body.bytes);
       writer.u8(body.isLast ? 1 : 0);
       return;
+    case 'createSession':
     case 'openSession':
+      if (body.kind === 'createSession') writer.hex8(body.id);
       writer.block(body.password);
       writeCount(body.timeoutMs, 'timeoutMs');
       writeCount(body.owner, 'owner');
@@ -180,28 +182,6 @@ function writeVersion(version: number): void {
   writer.varint(version);
 }
 
-/** Caches the encoding of the last identities written. A client's identity list is immutable. */
-let writtenIdentities: readonly Identity[] = NO_IDENTITIES;
-let writtenBytes: Uint8Array = new Uint8Array();
-
-function writeIdentities(identities: readonly Identity[]): void {
-  if (identities.length === 0) {
-    writer.u8(0);
-    return;
-  }
-  if (identities !== writtenIdentities) {
-    blockWriter.clear();
-    blockWriter.varuint(identities.length);
-    for (const identity of identities) {
-      blockWriter.string(identity.scheme);
-      blockWriter.string(identity.id);
-    }
-    writtenIdentities = identities;
-    writtenBytes = blockWriter.copy();
-  }
-  writer.block(writtenBytes);
-}
-
 function isOpen(acl: readonly AclEntry[]): boolean {
   const [only] = acl;
   return (
@@ -262,14 +242,10 @@ function readBody(reader: ByteReader, kind: number, paths: StringInterner): Oper
       return readMulti(reader, paths);
     case kindCodes.part:
       return { kind: 'part', bytes: reader.block(), isLast: reader.flag() };
+    case kindCodes.createSession:
+      return { kind: 'createSession', id: reader.hex8() as SessionId, ...readNewSession(reader) };
     case kindCodes.openSession:
-      return {
-        kind: 'openSession',
-        password: reader.block(),
-        timeoutMs: reader.varuint(),
-        owner: reader.varuint() as MemberId,
-        clientNumbered: reader.flag(),
-      };
+      return { kind: 'openSession', ...readNewSession(reader) };
     case kindCodes.attachSession:
       return {
         kind: 'attachSession',
@@ -284,6 +260,15 @@ function readBody(reader: ByteReader, kind: number, paths: StringInterner): Oper
     default:
       return readZnodeOperation(reader, kind, paths);
   }
+}
+
+function readNewSession(reader: ByteReader): NewSession {
+  return {
+    password: reader.block(),
+    timeoutMs: reader.varuint(),
+    owner: reader.varuint() as MemberId,
+    clientNumbered: reader.flag(),
+  };
 }
 
 function readMulti(reader: ByteReader, paths: StringInterner): WriteOperation {
@@ -365,28 +350,4 @@ function readVersion(reader: ByteReader): number {
   const version = reader.varint();
   if ((version | 0) !== version) throw decodeError('a version is too large');
   return version;
-}
-
-/**
- * Caches the last identities read, with their encoding: a client's requests all carry the same
- * ones.
- */
-let lastBytes = EMPTY_VIEW;
-let lastIdentities: readonly Identity[] = NO_IDENTITIES;
-
-function readIdentities(reader: ByteReader): readonly Identity[] {
-  const start = reader.position;
-  if (lastBytes.length > 0 && reader.skipEqual(lastBytes)) return lastIdentities;
-  const block = reader.block();
-  if (block.length === 0) return NO_IDENTITIES;
-  const inner = new ByteReader(block);
-  const count = inner.varuint();
-  if (count === 0 || count * 2 > inner.remaining) throw decodeError('unexpected end of data');
-  const identities: Identity[] = [];
-  for (let index = 0; index < count; index++)
-    identities.push({ scheme: inner.string(), id: inner.string() });
-  inner.finish();
-  lastBytes = reader.copySince(start);
-  lastIdentities = Object.freeze(identities);
-  return identities;
 }

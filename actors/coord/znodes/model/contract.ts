@@ -41,6 +41,8 @@ export interface Applied {
   readonly repeat: boolean;
   /** In order of occurrence. Watchers must receive them before the reply. */
   readonly events: readonly TreeEvent[];
+  /** The session that this write of a member session has opened. `result` describes that one. */
+  readonly created?: SessionId;
   /** Set if this operation ended the session or moved it to another member. */
   readonly ended?: {
     readonly session: SessionId;

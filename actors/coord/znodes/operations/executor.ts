@@ -5,6 +5,7 @@ import type { SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts'
 import type {
   Operation,
   OperationResult,
+  SessionCreation,
   SessionOperation,
   TreeEvent,
   WriteOperation,
@@ -20,7 +21,7 @@ import type { Tree } from '../store/tree.ts';
 import { type Context, NO_EVENTS } from './context.ts';
 import { writeMulti } from './multi.ts';
 import { writePart } from './parts.ts';
-import { changeSession, closeSession } from './session-operations.ts';
+import { changeSession, closeSession, openSession } from './session-operations.ts';
 import { writeZnode } from './writes.ts';
 
 export class OperationExecutor {
@@ -75,7 +76,7 @@ export class OperationExecutor {
   /** Executes the write only if its number is the session's next one. */
   private applyWrite(
     operation: Operation,
-    body: WriteOperation | WritePart,
+    body: WriteOperation | WritePart | SessionCreation,
     zxid: Zxid,
     wallMs: number,
     listener: ApplyListener,
@@ -100,6 +101,7 @@ export class OperationExecutor {
       events: NO_EVENTS,
       unfinished: undefined,
     };
+    if (body.kind === 'createSession') return this.createSession(operation, context, body);
     if (body.kind === 'part')
       return this.finishWrite(operation, context, writePart(context, this.sessionStore, body));
     if (body.kind === 'multi')
@@ -107,6 +109,12 @@ export class OperationExecutor {
     const result = writeZnode(context, body);
     if (context.unfinished === undefined) return this.recordWrite(operation, context, result);
     return this.finishWrite(operation, context, returnAfter(context.unfinished, result));
+  }
+
+  private createSession(operation: Operation, context: Context, body: SessionCreation): Applied {
+    const { result } = openSession(this.sessionStore, { ...operation, session: body.id }, body);
+    const outcome = this.recordWrite(operation, context, result);
+    return result.kind === 'session' ? { ...outcome, created: body.id } : outcome;
   }
 
   private *finishWrite(

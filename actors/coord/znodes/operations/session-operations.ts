@@ -1,7 +1,12 @@
 /** Session operations: open, attach to a member, and close (by the client or on expiry). */
 import type { SessionIncarnation } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { Operation, OperationResult, SessionOperation } from '#protocol/znodes/operations.ts';
+import type {
+  NewSession,
+  Operation,
+  OperationResult,
+  SessionOperation,
+} from '#protocol/znodes/operations.ts';
 import { failure } from '../codec/result-codec.ts';
 import type { Applied } from '../model/contract.ts';
 import { costsUs, forEachInSteps, type Steps } from '../model/steps.ts';
@@ -34,7 +39,7 @@ export function changeSession(
 ): SessionOutcome {
   switch (body.kind) {
     case 'openSession':
-      return open(context.sessions, operation, body);
+      return openSession(context.sessions, operation, body);
     case 'attachSession':
       return attach(context.sessions, operation, body);
     case 'memberSession':
@@ -44,10 +49,10 @@ export function changeSession(
   }
 }
 
-function open(
+export function openSession(
   sessions: SessionStore,
-  { session: id, tag }: Operation,
-  body: Extract<SessionOperation, { kind: 'openSession' }>,
+  { session: id, tag }: Pick<Operation, 'session' | 'tag'>,
+  body: NewSession,
 ): SessionOutcome {
   const { password, timeoutMs, owner, clientNumbered } = body;
   if (password.length !== PASSWORD_BYTES) return reject('a session password has 16 bytes');

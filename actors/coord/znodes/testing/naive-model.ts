@@ -134,6 +134,7 @@ export class NaiveModel {
         this.sessions.delete(operation.session);
         return 'closed';
       }
+      case 'createSession':
       case 'memberSession':
       case 'part':
         throw new Error(`the model has no operation ${body.kind}`);

@@ -4,11 +4,11 @@
  * is local to the coord and ends when the quorum is back.
  */
 
+import type { SessionStart } from '#actors/coord/sessions/member-session.ts';
 import type { Logger, Random } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
-import type { OperationResult, SessionOperation } from '#protocol/znodes/operations.ts';
-import { ANONYMOUS } from '../../identities.ts';
+import type { OperationResult } from '#protocol/znodes/operations.ts';
 import type { Quorum } from '../../quorum.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { JuteReader, JuteWriter } from '../wire/jute.ts';
@@ -125,7 +125,7 @@ export class Handshake {
       return;
     }
     const owner = quorum.member;
-    const body: SessionOperation = isNew
+    const body: SessionStart = isNew
       ? {
           kind: 'openSession',
           password: sessionPassword,
@@ -134,14 +134,7 @@ export class Handshake {
           clientNumbered: false,
         }
       : { kind: 'attachSession', password, timeoutMs, owner: owner };
-    const operation = {
-      session,
-      incarnation: NO_INCARNATION,
-      number: 0,
-      identities: ANONYMOUS,
-      body,
-    };
-    quorum.submit(operation, (result) => {
+    quorum.startSession(session, body, (result) => {
       if (!this.options.isAborted()) this.handleResult(session, sessionPassword, result);
     });
   }
@@ -153,9 +146,14 @@ export class Handshake {
 
   private handleResult(session: SessionId, password: Buffer, result: OperationResult): void {
     const view = this.options.quorum.state().session(session);
-    if (result.kind !== 'session' || view?.incarnation !== result.incarnation) {
+    if (result.kind === 'error' && result.error.code === 'SESSION_EXPIRED') {
       this.writeResponse(0, NO_SESSION, NO_PASSWORD, false);
       this.options.onResponseWritten(false);
+      return;
+    }
+    // The session may be alive, so the client must try again instead of giving it up.
+    if (result.kind !== 'session' || view?.incarnation !== result.incarnation) {
+      this.options.reject(result.kind === 'error' ? result.error.message : 'the session has moved');
       return;
     }
     const { incarnation, number, timeoutMs } = result;

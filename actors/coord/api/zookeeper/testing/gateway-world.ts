@@ -16,6 +16,7 @@ import type { Operation } from '#protocol/znodes/operations.ts';
 import { notifyWatchers } from '../../client-api.ts';
 import type { Quorum } from '../../quorum.ts';
 import { developmentDefaults, type GatewaySettings } from '../config/settings.ts';
+import { NO_INCARNATION } from '../connection/handshake.ts';
 import { Gateway, type GatewayOptions } from '../gateway.ts';
 
 const member = 1 as MemberId;
@@ -187,6 +188,11 @@ export class GatewayWorld {
         this.submit(operation, done);
         return 1;
       },
+      startSession: (session, body, done) =>
+        this.submit(
+          { session, incarnation: NO_INCARNATION, number: 0, identities: [], body },
+          done,
+        ),
       submitForMember: () => {
         throw new TypeError('the gateway writes in sessions only');
       },
