@@ -197,7 +197,9 @@ class Run {
     const expected = this.model.apply(operation, this.driver.wallMs + 1);
     const applied = this.driver.apply(operation);
     expect(formatResult(applied.result)).toBe(expected);
-    expect(applied.events.map((event) => `${event.type} ${event.path}`)).toEqual(this.model.events);
+    expect(applied.events).toMatchObject(
+      this.model.events.map(({ type, path }) => ({ type, path })),
+    );
   }
 
   private operation(next: Exclude<Step, { kind: 'garbage' }>): Operation {
