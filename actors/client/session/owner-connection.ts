@@ -3,7 +3,6 @@
  * the session, pings the owner, and attaches the session to another coord when the owner fails.
  * Only the quorum can declare a session expired, so the client keeps trying until it does.
  */
-import type { SessionState } from '#machines/quorum/session.ts';
 import { readKeyring } from '#protocol/auth/keyring.ts';
 import { pack } from '#protocol/core/codec.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
@@ -12,54 +11,13 @@ import { limits } from '#protocol/core/limits.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { SessionReplies } from '#protocol/znodes/znode-api.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
-import type { Logger, Ports } from '../../ports/actor.ts';
-import type { ClientTiming, CoordClientOptions } from '../contract.ts';
-import type { Outcome, RequestMultiplexer } from '../request-multiplexer.ts';
+import type { ClientTiming } from '../contract.ts';
+import type { Outcome } from '../request-multiplexer.ts';
 import { parseOpenReply, toError, undecodableReply } from './decode.ts';
 import { SessionExtension } from './extension.ts';
+import type { Attachment, OwnerConnectionDeps } from './owner-contract.ts';
 import { backoffMs, isSessionGone, isTransient } from './request-queue.ts';
 import { computeTiming } from './timing.ts';
-
-/** The session's credentials and its current owner. */
-export interface Attachment {
-  readonly session: SessionId;
-  readonly password: string;
-  readonly incarnation: number;
-  /** Subject prefix for requests to the owner. Undefined while the session is not attached. */
-  readonly ownerSubject: string | undefined;
-  readonly member: MemberId;
-}
-
-export interface OwnerConnectionDeps {
-  readonly ports: Ports;
-  readonly options: CoordClientOptions;
-  readonly subjects: Subjects;
-  readonly log: Logger;
-  /** Undefined while the session is closed. */
-  readonly requests: () => RequestMultiplexer | undefined;
-  /** The subject to which the owner publishes the session's events. */
-  readonly eventsTo: () => string;
-  readonly state: () => SessionState;
-  /** False unless the session is connected, and after the close was sent: the owner then drops the session. */
-  readonly canSuspend: () => boolean;
-  /**
-   * Send time of the oldest request that the current owner has not answered, or now if there is
-   * none.
-   */
-  readonly oldestSentAtMs: () => number;
-  /**
-   * Called on every attach. `lastWriteNumber` is the number of the session's last applied write.
-   */
-  readonly onAttached: (lastWriteNumber: number) => void;
-  /** Called when the owner is lost, before the search for a new one starts. */
-  readonly onLost: () => void;
-  /** Called when the quorum reports that the session has expired. */
-  readonly onExpired: () => void;
-  /** Called when an event that the owner has published did not arrive. */
-  readonly onEventMissed: () => void;
-  /** Called when a ping was sent or answered, which changes `idleUntilMs`. */
-  readonly onPing: () => void;
-}
 
 /**
  * Timers fire slightly early or late. A ping due within this time is sent without setting another
@@ -88,6 +46,9 @@ export class OwnerConnection {
   private unansweredPingAtMs: number | undefined;
   private attachAttempts = 0;
   private attachAtMs = 0;
+  private unansweredAttaches = 0;
+  /** How long the last attach took. It is a write, so other writes may take as long. */
+  private attachDurationMs = 0;
   /** Number of the last event received in this attachment. */
   private eventsSeen = 0;
 
@@ -159,7 +120,10 @@ export class OwnerConnection {
     this.deps.log.info('session suspended', { session: this.attachment.session, reason });
     this.attachment = { ...this.attachment, ownerSubject: undefined };
     this.deps.onLost();
-    this.startAttaching();
+    // If this client's own attach has moved the session, a further one would only move it again.
+    if (reason === 'SESSION_MOVED' && this.unansweredAttaches > 0)
+      this.attachAtMs = this.nowMs() + this.timing.attachRetryMs;
+    else this.startAttaching();
   }
 
   /** Forgets the session after it has ended. */
@@ -215,12 +179,31 @@ export class OwnerConnection {
       const unansweredMs = nowMs - (this.unansweredPingAtMs ?? nowMs);
       // Attaching again adds to the load of a busy quorum, and an extended session can wait.
       const allowanceMs = this.extensionMs / 4;
+      const stuckMs = this.timing.stuckMs + 2 * this.attachDurationMs;
       if (unansweredMs > this.timing.silenceMs + allowanceMs) this.handleOwnerLost('silent');
-      else if (nowMs - this.deps.oldestSentAtMs() > this.timing.stuckMs + allowanceMs + latenessMs)
+      else if (nowMs - this.deps.oldestSentAtMs() > stuckMs + allowanceMs + latenessMs)
         this.handleOwnerLost('stuck');
       else if (this.shouldPing(nowMs)) this.ping();
-    }
+    } else if (nowMs - this.pingSentAtMs >= this.timing.pingIntervalMs / 2) this.pingAnyCoord();
     if (this.isAttaching() && nowMs >= this.attachAtMs) this.tryToAttach();
+  }
+
+  /**
+   * Renews the lease while an attach waits for the disks. A coord confirms only an earlier ping that
+   * it has received itself, so these pings are more frequent than those to an owner.
+   */
+  private pingAnyCoord(): void {
+    const { ports, subjects } = this.deps;
+    if (this.attachment === undefined || !ports.transport.isConnected()) return;
+    const { session: sessionId, password } = this.attachment;
+    const sentAtMs = this.nowMs();
+    this.pingSentAtMs = sentAtMs;
+    const payload = pack({ sessionId, password });
+    this.deps.requests()?.request(subjects.session('ping'), payload, this.timeoutMs, (outcome) => {
+      if (outcome.kind !== 'reply' || sessionId !== this.session) return;
+      const { confirmedAgoMs: agoMs } = outcome.value;
+      if (typeof agoMs === 'number') this.renewLease(sentAtMs - agoMs);
+    });
   }
 
   private isAttaching(): boolean {
@@ -256,6 +239,7 @@ export class OwnerConnection {
         password: attachment.password,
       }),
     };
+    this.unansweredAttaches += 1;
     requests.request(subjects.session('open'), pack(request), limits.requestDeadlineMs, (outcome) =>
       this.receiveOpen(outcome, attachment?.session, sentAtMs),
     );
@@ -274,6 +258,7 @@ export class OwnerConnection {
   }
 
   private receiveOpen(received: Outcome, session: SessionId | undefined, sentAtMs: number): void {
+    this.unansweredAttaches -= 1;
     const opened = received.kind === 'reply' ? parseOpenReply(received.value) : undefined;
     if (opened !== undefined) {
       this.receiveOpened(opened, session, sentAtMs);
@@ -281,7 +266,11 @@ export class OwnerConnection {
     }
     const outcome = received.kind === 'reply' ? undecodableReply() : received;
     if (!this.isAttaching() || session !== this.session) return;
-    if (outcome.kind === 'error' && isSessionGone(outcome.error) && session !== undefined) {
+    if (
+      outcome.kind === 'error' &&
+      outcome.error.code === 'SESSION_EXPIRED' &&
+      session !== undefined
+    ) {
       this.deps.onExpired();
       return;
     }
@@ -327,7 +316,8 @@ export class OwnerConnection {
     this.recordReply();
     this.renewLease(sentAtMs);
     this.pingSentAtMs = this.nowMs();
-    this.pingAtMs = this.pingSentAtMs + this.timing.pingIntervalMs;
+    this.pingAtMs = sentAtMs + this.timing.pingIntervalMs;
+    this.attachDurationMs = this.nowMs() - sentAtMs;
     this.deps.log.info('session attached', {
       session: opened.sessionId,
       member: opened.member,

@@ -119,6 +119,8 @@ export class FakeCoord {
     const name = delivery.subject.split('.').at(-1) ?? '';
     const refusal = this.refuse(name, request, member.id);
     if (refusal !== undefined) this.reply(member, delivery, errorBody(refusal));
+    // The first ping at a real coord confirms nothing either.
+    else if (name === 'ping') this.reply(member, delivery, { zxid: this.zxid });
     else if (name === 'close') this.reply(member, delivery, this.closeSession(request));
     else this.reply(member, delivery, this.openSession(member, request));
   }

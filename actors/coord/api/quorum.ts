@@ -46,8 +46,7 @@ export interface Quorum {
   recordPing(session: SessionId, answer: (isQuiescent: boolean) => void): void;
   /**
    * The time of the session's latest activity that a majority has confirmed
-   * (sessions/session-reporter.ts). Undefined if there has been none since the session was attached
-   * here.
+   * (sessions/session-reporter.ts). Undefined if this coord has reported none.
    */
   confirmedMs(session: SessionId): number | undefined;
   /**

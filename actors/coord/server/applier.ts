@@ -180,7 +180,7 @@ export class Applier implements ApplyListener {
       leases?.onIncarnationEnded(ended.session);
       for (const api of this.components.clientApis) api.handleSessionEnd(ended);
       this.components.expiry.onSessionEnded(ended.session);
-      this.components.reports.onSessionEnded(ended.session);
+      if (ended.reason !== 'moved') this.components.reports.onSessionEnded(ended.session);
     }
     if (result.kind === 'session' && !applied.repeat && leases !== undefined)
       this.components.expiry.onSessionStarted(

@@ -143,7 +143,6 @@ export class SessionReporter {
     }
   }
 
-  /** The session has ended or moved to another member. */
   onSessionEnded(session: SessionId): void {
     this.confirmed.delete(session);
   }

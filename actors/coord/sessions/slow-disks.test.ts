@@ -1,8 +1,11 @@
 /** Sessions and traffic while the disks of all members are slow, as when they share a busy one. */
 import { expect, test } from 'vitest';
+import { leaseRemainingMs } from '#actors/client/session/lease.ts';
+import { SessionClient } from '#actors/client/session/session-client.ts';
+import { makeClientNode } from '#simulation/nodes/node.ts';
 import { GOOD_DISK } from '#simulation/world/disk.ts';
 import { create, exists, sync } from '#tests/zookeeper/wire/requests.ts';
-import { Cluster, subjects } from '../testing/cluster.ts';
+import { CLUSTER, Cluster, subjects } from '../testing/cluster.ts';
 import { ZooKeeperClient } from '../testing/zookeeper-client.ts';
 
 function setSyncTime({ members }: Cluster, seconds: number): void {
@@ -92,4 +95,33 @@ test('a candidate that receives no promise does not keep the others from electin
   const { name } = cluster.member(findCandidate()!.id).process;
   for (const { process } of cluster.members) server.block(process.name, name);
   cluster.until('an election', () => cluster.leader() !== undefined, 3000);
+});
+
+test.each([
+  { seconds: 0.7, timeoutMs: 2000 },
+  { seconds: 1.5, timeoutMs: 4000 },
+  { seconds: 3, timeoutMs: 2000 },
+  { seconds: 3, timeoutMs: 4000 },
+])('our client keeps its lease and goes on writing: %o', ({ seconds, timeoutMs }) => {
+  const cluster = new Cluster().ready();
+  let client!: SessionClient;
+  let readLeaseMs = () => 0;
+  const { process } = makeClientNode(cluster.world, 'writer', (ports) => {
+    client = new SessionClient(ports, { cluster: CLUSTER, timeoutMs });
+    readLeaseMs = () => leaseRemainingMs(client, ports.clock);
+    return { start: () => client.open(), endTurn: () => undefined, stop: (done) => done() };
+  });
+  process.start();
+  cluster.until('a session', () => readLeaseMs() > 0);
+  setSyncTime(cluster, seconds);
+  let writes = 0;
+  const write = () =>
+    client.request('create', { path: `/${writes}` }, ({ ok }) => {
+      if (ok) writes += 1;
+      write();
+    });
+  write();
+  process.breakConnections('clean');
+  cluster.until('ten writes', () => writes >= 10 || readLeaseMs() <= 0, 35_000 * seconds);
+  expect(readLeaseMs()).toBeGreaterThan(0);
 });
