@@ -7,12 +7,9 @@ import { Trace } from '../core/trace.ts';
 import { Violations } from '../core/violations.ts';
 import { LogOracle, type TreeChange } from '../oracles/log-oracle.ts';
 import { ProcessOracle } from '../oracles/process-oracle.ts';
-import type { TaskOracle } from '../oracles/task-oracle.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
-import { type TaskRecord, TaskRecords } from '../records/task-records.ts';
 import { type FinalTree, History, type HistoryEntry } from '../records/znode-history.ts';
 import { EpochChecker } from './epoch-fencing.ts';
-import { checkTasks } from './tasks.ts';
 import { checkAcknowledgedWrites } from './znodes/acknowledged-writes.ts';
 import { checkClientOrder } from './znodes/client-order.ts';
 import { ReplyOrderChecker } from './znodes/reply-order.ts';
@@ -239,76 +236,6 @@ describe('no-second-live-attempt and no-overcommit on the hosts', () => {
     const logOracle = new ProcessOracle(found, total);
     logOracle.started(process());
     logOracle.started(second);
-    expect(names(found)).toEqual(expected);
-  });
-});
-
-describe('tasks', () => {
-  const ended = (more: Partial<VirtualProcess> = {}) =>
-    process({ end: { kind: 'exited', exitCode: 0 }, endedMs: 5, ...more });
-  const record = (more: Partial<TaskRecord> = {}): TaskRecord => ({
-    key: 'k',
-    request: { name: 'k' },
-    exitCode: 0,
-    taskId: 't',
-    refused: undefined,
-    isKillRequested: false,
-    killed: false,
-    state: 'TASK_FINISHED',
-    reason: undefined,
-    taskExitCode: undefined,
-    attempts: 1,
-    submissions: 1,
-    ...more,
-  });
-  test.each([
-    ['correctly reported as finished', 'TASK_FINISHED', record(), [ended()], []],
-    ['finished, but nothing ran', 'TASK_FINISHED', record(), [], ['one-final-state']],
-    ['missing from the znodes', undefined, record(), [ended()], ['one-final-state']],
-    [
-      'not ended',
-      'TASK_RUNNING',
-      record({ state: 'TASK_RUNNING' }),
-      [process()],
-      ['one-final-state'],
-    ],
-    [
-      'finished, and still running elsewhere',
-      'TASK_FINISHED',
-      record({ request: { name: 'k', retry: { attempts: 2 } } }),
-      [ended(), process({ sandbox: 't.2', hostname: 'agent2' })],
-      ['no-second-live-attempt'],
-    ],
-    [
-      'too many attempts',
-      'TASK_FINISHED',
-      record(),
-      [ended(), ended({ sandbox: 't.2' })],
-      ['no-second-live-attempt'],
-    ],
-    [
-      'killed without a request',
-      'TASK_KILLED',
-      record({ state: 'TASK_KILLED' }),
-      [ended()],
-      ['one-final-state'],
-    ],
-    [
-      'one extra attempt after a preemption',
-      'TASK_FINISHED',
-      record({ taskId: 'preempted' }),
-      [ended(), ended({ sandbox: 't.2' })],
-      [],
-    ],
-  ] as const)('%s', (_, state, made, runs, expected) => {
-    const found = violations();
-    const records = new TaskRecords();
-    records.byKey.set(made.key, made);
-    const processes = new ProcessOracle(found, { ...total, cpus: 100 });
-    for (const each of runs) processes.started(each);
-    const countRequeues = (taskId: string) => (taskId === 'preempted' ? 1 : 0);
-    const logOracle = { getState: () => state, countRequeues } as unknown as TaskOracle;
-    checkTasks(records, logOracle, processes, found);
     expect(names(found)).toEqual(expected);
   });
 });

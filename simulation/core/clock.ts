@@ -17,6 +17,11 @@ export const PERFECT_CLOCK: ClockError = { rate: 1, wallOffsetMs: 0 };
 /** Wall-clock time at which every simulation starts; the value is arbitrary. */
 export const WALL_START_MS = 1_800_000_000_000;
 
+/** Returns what a clock with this error shows at the virtual time `nowMs`. */
+export function toWallMs(nowMs: number, { rate, wallOffsetMs }: ClockError): number {
+  return Math.round(WALL_START_MS + nowMs * rate + wallOffsetMs);
+}
+
 export class SimulatedClock implements Clock {
   readonly scheduler: Scheduler;
   private readonly lifetime: Lifetime;
@@ -35,9 +40,7 @@ export class SimulatedClock implements Clock {
   }
 
   wallMs(): number {
-    return Math.round(
-      WALL_START_MS + this.scheduler.nowMs * this.error.rate + this.error.wallOffsetMs,
-    );
+    return toWallMs(this.scheduler.nowMs, this.error);
   }
 
   after(delayMs: number, handler: () => void): Timer {

@@ -16,6 +16,14 @@ export type CheckerName =
   | 'no-overcommit'
   | 'one-final-state'
   | 'no-second-live-attempt'
+  /** The promises about tasks, which README.md lists. */
+  | 'task-command-durable'
+  | 'task-reply-true'
+  | 'task-created-once'
+  | 'task-start-allowed'
+  | 'attempt-outcome-true'
+  | 'task-retries'
+  | 'task-result-true'
   | 'epoch-fencing'
   /** A task request that a master retains, or that is repeated with a key, gets its outcome. */
   | 'publish-not-lost'

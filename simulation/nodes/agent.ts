@@ -83,6 +83,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           attributes,
           version: 'simulated',
           timing: { starvationMs: STARVATION_MS, ...world.tuning.agentTiming },
+          uptime: () => ({ bootId: taskProcesses.bootId, ms: world.nowMs }),
           digest: SYSTEM_DIGEST,
           tasksAtStop: () => (shutdown?.agents.has(name) ? 'requeue' : 'keep'),
           hostShutdown: shutdown?.attach(name, proxy),

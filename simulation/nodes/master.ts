@@ -1,8 +1,11 @@
 /** A simulated master. */
 
+import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
+import type { Retention } from '#actors/framework/tasks/history/options.ts';
 import { bundledTasks } from '#actors/framework/tasks/tasks-framework.ts';
 import type { MasterTiming } from '#actors/master/config/options.ts';
 import { MasterActor } from '#actors/master/master.ts';
+import type { Clock } from '#actors/ports/actor.ts';
 import { policyNames } from '#protocol/cluster/role-api.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
@@ -22,11 +25,15 @@ export function makeMasterNode(
   number: number,
   logOracle?: LogOracle,
   timing?: Partial<MasterTiming>,
+  retention?: Partial<Retention>,
 ): ClusterNode<MasterActor> {
   const name = `master${number}`;
   // Listing 256 buckets, most of them empty, at every scan would take a third of a run's time.
   const readsAllBuckets = logOracle === undefined || world.random.fork('buckets').chance(0.05);
   const listBuckets = readsAllBuckets ? undefined : () => listUsedBuckets(logOracle);
+  // The history stands for a database on the master's disk, so it outlives the process.
+  let clock: Clock;
+  const history = new MemoryHistory((run) => clock.after(1, run));
   return {
     kind: 'master',
     name,
@@ -35,8 +42,9 @@ export function makeMasterNode(
       name,
       inboxPrefix: inboxPrefixes.master,
       clockError: drawClockError(world, name),
-      create: (ports, run) =>
-        new MasterActor(ports, {
+      create: (ports, run) => {
+        clock = ports.clock;
+        return new MasterActor(ports, {
           cluster: CLUSTER,
           masterId: `${name}-${run}` as MasterId,
           hostname: name,
@@ -45,14 +53,19 @@ export function makeMasterNode(
           version: 'simulated',
           digest: SYSTEM_DIGEST,
           policy: world.random.fork('policy').pick(policyNames),
-          bundled: bundledTasks(ports, {
-            cluster: CLUSTER,
-            masterId: `${name}-${run}` as MasterId,
-            listBuckets,
-          }),
+          bundled: bundledTasks(
+            { ...ports, history },
+            {
+              cluster: CLUSTER,
+              masterId: `${name}-${run}` as MasterId,
+              listBuckets,
+              retention,
+            },
+          ),
           // Short enough for the warm standby to scan during a run of a few seconds.
           timing: { standbyScanMs: 2_500, ...world.tuning.masterTiming, ...timing },
-        }),
+        });
+      },
     }),
   };
 }

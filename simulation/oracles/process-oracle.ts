@@ -13,6 +13,7 @@ export class ProcessOracle {
   private readonly live = new Map<string, Set<VirtualProcess>>();
   /** Processes by idempotency key, in start order. */
   readonly byKey = new Map<string, VirtualProcess[]>();
+  readonly byAttempt = new Map<string, VirtualProcess>();
 
   constructor(violations: Violations, total: Resources) {
     this.violations = violations;
@@ -30,7 +31,8 @@ export class ProcessOracle {
     live.add(process);
     const key = getTaskKey(process);
     const earlier = this.byKey.get(key) ?? [];
-    const duplicate = earlier.find((other) => other.sandbox === sandbox);
+    const duplicate = this.byAttempt.get(sandbox);
+    this.byAttempt.set(sandbox, process);
     if (duplicate !== undefined)
       this.violations.report(
         'no-second-live-attempt',

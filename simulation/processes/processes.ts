@@ -41,6 +41,8 @@ export interface VirtualProcess {
 
 interface Running extends VirtualProcess {
   trapsTerm: boolean;
+  /** Set between SIGSTOP and SIGCONT: what the process does when it continues. */
+  whenContinued?: (() => void)[] | undefined;
   /** Set if the process was launched with standard input. */
   readonly input: VirtualInput | undefined;
   readonly watchers: ((end: ProcessEnd) => void)[];
@@ -82,6 +84,10 @@ export class HostProcesses {
   constructor(options: HostProcessesOptions) {
     this.options = options;
     this.cpus = new VirtualCpus(options.scheduler, options.cpus ?? Infinity);
+  }
+
+  get bootId(): string {
+    return String(this.boot);
   }
 
   running(): readonly VirtualProcess[] {
@@ -147,6 +153,10 @@ export class HostProcesses {
         if (!lifetime.mayCall()) return;
         const process = this.live.get(identity.pid);
         if (process === undefined || !isSame(process.identity, identity)) return;
+        if (signal === 'SIGSTOP' || signal === 'SIGCONT') {
+          this.setStopped(process, signal === 'SIGSTOP');
+          return;
+        }
         if (process.signalledMs === undefined) this.onSignal?.(process);
         process.signalledMs ??= scheduler.nowMs;
         if (signal === 'SIGKILL') this.onKill?.(process);
@@ -234,6 +244,12 @@ export class HostProcesses {
     return process.identity;
   }
 
+  private setStopped(process: Running, isStopped: boolean): void {
+    const { whenContinued = [] } = process;
+    process.whenContinued = isStopped ? whenContinued : undefined;
+    if (!isStopped) for (const run of whenContinued) run();
+  }
+
   private runSteps(
     process: Running,
     steps: readonly Step[],
@@ -241,6 +257,10 @@ export class HostProcesses {
     exitCode: number,
   ): void {
     if (process.end !== undefined) return;
+    if (process.whenContinued !== undefined) {
+      process.whenContinued.push(() => this.runSteps(process, steps, index, exitCode));
+      return;
+    }
     const { scheduler, random } = this.options;
     const step = steps[index];
     if (step === undefined) {

@@ -26,7 +26,7 @@ import { getTaskKey, ProcessOracle } from '../oracles/process-oracle.ts';
 import { TaskOracle } from '../oracles/task-oracle.ts';
 import { type TaskRecord, TaskRecords, taskEnvironment } from '../records/task-records.ts';
 import type { World } from '../world/world.ts';
-import { TaskClient } from './task-client.ts';
+import { TaskClient } from './task-users/task-client.ts';
 import { AGENT } from './tasks.ts';
 import type { Workload } from './workload.ts';
 
@@ -75,12 +75,12 @@ export class BackfillWorkload implements Workload {
       (ports, run) =>
         new TaskClient(ports, {
           name: 'user',
-          cluster: CLUSTER,
+          nowMs: () => world.nowMs,
           records: this.records,
           random: world.random.fork('backfill'),
           thinkMs: [50, 600],
           tasksMax: 60,
-          mix: { submit: 1, kill: 0, repeat: 0, get: 0 },
+          mix: { submit: 1 },
           vary: (random, request) => toBackfillRequest(random, request, hasRevocable),
           run,
         }),
@@ -131,8 +131,7 @@ export class BackfillWorkload implements Workload {
         else if (state !== 'TASK_STAGING') this.revoked.delete(taskId);
       },
     });
-    // Its check of the allocations would count all ranks of a gang on one agent.
-    logOracle.onSlot((slot) => tasks.follow(slot));
+    logOracle.onSlot((slot) => tasks.slot(slot));
   }
 
   private sample(): void {

@@ -2,16 +2,20 @@
  * Workload of submitted tasks: creates the masters, agents and task clients, and checks the tasks'
  * outcomes.
  */
+
+import { isDeepStrictEqual } from 'node:util';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { EpochChecker } from '../checkers/epoch-fencing.ts';
-import { checkTasks } from '../checkers/tasks.ts';
+import type { StoredTask } from '../checkers/tasks/stored-task.ts';
+import { TaskChecker } from '../checkers/tasks/task-checker.ts';
+import { toWallMs } from '../core/clock.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { LoadCycle } from '../faults/load-cycle.ts';
 import type { Profile } from '../faults/profile.ts';
 import { type AgentNode, makeAgentNode } from '../nodes/agent.ts';
 import { makeMasterNode } from '../nodes/master.ts';
-import { CLUSTER, type ClusterNode, makeClientNode } from '../nodes/node.ts';
+import { CLUSTER, type ClusterNode, drawClockError, makeClientNode } from '../nodes/node.ts';
 import { LaunchOracle } from '../oracles/launch-oracle.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { ProcessOracle } from '../oracles/process-oracle.ts';
@@ -19,7 +23,10 @@ import { TaskOracle } from '../oracles/task-oracle.ts';
 import { SimulatedShutdown } from '../processes/host-shutdown.ts';
 import { TaskRecords } from '../records/task-records.ts';
 import type { World } from '../world/world.ts';
-import { TaskClient } from './task-client.ts';
+import { Cleanup } from './task-users/cleanup.ts';
+import { drawRequestMix } from './task-users/commands.ts';
+import { drawFeatureMix } from './task-users/submissions.ts';
+import { TaskClient } from './task-users/task-client.ts';
 import { toBurstRequest, varyRequest } from './varied-request.ts';
 import type { Workload } from './workload.ts';
 
@@ -32,13 +39,14 @@ export const AGENT: Resources = {
 };
 /** Interval at which the clients poll their tasks in the recovery phase. */
 const PROBE_MS = 500;
-/** Time that abandoned attempts may keep running after the last task has ended. */
-const SETTLE_MS = 30_000;
+
+/** The checkers of the operator and of services know only plain tasks. */
+const PLAIN_MIX = { submit: 6, kill: 1, repeat: 1, get: 1 };
 
 const BURST_OPTIONS = {
   thinkMs: [100, 600],
-  tasksMax: 400,
-  burstSize: 50,
+  tasksMax: 200,
+  burstSize: 40,
   mix: { submit: 3, kill: 3, repeat: 1, get: 1 },
   vary: toBurstRequest,
 } as const;
@@ -70,22 +78,33 @@ export class TaskWorkload implements Workload {
   private readonly hasServices: boolean;
   private readonly clients: readonly ClusterNode<TaskClient>[];
   private readonly world: World;
-  private readonly taskOracle: TaskOracle;
+  private readonly checker: TaskChecker;
+  private readonly cleanup: Cleanup;
+  /** No other workload uses the agents. */
+  private readonly isAlone: boolean;
+  private readonly archivesAll: boolean;
   private stopped = false;
   private probedAtMs = 0;
-  private endedAtMs: number | undefined;
 
   constructor(options: TaskWorkloadOptions) {
     const { world, logOracle, profile, loadCycle } = options;
     this.world = world;
     const { violations } = world;
-    this.taskOracle = new TaskOracle(violations, AGENT);
+    this.processes = new ProcessOracle(violations, AGENT);
+    this.checker = new TaskChecker(violations, {
+      records: this.records,
+      processes: this.processes.byAttempt,
+      nowMs: () => world.nowMs,
+      latestWallMs: () => Math.max(...clockErrors.map((error) => toWallMs(world.nowMs, error))),
+    });
+    this.cleanup = new Cleanup(this.checker.tasks);
+    const taskOracle = new TaskOracle(violations, AGENT, this.checker);
     this.launches = new LaunchOracle(violations, AGENT, () => world.nowMs);
     logOracle.onSlot((slot) => {
-      this.taskOracle.slot(slot);
+      taskOracle.slot(slot);
+      this.checker.endSlot();
       this.launches.slot(slot);
     });
-    this.processes = new ProcessOracle(violations, AGENT);
     const epochs = new EpochChecker(violations, {
       cluster: CLUSTER,
       getRun: (agent) => {
@@ -102,9 +121,15 @@ export class TaskWorkload implements Workload {
     const numbers = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
     // A third of the runs ping their few agents like those of a large cluster (decision 97).
     const pings = world.random.fork('cluster size').pick([{}, {}, { idlePingsPerSecond: 1 }]);
+    this.isAlone = !(profile.framework || profile.services || profile.day);
+    const retention = this.isAlone
+      ? world.random.fork('retention').pick<{ count?: number }>([{}, {}, { count: 0 }, { count: 5 }])
+      : undefined;
+    this.archivesAll = retention?.count === 0;
     const masters = numbers(profile.masters).map((number) =>
-      makeMasterNode(world, number, logOracle, { ...pings, ...profile.masterTiming }),
+      makeMasterNode(world, number, logOracle, { ...pings, ...profile.masterTiming }, retention),
     );
+    const clockErrors = masters.map(({ name }) => drawClockError(world, name));
     this.shutdown = new SimulatedShutdown(profile.agents);
     const agents = numbers(profile.agents).map(
       (number): AgentNode =>
@@ -115,6 +140,7 @@ export class TaskWorkload implements Workload {
           shutdown: this.shutdown,
           onStart: (process) => {
             this.processes.started(process);
+            this.checker.onProcessStarted(process);
             epochs.started(process);
           },
           onEnd: (process) => this.processes.ended(process),
@@ -137,38 +163,70 @@ export class TaskWorkload implements Workload {
   probe(): void {
     if (this.world.nowMs - this.probedAtMs < PROBE_MS) return;
     this.probedAtMs = this.world.nowMs;
-    for (const { process } of this.clients) process.actor?.probe();
+    const clients = this.clients.flatMap(({ process }) => process.actor ?? []);
+    if (this.findLiveTask() === undefined) for (const client of clients) client.probe();
+    const idle = clients.find(({ openCalls }) => openCalls === 0);
+    if (idle === undefined) return;
+    this.cleanup.releaseTasks(idle);
+    if (this.isAlone) this.cleanup.undrainAgents(idle);
   }
 
   isDone(): boolean {
-    if (this.waiting().length > 0) return false;
-    this.endedAtMs ??= this.world.nowMs;
-    const elapsedMs = this.world.nowMs - this.endedAtMs;
-    return elapsedMs > SETTLE_MS || this.leftRunning().length === 0;
+    return this.listIncomplete().next().done === true;
   }
 
   describeIncomplete(): string {
-    return this.waiting()
-      .map(
-        ({ key, taskId, state }) =>
-          `${key} ${taskId ?? 'not acknowledged'} ${state ?? ''} (tree: ${taskId === undefined ? '' : this.taskOracle.getState(taskId)})`,
-      )
-      .slice(0, 5)
-      .join(', ');
+    return [...this.listIncomplete()].slice(0, 5).join(', ');
   }
 
   check(): void {
-    checkTasks(this.records, this.taskOracle, this.processes, this.world.violations);
+    // The checks run at each commit and reply.
   }
 
-  private waiting() {
-    return [...this.records.byKey.values()].filter(
-      ({ refused, state }) => refused === undefined && (state === undefined || !isFinal(state)),
-    );
+  private findLiveTask(): StoredTask | undefined {
+    return [...this.checker.tasks.values()].find(({ hasEnded }) => !hasEnded);
   }
 
-  private leftRunning() {
-    return this.records.acknowledged.filter(({ key }) => this.processes.listLive(key).length > 0);
+  /** Every task must end, and leave no process, allocation or znode behind. */
+  private *listIncomplete(): Generator<string> {
+    const { tasks } = this.checker;
+    for (const { id, hasEnded, node } of tasks.values())
+      if (!hasEnded) yield `task ${id} is ${node.chart.value}`;
+    for (const { key, refused, state } of this.records.byKey.values())
+      if (refused === undefined && (state === undefined || !isFinal(state)))
+        yield `the user has not seen the end of ${key}`;
+    for (const { id, isArchived, node } of tasks.values()) {
+      if (this.archivesAll && !isArchived) yield `task ${id} is not archived`;
+      if (['waiting', 'sending'].includes(node.notification?.state ?? ''))
+        yield `the notification of task ${id} is not sent`;
+    }
+    for (const { name, taskProcesses } of this.agents)
+      for (const { sandbox, spec } of taskProcesses.running())
+        if (this.records.owns(spec)) yield `${sandbox} still runs on ${name}`;
+    if (this.isAlone) yield* this.listBusyAgents();
+  }
+
+  private *listBusyAgents(): Generator<string> {
+    for (const { name, process } of this.agents) {
+      const entry = this.cleanup.agents?.find(({ agentId }) => agentId === process.actor?.agentId);
+      if (
+        entry?.state !== 'active' ||
+        entry.attempts > 0 ||
+        !isDeepStrictEqual(entry.available, entry.total)
+      )
+        yield `the leader lists ${name} as ${JSON.stringify(entry)}`;
+      const attempts = process.actor
+        ?.metricFamilies()
+        .find((family) => family.name === 'mesozoo_agent_attempts');
+      if (attempts?.samples.some(({ value }) => value > 0))
+        yield `${name} keeps the attempts ${JSON.stringify(attempts.samples)}`;
+    }
+  }
+
+  /** Client options for the whole task API, of which each seed uses a part. */
+  private drawFullOptions(random: SeededRandom) {
+    const mix = { ...drawRequestMix(random), ...(!this.isAlone && { drain: 0 }) };
+    return { mix, features: drawFeatureMix(random) };
   }
 
   /** Client options of the `day` profile: many requests in busy periods and few in quiet ones. */
@@ -186,17 +244,23 @@ export class TaskWorkload implements Workload {
     const { world } = this;
     const name = `user${number}`;
     const random = world.random.fork(`task workload ${name}`);
-    const slowestMs = random.pick([100, 300, 1000]);
-    const tasksMax = random.pick([5, 15, 40]);
+    const slowestMs = random.pick([200, 400, 800]);
+    const tasksMax = random.pick([8, 15, 25]);
     return makeClientNode(world, name, (ports, run) => {
       const client = new TaskClient(ports, {
         name,
-        cluster: CLUSTER,
         records: this.records,
+        listener: this.checker,
+        nowMs: () => world.nowMs,
+        mix: PLAIN_MIX,
         random: random.fork(run),
         thinkMs: [10, slowestMs],
         tasksMax,
         run,
+        ...(!this.hasServices &&
+          !this.isDay &&
+          !this.hasBursts &&
+          this.drawFullOptions(random.fork('mix'))),
         ...(this.hasServices && BACKGROUND_OPTIONS),
         ...(this.isDay && this.dayOptions(random.fork(`day ${run}`))),
         ...(this.hasBursts && BURST_OPTIONS),

@@ -58,11 +58,11 @@ export function toBurstRequest(random: SeededRandom, plain: SubmitInput): Submit
   return withSize({ ...plain, ...equal, command }, random.chance(0.8) ? 3 : 2, 64);
 }
 
-function withDuration(request: SubmitInput, seconds: number): SubmitInput {
+export function withDuration(request: SubmitInput, seconds: number): SubmitInput {
   return { ...request, command: request.command!.replace(/sleep [\d.]+/, `sleep ${seconds}`) };
 }
 
-function withSize(request: SubmitInput, cpus: number, mem: number): SubmitInput {
+export function withSize(request: SubmitInput, cpus: number, mem: number): SubmitInput {
   return {
     ...request,
     env: {

@@ -1,0 +1,163 @@
+/** Compares the recorded ends of attempts and tasks with what the processes and the users did. */
+import type { TaskReason } from '#protocol/tasks/task-states.ts';
+import type { VirtualProcess } from '../../processes/processes.ts';
+import {
+  listIndices,
+  listValues,
+  mayBeCancelled,
+  mayBeKilled,
+  mayFailDependencies,
+  type TaskFacts,
+} from './facts.ts';
+import type { StoredAttempt, StoredTask } from './stored-task.ts';
+
+/** Allows for the drift and the rounding of an agent's clock. */
+const CLOCK_TOLERANCE = 0.99;
+/** "Requeued automatically, up to five times". */
+const FREE_LOSSES = 5;
+
+const failures: readonly TaskReason[] = ['REASON_COMMAND_EXITED', 'REASON_COMMAND_SIGNALLED'];
+const losses: readonly TaskReason[] = [
+  'REASON_AGENT_REMOVED',
+  'REASON_AGENT_REMOVED_BY_OPERATOR',
+  'REASON_AGENT_RESTARTED',
+  'REASON_ATTEMPT_UNKNOWN',
+  'REASON_EXIT_UNKNOWN',
+];
+const evictions: readonly TaskReason[] = ['REASON_AGENT_DRAINING', 'REASON_CONTAINER_PREEMPTED'];
+
+/** The processes of an attempt by rank; undefined for one that has not started. */
+type Ranks = readonly (VirtualProcess | undefined)[];
+
+const getExitCode = (process: VirtualProcess | undefined) =>
+  process?.end?.kind === 'exited' ? process.end.exitCode : undefined;
+
+/** Yields the contradictions in the outcome of an attempt, which has just been committed. */
+export function* validateOutcome(
+  facts: TaskFacts,
+  task: StoredTask,
+  attempt: StoredAttempt,
+): Generator<string> {
+  const ranks = attempt.rankIds.map((id) => facts.processes.get(id));
+  const { state, reason } = attempt.outcome!;
+  const ends = ranks.map((process) =>
+    process ? (JSON.stringify(process.end) ?? 'running') : 'not started',
+  );
+  const summary = `is ${state} with ${reason} after the attempt ${attempt.attemptId} (${ends.join(', ')})`;
+  const decisive = task.request.gang?.endsWithFirst ? ranks.slice(0, 1) : ranks;
+  const isTrue =
+    state === 'TASK_FINISHED'
+      ? decisive.every((process) => getExitCode(process) === 0)
+      : isReasonTrue(facts, task, reason, ranks);
+  if (!isTrue) yield `${summary}, which nothing explains`;
+  // The reason of a gang or of a requeued task may hide that an agent was removed.
+  const mayBeAbandoned =
+    ranks.length > 1 || reason === 'REASON_REQUEUED' || reason?.startsWith('REASON_AGENT_REMOVED');
+  if (!mayBeAbandoned && ranks.some((process) => process && process.end === undefined))
+    yield `${summary}, whose process still runs`;
+  const { exitCode } = task.node;
+  if (
+    state === 'TASK_FAILED' &&
+    exitCode !== undefined &&
+    !ranks.map(getExitCode).includes(exitCode)
+  )
+    yield `${summary}, but has the exit code ${exitCode}`;
+}
+
+function isReasonTrue(
+  facts: TaskFacts,
+  task: StoredTask,
+  reason: TaskReason | undefined,
+  ranks: Ranks,
+): boolean {
+  const wasCalled = (endpoint: string) => facts.records.listCalls(task.id, endpoint).length > 0;
+  switch (reason) {
+    case 'REASON_COMMAND_EXITED':
+      return ranks.some((process) => (getExitCode(process) ?? 0) !== 0);
+    case 'REASON_COMMAND_SIGNALLED':
+      return ranks.some(
+        (process) =>
+          process?.end?.kind === 'signalled' &&
+          (process.signalledMs === undefined || wasCalled('task.signal')),
+      );
+    case 'REASON_MAX_COMPLETION_TIME_REACHED': {
+      const limitMs = 1000 * Math.min(...listValues(facts, task, 'timeoutSeconds'));
+      return ranks.some(
+        (process) => process && process.endedMs! - process.startedMs >= limitMs * CLOCK_TOLERANCE,
+      );
+    }
+    case 'REASON_TASK_KILLED':
+    case 'REASON_TASK_KILLED_DURING_LAUNCH':
+    case 'REASON_DEADLINE_REACHED':
+    case 'REASON_LEASE_ENDED':
+      return mayBeKilled(facts, task);
+    case 'REASON_REQUEUED':
+      return wasCalled('task.requeue');
+    case 'REASON_AGENT_RESTARTED':
+    case 'REASON_EXIT_UNKNOWN':
+      return ranks.some((process) => process === undefined || process.end?.kind === 'vanished');
+    case 'REASON_ATTEMPT_UNKNOWN':
+    case 'REASON_TASK_UNKNOWN':
+    case 'REASON_INSUFFICIENT_RESOURCES':
+      return ranks.includes(undefined);
+    // These depend on the agent and on other tasks.
+    case 'REASON_AGENT_REMOVED':
+    case 'REASON_AGENT_REMOVED_BY_OPERATOR':
+    case 'REASON_AGENT_DRAINING':
+    case 'REASON_CONTAINER_PREEMPTED':
+      return true;
+    default:
+      return false;
+  }
+}
+
+/** A task starts only while it has attempts left, and gives up only when it has none. */
+export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<string> {
+  const { id, request, attempts, node } = task;
+  if (facts.records.mayBeReopened(id) || attempts.length === 0) return;
+  const count = (reasons: readonly TaskReason[], among = attempts) =>
+    among.filter(({ outcome }) => reasons.includes(outcome?.reason as TaskReason)).length;
+  const isRequeued = request.requeue !== false;
+  const timeouts = count(
+    ['REASON_MAX_COMPLETION_TIME_REACHED'],
+    attempts.filter(({ isRevocable }) => !isRevocable),
+  );
+  const used =
+    count(failures) + timeouts + Math.max(0, count(losses) - (isRequeued ? FREE_LOSSES : 0));
+  // An eviction counts without `requeue`, but the launch that a stopping agent rejects never does.
+  const started = attempts.filter(({ rankIds }) =>
+    rankIds.every((rank) => facts.processes.has(rank)),
+  );
+  const usedMin = used + (isRequeued ? 0 : count(evictions, started));
+  const usedMax = used + (isRequeued ? 0 : count(evictions));
+  const allowed = request.retry.attempts;
+  if (task.isActive && usedMin >= allowed)
+    yield `starts again after ${usedMin} of ${allowed} attempts`;
+  const hasGivenUp = task.hasEnded && node.state !== 'TASK_FINISHED' && node.state !== 'TASK_ERROR';
+  if (hasGivenUp && usedMax < allowed && !mayBeKilled(facts, task))
+    yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
+}
+
+/** Yields the contradictions in a final state that is not the outcome of an attempt. */
+export function* validateResult(facts: TaskFacts, task: StoredTask): Generator<string> {
+  const { state } = task.node;
+  if (state === 'TASK_ERROR') {
+    if (!mayFailDependencies(facts, task)) yield 'is TASK_ERROR, but no dependency has failed';
+  } else if (state === 'TASK_KILLED') {
+    if (!mayBeKilled(facts, task)) yield 'is TASK_KILLED without a reason';
+  } else if (!task.isArray) yield `is ${state} without an attempt`;
+  if (task.isArray) yield* validateArrayResult(facts, task);
+}
+
+function* validateArrayResult(facts: TaskFacts, array: StoredTask): Generator<string> {
+  const { state } = array.node;
+  const indices = listIndices(array);
+  for (const index of indices) {
+    const element = facts.tasks.get(`${array.id}_${index}`);
+    if (!(element?.hasEnded ?? mayBeCancelled(facts, array, index)))
+      yield `is ${state}, but its element ${index} is ${element?.node.state ?? 'missing'}`;
+  }
+  const finished = array.elements.filter(({ node }) => node.state === 'TASK_FINISHED').length;
+  if ((state === 'TASK_FINISHED') !== (finished === indices.length))
+    yield `is ${state}, but ${finished} of its ${indices.length} elements have finished`;
+}

@@ -1,0 +1,85 @@
+/** The conditions under which a master may start an attempt, and an agent its process. */
+import type { VirtualProcess } from '../../processes/processes.ts';
+import { type Call, taskEnvironment } from '../../records/task-records.ts';
+import { listValues, mayMeetDependencies, type TaskFacts } from './facts.ts';
+import type { StoredTask } from './stored-task.ts';
+
+const isAcknowledged = ({ acknowledgedMs }: Call) => acknowledgedMs !== undefined;
+
+/** Yields each reason why the attempt that has just been committed should not have started. */
+export function* validateStart(facts: TaskFacts, task: StoredTask): Generator<string> {
+  const { records } = facts;
+  const { id, request, array } = task;
+  if (!records.mayBeReopened(id) && records.listCalls(id, 'task.kill').some(isAcknowledged))
+    yield 'starts after its kill was acknowledged';
+  if (isHeld(facts, task)) yield 'starts while it is held';
+  if (!mayMeetDependencies(facts, task)) yield 'starts before its dependencies are met';
+  // The change of an array does not reach the elements that are running at that time.
+  const { beginAtMs } = {
+    ...request,
+    ...(task.attempts.length === 1 ? task.changes : task.node.changes),
+  };
+  const earlyMs = (beginAtMs ?? 0) - facts.latestWallMs();
+  if (earlyMs > 0 && (array === undefined || task.attempts.length === 1))
+    yield `starts ${earlyMs} ms before its begin time`;
+  if (array !== undefined) {
+    const running = new Set(
+      array.elements
+        .filter(({ isActive }) => isActive)
+        .map(({ node: { attempt } }) => attempt!.series ?? attempt!.attemptId),
+    );
+    if (running.size > Math.max(...listValues(facts, array, 'atOnce')))
+      yield `is one of ${running.size} running elements, more than atOnce allows`;
+  }
+  if (request.singleton)
+    for (const other of facts.tasks.values())
+      if (
+        other.isActive &&
+        !other.isArray &&
+        other.number !== task.number &&
+        other.request.name === request.name
+      )
+        yield `is a singleton, but starts beside ${other.id}`;
+  yield* validatePlacement(task);
+}
+
+function isHeld({ records }: TaskFacts, { id, request, attempts }: StoredTask): boolean {
+  if (records.listCalls(id, 'task.release').length > 0) return false;
+  if (request.held) return true;
+  // The hold of an array does not affect an element that has started or ended.
+  const isNew = attempts.length === 1 && !records.mayBeReopened(id);
+  return records
+    .listCalls(id, 'task.hold')
+    .some((call) => isAcknowledged(call) && (call.body.taskId === id || isNew));
+}
+
+function* validatePlacement({ request, node, changes, attempts }: StoredTask): Generator<string> {
+  const ranks = node.attempt!.ranks ?? [node.attempt!];
+  const { gang = { ranks: 1, perAgent: 1 } } = request;
+  if (ranks.length !== gang.ranks) yield `starts with ${ranks.length} of ${gang.ranks} ranks`;
+  const cpus =
+    (attempts.length === 1 ? changes : node.changes)?.resources?.cpus ?? request.resources.cpus!;
+  for (const { hostname, resources } of ranks) {
+    if (ranks.filter((rank) => rank.hostname === hostname).length > gang.perAgent)
+      yield `has more than ${gang.perAgent} ranks on ${hostname}`;
+    if (resources.cpus < cpus) yield `gets ${resources.cpus} of its ${cpus} cpus`;
+    if (request.constraints.some((one) => one.attribute === 'hostname' && one.not === hostname))
+      yield `starts on ${hostname}, which its constraints exclude`;
+  }
+}
+
+/** A process must belong to a committed attempt, and have the environment that was submitted. */
+export function* validateProcess(
+  { records }: TaskFacts,
+  task: StoredTask | undefined,
+  { sandbox, spec }: VirtualProcess,
+): Generator<string> {
+  if (!task?.attempts.some(({ rankIds }) => rankIds.includes(sandbox))) {
+    yield `has the process ${sandbox}, whose attempt is not committed`;
+    return;
+  }
+  const submitted = records.byKey.get(spec.env[taskEnvironment.key]!)?.request;
+  const expected = { ...submitted?.sealedEnv, ...(task.array && { MESOZOO_INDEX: task.index }) };
+  for (const [name, value] of Object.entries(expected))
+    if (spec.env[name] !== value) yield `runs with ${name}=${spec.env[name]} instead of ${value}`;
+}

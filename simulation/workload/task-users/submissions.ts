@@ -1,0 +1,155 @@
+/** Draws the users' task requests: plain ones, to which a seed adds some of the API's features. */
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import { type TaskRecord, taskEnvironment } from '../../records/task-records.ts';
+import { withDuration, withSize } from '../varied-request.ts';
+
+/** Outlasts every run, so a run completes only if the kill, limit or lease of such a task works. */
+export const ENDLESS_COMMAND = 'sleep 100000';
+export const QUEUES = ['default', 'team/a', 'team/b', 'batch'];
+
+export interface DrawContext {
+  readonly random: SeededRandom;
+  /** The user's acknowledged tasks, oldest first. */
+  readonly known: readonly TaskRecord[];
+  readonly wallMs: number;
+  /** A session that nothing keeps alive. */
+  readonly session: string | undefined;
+}
+
+export function drawPlainRequest({ random, known }: DrawContext, key: string): SubmitInput {
+  const exitCode = random.chance(0.75) ? 0 : random.integer(1, 5);
+  const seconds = random.pick([0.05, 0.3, 1, 2.5]);
+  const cpus = random.pick([0.5, 1, 2, 3]);
+  const mem = random.pick([64, 512, 2048]);
+  const dependsOn = random.chance(0.3) && known.length > 0 ? [random.pick(known).taskId!] : [];
+  const trap = random.chance(0.1) ? "trap '' TERM; " : '';
+  return {
+    name: key,
+    command: `${trap}sleep ${seconds}; exit ${exitCode}`,
+    env: {
+      [taskEnvironment.key]: key,
+      [taskEnvironment.cpus]: String(cpus),
+      [taskEnvironment.mem]: String(mem),
+    },
+    resources: { cpus, mem, ports: random.pick([0, 0, 1, 3]) },
+    dependsOn,
+    queue: random.pick(QUEUES),
+    idempotencyKey: key,
+    requeue: random.chance(0.5),
+    killGraceSeconds: 0.3,
+    retry: { attempts: random.pick([1, 1, 2, 3]), delaySeconds: 0.2 },
+    ...(random.chance(0.1) && { timeoutSeconds: 0.5 }),
+  };
+}
+
+/** Prefers the latest tasks, which have probably not ended. */
+export function pickRecent({ random, known }: Pick<DrawContext, 'random' | 'known'>): TaskRecord {
+  return random.pick(known.slice(-random.pick([1, 3, 6, known.length])));
+}
+
+/** Returns the fields that a feature changes, or false if it does not suit the request. */
+type Feature = (context: DrawContext, request: SubmitInput) => Partial<SubmitInput> | false;
+
+const features = {
+  small: (_, request) => withSize(request, 0.25, 32),
+  long: ({ random }, request) => withDuration(withSize(request, 0.5, 64), random.integer(4, 8)),
+  endless: ({ random }, request) => ({
+    ...withSize(request, 0.25, 32),
+    command: `${random.pick(['', "trap '' TERM; "])}${ENDLESS_COMMAND}`,
+  }),
+  crash: () => ({ command: 'sleep 0.2; kill -9 $$' }),
+  array: ({ random }, request) => ({
+    ...(!request.command!.endsWith(ENDLESS_COMMAND) &&
+      withDuration(request, random.pick([0.005, 0.1, 0.5]))),
+    array: {
+      indices: `1-${random.pick([3, 3, 6])}`,
+      ...(random.chance(0.6) && { atOnce: random.integer(1, 3) }),
+      ...(random.chance(0.3) && { maxFails: random.integer(0, 2) }),
+    },
+  }),
+  // Only one fits on an agent, and they are short, so that the master runs them in series.
+  shortArray: ({ random }, request) =>
+    random.chance(0.3) && {
+      ...withSize(request, 3, 64),
+      resources: { cpus: 3, mem: 64 },
+      command: 'sleep 0.02',
+      requeue: true,
+      array: { indices: '1-25' },
+    },
+  gang: ({ random }, { array }) =>
+    !array && {
+      gang: {
+        ranks: random.integer(2, 3),
+        perAgent: random.integer(1, 2),
+        endsWithFirst: random.chance(0.3),
+      },
+    },
+  dependencies: (context) =>
+    context.known.length > 0 && {
+      dependsOn: Array.from({ length: context.random.integer(1, 2) }, () =>
+        drawDependency(context),
+      ),
+      dependsOnAny: context.random.chance(0.3),
+    },
+  elementWise: ({ random, known }, request) => {
+    const taskId = known.findLast((record) => record.request.array)?.taskId;
+    const when = random.pick(['finished', 'ended', 'failed'] as const);
+    return (
+      taskId !== undefined &&
+      request.array?.indices === '1-3' && {
+        dependsOn: [{ taskId, when, elements: 'same' }],
+        dependsOnAny: false,
+      }
+    );
+  },
+  held: () => ({ held: true }),
+  begin: ({ random, wallMs }) => ({ beginAtMs: wallMs + random.integer(0, 5000) }),
+  deadline: ({ random, wallMs }, { beginAtMs = wallMs }) => ({
+    deadlineAtMs: beginAtMs + random.integer(1000, 6000),
+  }),
+  timeLimit: ({ random }) => ({ timeoutSeconds: random.pick([0.3, 1, 2]) }),
+  taskLease: (context) =>
+    context.known.length > 0 && { lease: { taskId: pickRecent(context).taskId! } },
+  sessionLease: ({ session }) => session !== undefined && { lease: { session } },
+  singleton: ({ random }) => ({ name: random.pick(['backup', 'report']), singleton: true }),
+  constraint: ({ random }, { gang }) =>
+    !gang && { constraints: [{ attribute: 'hostname', not: `agent${random.integer(1, 2)}` }] },
+  revocable: (_, { gang }) => !gang && { revocable: true, requeue: true },
+  priority: ({ random }) => ({ priority: random.integer(-2, 2) }),
+  payload: (_, { idempotencyKey }) => ({ sealedEnv: { TOKEN: `of ${idempotencyKey}` } }),
+  notification: () => ({ notify: 'http://localhost/ended' }),
+} satisfies Record<string, Feature>;
+
+/** The probability that a request has each feature. */
+export type FeatureMix = ReadonlyMap<Feature, number>;
+
+/** Each seed leaves out some features, so that the others meet more often (swarm testing). */
+export function drawFeatureMix(random: SeededRandom): FeatureMix {
+  const mix = new Map<Feature, number>();
+  for (const feature of Object.values(features)) mix.set(feature, random.pick([0, 0, 0.1, 0.3]));
+  mix.set(features.small, random.pick([0.3, 0.9]));
+  mix.set(features.array, random.pick([0, 0.2, 0.5]));
+  return mix.set(features.elementWise, 0.3);
+}
+
+export function addFeatures(
+  context: DrawContext,
+  mix: FeatureMix,
+  plain: SubmitInput,
+): SubmitInput {
+  let request = plain;
+  for (const [feature, probability] of mix)
+    if (context.random.chance(probability)) request = { ...request, ...feature(context, request) };
+  return request;
+}
+
+export function drawDependency(context: Pick<DrawContext, 'random' | 'known'>) {
+  const { random } = context;
+  const { taskId, request } = pickRecent(context);
+  return {
+    taskId: taskId!,
+    when: random.pick(['finished', 'finished', 'ended', 'ended', 'failed', 'started'] as const),
+    ...(request.array && random.chance(0.5) && { elements: random.pick(['1', '2-3']) }),
+  };
+}
