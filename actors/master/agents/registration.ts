@@ -17,7 +17,7 @@
 
 import type { AgentInfo, AttemptReport } from '#protocol/agents/messages.ts';
 import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
-import { NOTHING } from '#protocol/resources/resources.ts';
+import { NOTHING, subtractResources } from '#protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { SkippedRecords } from '../../client/system/skipped-records.ts';
@@ -166,9 +166,12 @@ export class RegistrationHandler {
         this.deps.allocator.instances.places.releaseOn(agent.id);
         // The agent evicts a revocable orphan if it is in the way.
         const resources = report.revocable ? NOTHING : report.resources;
+        // A late report may list an attempt that has ended, and whose ports another one has got.
+        // Ports are a set, so releasing a second allocation of them would free the first too.
+        const { ports } = subtractResources(resources, this.deps.ledger.sumAllocatedOn(agent.id));
         agent.orphans.set(
           report.attemptId,
-          this.deps.ledger.allocate(agent.id, ORPHAN_OWNER, resources, 1),
+          this.deps.ledger.allocate(agent.id, ORPHAN_OWNER, { ...resources, ports }, 1),
         );
         continue;
       }

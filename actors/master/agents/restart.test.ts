@@ -1,5 +1,6 @@
 /** An agent that was stopped and has left its tasks running. */
 import { expect, test } from 'vitest';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 function started() {
@@ -55,4 +56,22 @@ test('a step of the wall clock does not count as task run time', () => {
   agent.status(cluster.attempt(id), 'TASK_FINISHED', { exitCode: 0, atMs, used });
   expect(stateAfter(100)).toBe('TASK_FINISHED');
   expect(cluster.get(id).attempt?.startedAtMs).toBe(atMs - 5_000);
+});
+
+test('a late report of an ended attempt does not free the port that its successor has', () => {
+  const { cluster, agent } = started();
+  const launch = (name: string) => {
+    const taskId = cluster.submit({ name, resources: { cpus: 0.1, mem: 1, ports: 1 } });
+    cluster.run(500);
+    return cluster.get(taskId).attempt!;
+  };
+  const endedId = launch('ended').attemptId as AttemptId;
+  const staleReport = { ...agent.attempts.get(endedId)!, unacknowledged: [] };
+  agent.finish(endedId);
+  cluster.run(500);
+  const { ports } = launch('successor').resources;
+  agent.attempts.set(endedId, staleReport);
+  agent.register();
+  cluster.run(3_000);
+  expect(launch('third').resources.ports).not.toEqual(ports);
 });
