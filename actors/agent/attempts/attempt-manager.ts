@@ -508,7 +508,12 @@ export class AttemptManager implements AttemptLookup {
     // Only a custom executor reports the non-terminal states of its tasks.
     if (attempt.task?.executor === 'custom' && !isFinal(status.state)) return;
     if (attempt.stopping?.cause === 'abandoned') return;
-    if (this.deps.updates.last(attemptId)?.state === status.state) return;
+    const before = this.deps.updates.last(attemptId)?.state;
+    if (before === status.state) return;
+    assert(
+      before === undefined || !isFinal(before),
+      `attempt ${attemptId} has ended as ${before}, and cannot become ${status.state}`,
+    );
     const isPrefetched = attempt.task?.info.series !== undefined;
     const isStart = !isFinal(status.state);
     const canDefer =

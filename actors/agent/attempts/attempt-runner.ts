@@ -176,6 +176,7 @@ export class AttemptRunner implements AttemptControl {
   }
 
   launch(attempt: Attempt): void {
+    assert(attempt.started === undefined, `attempt ${attempt.attemptId} is started twice`);
     // A start at idle priority may take any time, and ordinary launches must not queue behind it.
     if (!isRevocable(attempt)) this.launchedAtMs.set(attempt, this.deps.clock.monotonicMs());
     const onLaunched = (result: Launched) => this.onLaunched(attempt, result);

@@ -54,6 +54,7 @@ import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
 import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
 import { encodeEarlierTaskState } from './model/task-codec-v1-0.ts';
+import { assertStateConsistent } from './model/task-consistency.ts';
 import { authorizeSubmission } from './queries/authorization.ts';
 import { readTasks, TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
@@ -323,12 +324,14 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   takeChanges(): Iterable<WriteGroup> {
     const acl = this.deps.privateAcl();
     const services = this.services.store.takeChanges();
-    const encodeState: StateEncoder = isFeatureEnabled(
+    const hasLaunches = isFeatureEnabled(
       'singleTaskRecord',
       this.deps.serviceHost.clusterVersion(),
-    )
-      ? (task) => encodeTaskState(task, this.deps.launches)
-      : encodeEarlierTaskState;
+    );
+    const encodeState: StateEncoder = (task) => {
+      assertStateConsistent(task);
+      return hasLaunches ? encodeTaskState(task, this.deps.launches) : encodeEarlierTaskState(task);
+    };
     // Write a scheduled run's task before the schedule that records it.
     return concatWriteGroups([
       services.puts,
