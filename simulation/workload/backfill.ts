@@ -123,14 +123,18 @@ export class BackfillWorkload implements Workload {
   }
 
   private followRevocations(logOracle: LogOracle): void {
-    const tasks = new TaskOracle(this.world.violations, AGENT, {
-      onCreated: () => undefined,
-      onState: (taskId, { state, attempt, attempts }) => {
-        if (attempt?.revocable && state !== 'TASK_QUEUED') this.borrowing.add(taskId);
-        if (attempts > 0 && state === 'TASK_QUEUED') this.revoked.add(taskId);
-        else if (state !== 'TASK_STAGING') this.revoked.delete(taskId);
+    const tasks = new TaskOracle(
+      this.world.violations,
+      { ...AGENT, gpus: countGpus(0) },
+      {
+        onCreated: () => undefined,
+        onState: (taskId, { state, attempt, attempts }) => {
+          if (attempt?.revocable && state !== 'TASK_QUEUED') this.borrowing.add(taskId);
+          if (attempts > 0 && state === 'TASK_QUEUED') this.revoked.add(taskId);
+          else if (state !== 'TASK_STAGING') this.revoked.delete(taskId);
+        },
       },
-    });
+    );
     logOracle.onSlot((slot) => tasks.slot(slot));
   }
 

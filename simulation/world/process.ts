@@ -6,6 +6,7 @@
 
 import { SKIPPED_RECORD } from '#actors/client/system/skipped-records.ts';
 import { Host, type HostedPorts } from '#actors/core/host.ts';
+import { UNBALANCED_AGENT } from '#actors/master/leadership/allocation.ts';
 import type { Actor, Clock, Logger } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type ClockError, PERFECT_CLOCK, SimulatedClock } from '../core/clock.ts';
@@ -235,7 +236,9 @@ export class SimulatedProcess<A extends Actor = Actor> {
       (level: string) =>
       (message: string, fields: Record<string, unknown> = {}) => {
         // Nothing here damages a record, so the rules of recovery would be too strict.
-        if (message === SKIPPED_RECORD) throw new Error(`${message}: ${describe(fields)}`);
+        // A master survives a wrong ledger by closing the agent, which would hide the bug.
+        if (message === SKIPPED_RECORD || message === UNBALANCED_AGENT)
+          throw new Error(`${message}: ${describe(fields)}`);
         if (trace.isPrinted)
           trace.record(this.name, level, message, undefined, () =>
             describe({ ...bound, ...fields }),

@@ -39,10 +39,13 @@ export function allocate(kernel: Kernel, isTickDue: boolean): boolean {
   return more || (isSettled && kernel.revocableLaunches.lend(isTickDue));
 }
 
+export const UNBALANCED_AGENT =
+  'resource accounting mismatch on agent; agent removed from scheduling';
+
 /** An accounting bug on one agent must not stop the cluster: only that agent is taken out of scheduling. */
 export function closeUnbalancedAgents({ ledger, offers, log }: Kernel): void {
   for (const agentId of ledger.takeUnbalanced()) {
-    log.error('resource accounting mismatch on agent; agent removed from scheduling', { agentId });
+    log.error(UNBALANCED_AGENT, { agentId });
     offers.rescindOfAgent(agentId);
     ledger.close(agentId);
   }

@@ -13,6 +13,9 @@ import { type Report, validateEffect, validatePage, validateReport } from './rep
 import { validateProcess, validateStart } from './starts.ts';
 import { StoredTask } from './stored-task.ts';
 
+/** The users' submissions are well-formed. BAD_REQUEST is for a deadline that has passed. */
+const SUBMISSION_REFUSALS = ['LEASE_ENDED', 'GANG_TOO_LARGE', 'NOT_FINALIZED', 'BAD_REQUEST'];
+
 export class TaskChecker implements TaskRecordListener, ReplyListener {
   readonly tasks = new Map<string, StoredTask>();
   private readonly violations: Violations;
@@ -108,7 +111,7 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
     const existed = task !== undefined && task.createdMs < sentMs;
     const isFalse =
       endpoint === 'task.submit'
-        ? existed || !['LEASE_ENDED', 'GANG_TOO_LARGE', 'BAD_REQUEST'].includes(code)
+        ? existed || !SUBMISSION_REFUSALS.includes(code)
         : existed &&
           (code === 'NO_TASK' ||
             (code === 'TASK_ENDED' && !task.hasEnded && !this.mayBeReopened(taskId)));
