@@ -6,6 +6,7 @@
 
 import { FIRST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { decode } from '#protocol/core/codec.ts';
+import { checkAgentRoutes } from './checkers/agent-routes.ts';
 import { LeaseChecker } from './checkers/znodes/leases.ts';
 import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
 import { SeededRandom } from './core/random.ts';
@@ -19,6 +20,7 @@ import { profiles } from './faults/profiles.ts';
 import { drawTuning } from './faults/tuning.ts';
 import type { Message } from './network/server.ts';
 import { type CoordNode, getCoordStatus, makeCoordNode } from './nodes/coord.ts';
+import { placeOnHosts } from './nodes/hosts.ts';
 import type { ClusterNode } from './nodes/node.ts';
 import { LogOracle } from './oracles/log-oracle.ts';
 import { emitProtocolEvents } from './oracles/protocol-events.ts';
@@ -110,6 +112,7 @@ class Simulation {
     const leases = new LeaseChecker(world);
     this.logOracle.onSlot((slot) => leases.slot(slot));
     const members = random.pick(profile.coords);
+    placeOnHosts(world, Math.max(members + (profile.observers ?? 0), profile.masters));
     const { znodeClients, zookeeperClients = 0 } = profile;
     this.isUpgraded =
       profile.upgrade ?? (profile.masters === 0 && world.random.fork('upgrade').chance(0.15));
@@ -200,6 +203,7 @@ class Simulation {
     for (const node of this.nodes) leases.observe(node);
     this.tasks = backfill || scheduling;
     this.framework = framework;
+    checkAgentRoutes(world, this.nodes);
     this.injector = new FaultInjector({
       world,
       logOracle: this.logOracle,

@@ -142,6 +142,21 @@ export interface Transport {
   isConnected(): boolean;
   /** Calls `handler` on every disconnect and reconnect. */
   onConnection(handler: (connected: boolean) => void): void;
+  /** Undefined if the connection cannot be moved to another server. */
+  readonly servers?: ServerPool | undefined;
+}
+
+/** The NATS servers that a connection was given, or has learned of. */
+export interface ServerPool {
+  /** Returns all but the current one. */
+  listOthers(): readonly string[];
+  /**
+   * Sends an empty request over a temporary connection to `server`. Failures and "no responders"
+   * are not reported. The caller must call the returned function, which closes that connection.
+   */
+  probe(server: string, subject: string, onReply: () => void): () => void;
+  /** Reconnects, and tries `server` first. Messages in flight are lost; none is sent again. */
+  switchTo(server: string): void;
 }
 
 export interface PublishOptions {

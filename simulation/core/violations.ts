@@ -25,6 +25,8 @@ export type CheckerName =
   | 'task-retries'
   | 'task-result-true'
   | 'epoch-fencing'
+  /** An agent leaves a NATS server without a route to the leader before its tasks are unreachable. */
+  | 'agent-finds-leader'
   /** A task request that a master retains, or that is repeated with a key, gets its outcome. */
   | 'publish-not-lost'
   /** No task request has two outcomes. */

@@ -14,6 +14,9 @@ import type { LoadCycle } from './load-cycle.ts';
 import { type FaultKind, faultKinds, type Profile, toleratesDelays } from './profile.ts';
 import { Triggers } from './triggers.ts';
 
+/** Routes stay cut for long, so more frequent cuts would rarely leave a quorum. */
+const ROUTE_CUT_EVERY_MS = 10_000;
+
 export interface InjectorOptions extends FaultTargets {
   readonly logOracle: LogOracle;
   readonly profile: Profile;
@@ -81,7 +84,7 @@ export class FaultInjector {
     const everyMs = new Map<FaultKind, number>();
     for (const kind of faultKinds) {
       const random = this.context.random.fork(`whether ${kind}`);
-      const meanMs = profile.everyMs[kind];
+      const meanMs = profile.everyMs[kind] ?? deriveEveryMs(profile, kind);
       if (meanMs !== undefined) {
         if (random.chance(profile.kindChance)) everyMs.set(kind, meanMs);
       } else if (toleratesDelays(profile) && delayingKinds.includes(kind) && random.chance(0.5))
@@ -133,4 +136,11 @@ export class FaultInjector {
       this.supervise();
     });
   }
+}
+
+/** A profile whose checkers allow partitions or restarts of NATS also allows these partial forms. */
+function deriveEveryMs({ everyMs }: Profile, kind: FaultKind): number | undefined {
+  if (kind === 'stopNatsServer') return everyMs.restartNats;
+  if (kind !== 'cutRoute' || everyMs.partition === undefined) return undefined;
+  return Math.max(everyMs.partition, ROUTE_CUT_EVERY_MS);
 }

@@ -24,6 +24,8 @@ export const faultKinds = [
   'slowLeader',
   'cutConnection',
   'restartNats',
+  'stopNatsServer',
+  'cutRoute',
   'slowDisk',
   'slowAllDisks',
   'failDisk',
@@ -109,6 +111,7 @@ export type ProfileName =
   | 'sessions'
   | 'cluster'
   | 'failover'
+  | 'routes'
   | 'power'
   | 'wipes'
   | 'duel'

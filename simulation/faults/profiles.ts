@@ -3,11 +3,13 @@ import { clusterProfiles } from './cluster-profiles.ts';
 import { lendingProfiles } from './lending-profiles.ts';
 import type { Profile, ProfileName } from './profile.ts';
 import { quorumProfiles } from './quorum-profiles.ts';
+import { routeProfiles } from './route-profiles.ts';
 
 export const profiles: Readonly<Record<ProfileName, Profile>> = {
   ...quorumProfiles,
   ...clusterProfiles,
   ...lendingProfiles,
+  ...routeProfiles,
 };
 
 export const profileNames = Object.keys(profiles) as readonly ProfileName[];

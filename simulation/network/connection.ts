@@ -1,5 +1,5 @@
 /**
- * A client's connection to the simulated NATS server; it implements the Transport port. Messages
+ * A client's connection to a simulated NATS server; it implements the Transport port. Messages
  * travel in order. A broken connection loses the messages in flight, reconnects indefinitely and
  * resubscribes.
  */
@@ -38,11 +38,16 @@ export class SimulatedConnection implements Transport {
   /** The time of its creation or latest reconnection. */
   connectedAtUs: number;
   readonly node: string;
+  /** The host of its current or latest server, and the hosts of all servers that it knows. */
+  host: number;
+  protected readonly hosts: readonly number[];
+  /** The next reconnection tries this server first. */
+  protected preferredHost: number | undefined;
   /** The connection does not receive its own messages. */
   readonly noEcho: boolean;
   maxPayloadBytes: number;
   protected readonly server: SimulatedServer;
-  private readonly lifetime: Lifetime;
+  protected readonly lifetime: Lifetime;
   private readonly random: SeededRandom;
   private readonly subscriptions = new Set<ServerSubscription>();
   /** The subscriptions that the server has registered. */
@@ -79,7 +84,12 @@ export class SimulatedConnection implements Transport {
   constructor(
     server: SimulatedServer,
     lifetime: Lifetime,
-    options: { readonly node: string; readonly inbox: string; readonly noEcho?: boolean },
+    options: {
+      readonly node: string;
+      readonly inbox: string;
+      readonly noEcho?: boolean;
+      readonly hosts?: readonly number[];
+    },
   ) {
     this.server = server;
     this.lifetime = lifetime;
@@ -89,8 +99,10 @@ export class SimulatedConnection implements Transport {
     this.maxPayloadBytes = server.maxPayloadBytes;
     this.random = server.random;
     this.connectedAtUs = server.scheduler.nowUs;
+    this.hosts = options.hosts ?? server.listHosts(this.node);
+    this.host = this.pickHost() ?? this.hosts[0]!;
     server.attach(this);
-    if (!server.isUp) {
+    if (!server.routes.isUp(this.host)) {
       this.clientConnected = false;
       this.serverConnected = false;
     }
@@ -195,12 +207,13 @@ export class SimulatedConnection implements Transport {
   }
 
   reconnectSoon(): void {
-    if (!this.lifetime.isAlive || this.clientConnected || !this.server.isUp) return;
+    if (!this.lifetime.isAlive || this.clientConnected || this.pickHost() === undefined) return;
     const broken = this.generation;
     this.server.scheduler.after(this.random.between(20_000, 1_000_000), () =>
       this.lifetime.input(() => {
-        if (broken !== this.generation || this.clientConnected || !this.server.isUp) return;
-        this.reconnect();
+        if (broken !== this.generation || this.clientConnected) return;
+        const host = this.pickHost();
+        if (host !== undefined) this.reconnect(host);
       }),
     );
   }
@@ -214,14 +227,23 @@ export class SimulatedConnection implements Transport {
     this.noticeBreak();
   }
 
+  /** Returns undefined if all of its servers are down. */
+  private pickHost(): number | undefined {
+    const up = this.hosts.filter((host) => this.server.routes.isUp(host));
+    if (up.length <= 1) return up[0];
+    return up.find((host) => host === this.preferredHost) ?? this.random.pick(up);
+  }
+
   private noticeBreak(): void {
     this.clientConnected = false;
     for (const subscription of [...this.draining.keys()]) this.finishDrain(subscription);
     for (const handler of this.connectionHandlers) handler(false);
   }
 
-  protected reconnect(): void {
+  protected reconnect(host = this.host): void {
     this.unregister();
+    this.host = host;
+    this.preferredHost = undefined;
     this.generation++;
     this.isBroken = false;
     this.clientConnected = true;
@@ -260,7 +282,7 @@ export class SimulatedConnection implements Transport {
     };
   }
 
-  private isRead(): boolean {
+  isRead(): boolean {
     return this.lifetime.isAlive && !this.lifetime.isPaused && !this.isBroken;
   }
 
@@ -327,7 +349,7 @@ export class SimulatedConnection implements Transport {
   }
 
   /** Removes all subscriptions of this connection from the server. */
-  private unregister(): void {
+  unregister(): void {
     this.serverConnected = false;
     for (const subscription of [...this.registered]) this.server.removeSubscription(subscription);
   }

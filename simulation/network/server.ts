@@ -1,6 +1,8 @@
 /**
- * A simulated NATS server with wildcard subjects, queue groups, "no responders" replies and network
- * faults. Messages from one publisher to one subscriber stay in order while both are connected,
+ * Simulated NATS, with wildcard subjects, queue groups, "no responders" replies and network faults.
+ * It is one server, unless `routes` is given more hosts.
+ *
+ * Messages from one publisher to one subscriber stay in order while both are connected,
  * except on subjects whose protocol tolerates reordering (`isUnreliable`).
  */
 import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
@@ -10,6 +12,8 @@ import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 import type { Trace } from '../core/trace.ts';
 import type { Order, SimulatedConnection } from './connection.ts';
+import { Routes } from './routes.ts';
+import { buildServiceReplies } from './service-discovery.ts';
 import { GOOD_NETWORK, type NetworkSettings, networkLimits } from './settings.ts';
 import { hasWildcard, isPublishable, matchesSubject } from './subjects.ts';
 
@@ -24,6 +28,9 @@ export interface ServerSubscription {
   /** False once the client has unsubscribed; messages in flight are then dropped. */
   open: boolean;
 }
+
+/** A subscription, and the host on which the sender's server believes it to be. */
+type Receiver = readonly [subscription: ServerSubscription, host: number];
 
 export interface Message {
   readonly subject: string;
@@ -59,7 +66,10 @@ export class SimulatedServer {
   readonly random: SeededRandom;
   readonly trace: Pick<Trace, 'record'>;
   readonly maxPayloadBytes: number;
+  readonly routes: Routes<ServerSubscription>;
   settings: NetworkSettings = GOOD_NETWORK;
+  /** Returns the hosts to whose servers a node can connect. */
+  listHosts: (node: string) => readonly number[] = () => this.routes.hosts;
   private readonly isUnreliable: (subject: string) => boolean;
   private readonly describe: (message: Message) => string;
   private readonly connections = new Set<SimulatedConnection>();
@@ -70,7 +80,6 @@ export class SimulatedServer {
   /** Extra latency per hop, by node. */
   private readonly delayedUs = new Map<string, number>();
   private readonly replySubjects = new Set<string>();
-  private up = true;
 
   constructor(options: ServerOptions) {
     this.scheduler = options.scheduler;
@@ -79,10 +88,10 @@ export class SimulatedServer {
     this.maxPayloadBytes = options.maxPayloadBytes ?? limits.natsPayloadBytes;
     this.isUnreliable = options.isUnreliable ?? (() => false);
     this.describe = options.describe ?? (() => '');
-  }
-
-  get isUp(): boolean {
-    return this.up;
+    this.routes = new Routes({
+      ...options,
+      listInterest: (host) => this.listConnections(host).flatMap((each) => [...each.registered]),
+    });
   }
 
   /** Hooks for checkers: called when a process sends a message and when one receives it. */
@@ -107,9 +116,10 @@ export class SimulatedServer {
     this.blocked.delete(`${from}>${to}`);
   }
 
-  /** Removes all partitions and extra delays. */
+  /** Removes all partitions, cuts of routes and extra delays. */
   healPartitions(): void {
     this.blocked.clear();
+    this.routes.repairAll();
     this.delayedUs.clear();
   }
 
@@ -122,18 +132,21 @@ export class SimulatedServer {
     return this.blocked.size > 0 && this.blocked.has(`${from}>${to}`);
   }
 
-  /** Stops the server: all connections break and all messages in flight are lost. */
-  stop(): void {
-    if (!this.up) return;
-    this.up = false;
-    this.trace.record('nats', 'stop');
-    for (const connection of [...this.connections]) connection.sever('by server');
+  /** Stops servers: their connections break, and the messages in flight on those are lost. */
+  stop(hosts = this.routes.hosts, { isSilent = false } = {}): void {
+    for (const host of hosts.filter((each) => this.routes.isUp(each))) {
+      this.routes.onServerStopped(host, isSilent);
+      for (const connection of this.listConnections(host)) {
+        connection.sever(isSilent ? 'silent' : 'by server');
+        connection.unregister();
+      }
+    }
   }
 
-  start(): void {
-    if (this.up) return;
-    this.up = true;
-    this.trace.record('nats', 'start');
+  start(hosts = this.routes.hosts): void {
+    const stopped = hosts.filter((host) => !this.routes.isUp(host));
+    if (stopped.length === 0) return;
+    for (const host of stopped) this.routes.onServerStarted(host);
     for (const connection of [...this.connections]) connection.reconnectSoon();
   }
 
@@ -179,9 +192,9 @@ export class SimulatedServer {
   }
 
   arrived(from: SimulatedConnection, message: Message): void {
-    if (!isPublishable(message.subject)) return;
+    if (!isPublishable(message.subject) || !this.routes.isUp(from.host)) return;
     if (message.subject.startsWith('$SRV.')) {
-      this.answerService(message);
+      this.answerService(from, message);
       return;
     }
     const isReply = this.replySubjects.delete(message.subject);
@@ -194,11 +207,23 @@ export class SimulatedServer {
     }
     const unreliable = this.isUnreliable(message.subject);
     const request = !unreliable && (isReply || message.reply !== undefined);
-    for (const subscription of receivers)
-      this.forward(from, subscription, message, unreliable, request);
+    const [lowUs, highUs] = this.settings.latencyUs;
+    for (const [subscription, host] of receivers) {
+      const { connection } = subscription;
+      if (host === from.host) this.forward(from, subscription, message, unreliable, request);
+      else
+        this.routes.cross(from.host, host, this.random.between(lowUs, highUs), () => {
+          if (connection.host === host && connection.registered.has(subscription))
+            this.forward(from, subscription, message, unreliable, request);
+        });
+    }
   }
 
   // ── Inside ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+  private listConnections(host: number): SimulatedConnection[] {
+    return [...this.connections].filter((connection) => connection.host === host);
+  }
 
   private forward(
     from: SimulatedConnection,
@@ -262,28 +287,33 @@ export class SimulatedServer {
     from: SimulatedConnection,
     message: Message,
     noEcho = from.noEcho,
-  ): ServerSubscription[] {
-    const chosen: ServerSubscription[] = [];
-    const groups = new Map<string, ServerSubscription[]>();
-    const consider = (subscription: ServerSubscription) => {
+  ): Receiver[] {
+    const chosen: Receiver[] = [];
+    const groups = new Map<string, Receiver[]>();
+    const add = (subscription: ServerSubscription, host: number) => {
       if (noEcho && subscription.connection === from) return;
       if (subscription.queue === undefined) {
-        chosen.push(subscription);
+        chosen.push([subscription, host]);
         return;
       }
       // A partitioned NATS cluster soon routes only to the queue members on the sender's side.
       if (this.isBlocked(from.node, subscription.connection.node)) return;
       const key = `${subscription.queue} ${subscription.subject}`;
       const group = groups.get(key);
-      if (group === undefined) groups.set(key, [subscription]);
-      else group.push(subscription);
+      if (group === undefined) groups.set(key, [[subscription, host]]);
+      else group.push([subscription, host]);
+    };
+    const consider = (subscription: ServerSubscription) => {
+      const { host } = subscription.connection;
+      if (this.routes.isOpen(from.host, host)) add(subscription, host);
     };
     for (const subscription of this.literal.get(message.subject) ?? []) consider(subscription);
-    if (this.wild.size > 0) {
-      const tokens = message.subject.split('.');
-      for (const subscription of this.wild)
-        if (matchesSubject(subscription.tokens, tokens)) consider(subscription);
-    }
+    const tokens = message.subject.split('.');
+    for (const subscription of this.wild)
+      if (matchesSubject(subscription.tokens, tokens)) consider(subscription);
+    this.routes.visitStaleInterest(from.host, (subscription, host) => {
+      if (matchesSubject(subscription.tokens, tokens)) add(subscription, host);
+    });
     for (const group of groups.values()) chosen.push(this.random.pick(group));
     return chosen;
   }
@@ -302,8 +332,8 @@ export class SimulatedServer {
     this.replySubjects.delete(reply);
     const message = { subject: reply, payload: EMPTY, reply: undefined, error: undefined };
     // The status comes from the server, so a connection without echo receives it too.
-    for (const subscription of this.selectReceivers(from, message, false)) {
-      if (subscription.connection !== from) continue;
+    for (const [subscription, host] of this.selectReceivers(from, message, false)) {
+      if (subscription.connection !== from || host !== from.host) continue;
       from.receive(this.latencyUs(from.node), 'in order', 0, () => {
         if (!subscription.open) return;
         this.trace.record(from.node, 'none', reply);
@@ -312,38 +342,12 @@ export class SimulatedServer {
     }
   }
 
-  /**
-   * Answers `$SRV.PING`, `INFO` and `STATS` with the list of endpoints, which is all that tests and
-   * clients read.
-   */
-  private answerService(message: Message): void {
-    if (message.reply === undefined) return;
-    const [, verb, serviceName] = message.subject.split('.');
+  private answerService(from: SimulatedConnection, { subject, reply }: Message): void {
+    if (reply === undefined) return;
     for (const connection of this.connections) {
-      const endpoints = connection.endpoints();
-      const services = new Set(endpoints.map((endpoint) => endpoint.service));
-      for (const name of services) {
-        if (serviceName !== undefined && serviceName !== name) continue;
-        const body = {
-          type: `io.nats.micro.v1.${verb?.toLowerCase()}_response`,
-          name,
-          id: `${connection.node}.${name}`,
-          version: '0.0.0',
-          endpoints: endpoints
-            .filter((endpoint) => endpoint.service === name)
-            .map(({ name: endpoint, subject, queue }) => ({
-              name: endpoint,
-              subject,
-              queue_group: queue,
-            })),
-        };
-        this.arrived(connection, {
-          subject: message.reply,
-          payload: new TextEncoder().encode(JSON.stringify(body)),
-          reply: undefined,
-          error: undefined,
-        });
-      }
+      if (!connection.isRead() || !this.routes.isOpen(from.host, connection.host)) continue;
+      for (const payload of buildServiceReplies(subject, connection.node, connection.endpoints()))
+        this.arrived(connection, { subject: reply, payload, reply: undefined, error: undefined });
     }
   }
 }

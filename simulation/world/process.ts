@@ -12,7 +12,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { type ClockError, PERFECT_CLOCK, SimulatedClock } from '../core/clock.ts';
 import { type CrashKind, Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
-import { SimulatedConnection } from '../network/connection.ts';
+import { PooledConnection } from '../network/pooled-connection.ts';
 import type { HostProcesses } from '../processes/processes.ts';
 import type { SimulatedProxy } from '../processes/proxy.ts';
 import type { SimulatedVolumes } from '../processes/volumes.ts';
@@ -63,7 +63,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
   private readonly turnListeners: ((actor: Actor, clock: Clock) => void)[] = [];
   private lifetime: Lifetime | undefined;
   private host: Host<HostedPorts> | undefined;
-  private connections: SimulatedConnection[] = [];
+  private connections: PooledConnection[] = [];
 
   constructor(options: ProcessOptions<A>) {
     this.options = options;
@@ -86,6 +86,12 @@ export class SimulatedProcess<A extends Actor = Actor> {
   /** The time of its start or latest reconnection to NATS. */
   get connectedAtMs(): number {
     return Math.max(...this.connections.map(({ connectedAtUs }) => connectedAtUs)) / 1000;
+  }
+
+  /** The host of its NATS server; undefined unless the process reads from a working connection. */
+  get natsHost(): number | undefined {
+    const [connection] = this.connections;
+    return connection?.isRead() && connection.isConnected() ? connection.host : undefined;
   }
 
   start(): void {
@@ -198,7 +204,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
   private makePorts(lifetime: Lifetime): HostedPorts {
     const { world, disk, processes, proxy, volumes, inboxPrefix } = this.options;
     const connect = (kind: string) => {
-      const connection = new SimulatedConnection(world.server, lifetime, {
+      const connection = new PooledConnection(world.server, lifetime, {
         node: this.name,
         inbox: `${inboxPrefix}.${this.name}-${this.runs}${kind}`,
         ...(this.options.noEcho !== undefined && { noEcho: this.options.noEcho }),

@@ -2,6 +2,7 @@
 import type { NetworkSettings } from '../../network/settings.ts';
 import type { ClusterNode } from '../../nodes/node.ts';
 import type { Fault, FaultContext } from './context.ts';
+import { cutRoute, stopNatsServer } from './routes.ts';
 
 /** `out` drops what the first side sends, and `in` what it would receive. */
 const directions = ['both', 'both', 'out', 'in'] as const;
@@ -13,7 +14,7 @@ export function createNetworkFaults(
   usual: NetworkSettings,
   lockTimeoutsMs: readonly number[],
 ) {
-  const { nodes, random } = context;
+  const { nodes, random, world } = context;
   return {
     partition: (target) => partition(context, target),
     isolateLeader: () => isolate(context, context.findLeader()),
@@ -25,6 +26,13 @@ export function createNetworkFaults(
         .pick(nodes, target)
         ?.process.breakConnections(random.chance(0.5) ? 'clean' : 'silent'),
     restartNats: () => restartNats(context),
+    stopNatsServer: (target) =>
+      repairLater(context, stopNatsServer(world, random, target?.process.natsHost)),
+    cutRoute: (target) =>
+      context.later(
+        random.pick([500, 2500, 8000, 45_000]),
+        cutRoute(world, random, target?.process.natsHost),
+      ),
     storm: () => startStorm(context, usual),
   } satisfies Record<string, Fault>;
 }
