@@ -179,6 +179,7 @@ export class AgentActor implements Actor {
         this.updates.restartRetries(!complete);
       },
       stateChanged: () => this.presence.changed(),
+      onPing: (nextInMs) => this.presence.expectPing(nextInMs),
       onVersionStored: () => this.chooseSandboxLayout(),
       settleAttempts: () => this.shutdown?.begin(),
       listEndingInstances: () => this.shutdown?.instances?.listForMaster(),

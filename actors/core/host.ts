@@ -17,6 +17,7 @@ import type {
   Ports,
   Random,
   SaveCallback,
+  ServerPool,
   Storage,
   Subscription,
   Tcp,
@@ -180,6 +181,15 @@ export class Host<P extends HostedPorts> {
     };
   }
 
+  private wrapServers(servers: ServerPool): ServerPool {
+    return {
+      listOthers: () => servers.listOthers(),
+      probe: (server, subject, onReply) =>
+        servers.probe(server, subject, () => this.input(onReply)),
+      switchTo: (server) => servers.switchTo(server),
+    };
+  }
+
   private wrapTransport(transport: Transport): Transport {
     const deliver = (handler: (delivery: Delivery) => void) => {
       const state = { open: true };
@@ -200,6 +210,7 @@ export class Host<P extends HostedPorts> {
       maxPayloadBytes: transport.maxPayloadBytes,
       publish: (subject, payload, options) => transport.publish(subject, payload, options),
       isConnected: () => transport.isConnected(),
+      servers: transport.servers && this.wrapServers(transport.servers),
       onConnection: (handler) =>
         transport.onConnection((connected) => this.input(() => handler(connected))),
       subscribe: (subject, handler, options) => {

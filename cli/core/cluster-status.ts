@@ -70,7 +70,9 @@ export async function readHealth(
   // A frozen coord still receives its share of the reads, so a read can fail despite a quorum.
   const hasQuorum =
     status.coordsRespond || coords.some(({ role, isServing }) => role === 'leading' && isServing);
-  return { ...status, coords, health: assessHealth({ coords, hasQuorum, state: status.state }) };
+  const electedHost = status.masters.find(({ isLeader }) => isLeader)?.hostname;
+  const health = assessHealth({ coords, hasQuorum, electedHost, state: status.state });
+  return { ...status, coords, health };
 }
 
 /** Lists the masters in election order, the leader first. */

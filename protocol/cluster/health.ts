@@ -42,6 +42,8 @@ export interface HealthInput {
   readonly coords: readonly CoordReport[];
   /** Whether the quorum has just served the caller. */
   readonly hasQuorum: boolean;
+  /** The host of the master that is first in the election, if the caller has read that. */
+  readonly electedHost?: string | undefined;
   /** The leading master's state; undefined if none responds. */
   readonly state:
     | {
@@ -54,13 +56,16 @@ export interface HealthInput {
 const ROLES_WITHOUT_VOTE = ['recovering', 'catchingUp', 'observing'];
 const LISTED_HOSTS_MAX = 5;
 
-export function assessHealth({ coords, hasQuorum, state }: HealthInput): Health {
+export function assessHealth({ coords, hasQuorum, electedHost, state }: HealthInput): Health {
   const problems = findQuorumProblems(coords, hasQuorum);
   if (hasQuorum && state === undefined)
     problems.push({
       status: 'unavailable',
       code: 'NO_MASTER',
-      message: 'the coords respond, but there is no leading master: start one, or see its log',
+      message:
+        electedHost !== undefined && listSilentCoords(coords).length > 0
+          ? `the leading master on ${electedHost} does not respond: that host is down, or this NATS server has no route to it. Run "mesozoo status" on another host`
+          : 'the coords respond, but there is no leading master: start one, or see its log',
     });
   // An operator drains an agent in order to stop it.
   const lost = state?.agents.filter((agent) => agent.state === 'unreachable' && !agent.drain) ?? [];

@@ -189,7 +189,7 @@ export const subjectTable: readonly SubjectRow[] = [
     listens: ['master'],
     kind: 'request',
     description:
-      'Host management requests that the leading master forwards to `any` supervisor or to `all`.',
+      'Host management requests that the leading master forwards to `any` supervisor or to `all`. On `heard` and `unheard`, supervisors report which routes work.',
   },
   {
     pattern: 'history.all',

@@ -4,6 +4,7 @@
  */
 
 import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
+import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import type { Logger, Ports, Timer } from '#actors/ports/actor.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -149,6 +150,7 @@ export function createConnection(
   notify: (text: string) => void = noop,
 ): Connection {
   const client = createRequestClient(ports);
+  const selector = followLeadingMaster(ports);
   const { owner = LOCAL_USER } = ports.transport;
   let hasNotified = false;
   /**
@@ -179,6 +181,7 @@ export function createConnection(
     },
     close: async () => {
       client.close();
+      selector.stop();
       for (const noticeTimer of noticeTimers) noticeTimer.cancel();
       await close();
     },

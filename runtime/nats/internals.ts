@@ -12,9 +12,11 @@
  * exposes the server pool.
  */
 import { Resolver } from 'node:dns/promises';
+import { createConnection, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { ConnectionOptions, NatsConnection } from 'nats';
 import { NatsConnectionImpl, setTransportFactory } from 'nats/lib/nats-base-client/internal_mod.js';
+import { ServerImpl } from 'nats/lib/nats-base-client/servers.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
 
 export {
@@ -68,6 +70,19 @@ class SocketTransport extends NodeTransport {
     this.socket?.on('data', () => options.onData?.());
   }
 
+  /** Lets `close` destroy a socket that still connects, which would keep the process alive. */
+  override dial({ hostname, port }: { hostname: string; port: number }): Promise<Socket> {
+    return new Promise((resolve, reject) => {
+      const socket = createConnection({ host: hostname, port, noDelay: true }, () => {
+        socket.removeAllListeners();
+        resolve(socket);
+      });
+      socket.on('error', reject);
+      socket.on('close', () => reject(new Error(`the dial of ${hostname}:${port} was abandoned`)));
+      this.socket = socket;
+    });
+  }
+
   /** Destroys the socket if the parser rejects its bytes. The package would only stop reading. */
   override iterate(): AsyncIterableIterator<Uint8Array> {
     const reads = super.iterate();
@@ -117,6 +132,36 @@ export async function connectWithSocketTransport(options: SocketOptions): Promis
   protocol.options.ignoreClusterUpdates = false;
   protocol.servers.update(protocol.info!, protocol.transport.isEncrypted());
   return connection;
+}
+
+/** Returns `host:port` of the configured and the advertised servers, except the current one. */
+export function listOtherServers(connection: NatsConnection): string[] {
+  const { options, protocol } = connection as NatsConnectionImpl;
+  // The package drops a server from its pool if the first connect to it fails.
+  const configured = [options.servers ?? []].flat().map((url) => new ServerImpl(url));
+  const all = [...configured, ...protocol.servers.getServers()].map(({ listen }) => listen);
+  return [...new Set(all)].filter((each) => each !== protocol.servers.getCurrentServer().listen);
+}
+
+/** Opens a connection to one server, with the login of `connection`. It does not reconnect. */
+export function connectToServer(connection: NatsConnection, server: string) {
+  return connectWithSocketTransport({
+    ...(connection as NatsConnectionImpl).options,
+    servers: [server],
+    reconnect: false,
+    ignoreClusterUpdates: true,
+    onData: () => undefined,
+  });
+}
+
+/** Reconnects, and tries `server` (`host:port`) first. */
+export function reconnectTo(connection: NatsConnection, server: string): void {
+  const { protocol } = connection as NatsConnectionImpl;
+  const pool = protocol.servers.getServers();
+  const known = pool.find(({ listen }) => listen === server);
+  protocol.servers.removeServer(known);
+  pool.unshift(known ?? new ServerImpl(server));
+  void protocol.reconnect();
 }
 
 /** Returns the earliest expiry in the server's certificate chain, in Unix milliseconds; undefined without TLS. */

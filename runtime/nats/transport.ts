@@ -8,6 +8,7 @@ import type {
   Endpoint,
   Logger,
   PublishOptions,
+  ServerPool,
   Subscription,
   Transport,
 } from '#actors/ports/actor.ts';
@@ -18,6 +19,7 @@ import { readRandomBytes } from '../basics/entropy.ts';
 import { type ConnectOptions, chooseInboxPrefix } from './connect-options.ts';
 import { createHeaders, ErrorCode, Events, NatsError } from './internals.ts';
 import { formatIdentity, PermissionViolations } from './permission-violations.ts';
+import { createServerPool } from './server-pool.ts';
 import { formatServiceError, toServiceErrorCode } from './service-error.ts';
 import { ServiceRegistry } from './services.ts';
 
@@ -36,6 +38,7 @@ export class NatsTransport implements Transport {
   readonly inbox: string;
   readonly owner: string | undefined;
   readonly maxPayloadBytes: number;
+  readonly servers: ServerPool | undefined;
   private readonly connection: NatsConnection;
   private readonly log: Logger;
   private readonly services: ServiceRegistry;
@@ -58,6 +61,9 @@ export class NatsTransport implements Transport {
     this.violations =
       options.role === 'client' ? new PermissionViolations(formatIdentity(options)) : undefined;
     this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
+    // Coords and masters stay: their elections find a leader that has the routes it needs.
+    const mayMove = options.role === 'client' || options.role === 'agent';
+    this.servers = mayMove ? createServerPool(connection, options.log) : undefined;
     this.services = new ServiceRegistry({
       subscribe: (subject, handler) => this.subscribe(subject, handler),
       publish: (subject, payload) => this.publish(subject, payload),

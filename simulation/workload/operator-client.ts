@@ -4,6 +4,7 @@
  */
 
 import { type Outcome, RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
+import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import type { Actor, Ports } from '#actors/ports/actor.ts';
 import { policyNames } from '#protocol/cluster/role-api.ts';
 import { encode } from '#protocol/core/codec.ts';
@@ -52,6 +53,7 @@ export class OperatorClient implements Actor {
 
   start(): void {
     this.requests = new RequestMultiplexer(this.ports);
+    followLeadingMaster(this.ports);
     for (const command of this.options.records.open) this.send(command);
     this.next();
   }

@@ -59,6 +59,7 @@ import {
 } from './registry/store.ts';
 import { buildRotationView, removeHostAndRotate } from './rotation/progress.ts';
 import { Rotator, type RotatorDeps } from './rotation/rotator.ts';
+import { RouteMonitor } from './route-monitor.ts';
 
 /** How often the reachability of hosts is refreshed while an inspector is watching. */
 const INSPECTED_REFRESH_MS = 2_000;
@@ -93,6 +94,8 @@ export class HostController {
   private registry = createEmptyRegistry();
   private watches: { stop(): void }[] = [];
   private lastInvite: Promise<unknown> = Promise.resolve();
+  private routeMonitor: RouteMonitor | undefined;
+  private isStopped = false;
   private closeTimer: NodeJS.Timeout | undefined;
   private refreshTimer: NodeJS.Timeout | undefined;
 
@@ -113,6 +116,7 @@ export class HostController {
     this.coordReconciler = new Reconciler(() => this.reconcileCoords(), reportError);
     this.decommissionReconciler = new Reconciler(() => this.decommissionHosts(), reportError);
     if (deps.enrollment() !== undefined || deps.secrets().keyring !== undefined) this.watch();
+    this.monitorRoutes();
   }
 
   /** Called when the set of local coords has changed. */
@@ -130,6 +134,8 @@ export class HostController {
       reconciler.stop();
     clearTimeout(this.closeTimer);
     clearInterval(this.refreshTimer);
+    this.isStopped = true;
+    this.routeMonitor?.stop();
     this.joinService.close();
     for (const watch of this.watches) watch.stop();
   }
@@ -287,7 +293,21 @@ export class HostController {
     clearTimeout(this.closeTimer);
     await this.deps.cluster.configureNats('hosts', buildAgentHostsSection(registry));
     await this.deps.applyStatus(buildHostStatus(registry, local.publicKey));
+    this.monitorRoutes();
     await this.joinService.open(local);
+  }
+
+  /** It takes a third server to tell a missing route from a host that is down. */
+  private monitorRoutes(): void {
+    const { connection, enrollment, reporter } = this.deps;
+    const local = enrollment();
+    if (this.isStopped || local === undefined || local.servers.length < 3) return;
+    this.routeMonitor ??= new RouteMonitor({
+      ...connection.ports,
+      subjects: connection.subjects,
+      localName: local.name,
+      reportError: (text) => reporter.error(text),
+    });
   }
 
   /** Until a host has joined, the join server listens only while an invitation is valid. */

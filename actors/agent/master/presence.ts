@@ -6,6 +6,7 @@
 import { readLeaderAnnouncement } from '#protocol/agents/messages.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { createSubjects, isInbox } from '#protocol/nats/subjects.ts';
+import { ServerSelector } from '../../client/server-selector.ts';
 import type { Delivery, Ports, Subscription, Timer, Transport } from '../../ports/actor.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import type { AgentOptions, AgentTiming } from '../model/options.ts';
@@ -19,12 +20,18 @@ export interface PresenceDeps extends Ports {
 }
 
 const SEEK_MS = 1_000;
+/** The leader's usual interval, which a ping does not state. */
+const PING_INTERVAL_MS = 1_000;
+/** When a ping is this late, the agent looks for the leader through its other NATS servers. */
+const PING_LATENESS_MS = 1_500;
 
 export class AgentPresence {
   /** That of the master that has last announced itself. */
   masterHostname: string | undefined;
   private readonly deps: PresenceDeps;
   private readonly inbox: string;
+  private readonly seekSubject: string;
+  private readonly selector: ServerSelector;
   /** Empty before `start` and after `close`. */
   private subscriptions: readonly Subscription[] = [];
   private seeking: Timer | undefined;
@@ -33,6 +40,8 @@ export class AgentPresence {
   constructor(deps: PresenceDeps) {
     this.deps = deps;
     this.inbox = `${deps.transport.inbox}.leader`;
+    this.seekSubject = createSubjects(deps.options.cluster).seekLeader(deps.options.joinedHost);
+    this.selector = new ServerSelector(deps, this.seekSubject);
   }
 
   start(): void {
@@ -47,6 +56,12 @@ export class AgentPresence {
       this.changed();
     });
     this.seek();
+    this.expectPing();
+  }
+
+  /** Each ping postpones the check of the servers, so a healthy cluster sends no probes. */
+  expectPing(inMs = PING_INTERVAL_MS): void {
+    if (this.subscriptions.length > 0) this.selector.checkAfter(inMs + PING_LATENESS_MS);
   }
 
   /** The agent's state or its available resources may have changed. */
@@ -65,6 +80,7 @@ export class AgentPresence {
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     this.subscriptions = [];
     this.seeking?.cancel();
+    this.selector.stop();
     this.reportTimer?.cancel();
     this.deps.clock.after(0, done);
   }
@@ -82,10 +98,8 @@ export class AgentPresence {
   }
 
   private seek(): void {
-    const { transport, options } = this.deps;
     if (this.subscriptions.length === 0) return;
-    const subject = createSubjects(options.cluster).seekLeader(options.joinedHost);
-    transport.publish(subject, new Uint8Array(0), { reply: this.inbox });
+    this.deps.transport.publish(this.seekSubject, new Uint8Array(0), { reply: this.inbox });
     this.seekLater();
   }
 
@@ -109,6 +123,7 @@ export function relayThroughLeader(transport: Transport, cluster: string, host: 
   const own = `${subjects.fromHost(host)}.`;
   return {
     inbox: transport.inbox,
+    servers: transport.servers,
     maxPayloadBytes: transport.maxPayloadBytes,
     publish: (subject, payload, options) => {
       const isEvent = options?.reply === undefined && !subject.startsWith(own) && !isInbox(subject);

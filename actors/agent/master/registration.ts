@@ -67,6 +67,7 @@ export interface RegistrationDeps {
     complete: boolean,
   ) => void;
   readonly stateChanged: () => void;
+  readonly onPing: (nextInMs: number | undefined) => void;
   readonly onVersionStored: () => void;
   readonly settleAttempts: () => void;
   /** Returns the instances of services that a shutdown waits for. */
@@ -269,6 +270,7 @@ export class Registration {
       ...answers,
     });
     this.announcedPingIntervalMs = message.nextInMs;
+    this.deps.onPing(message.nextInMs);
     if (this.lifecycle.matches('leaving')) this.announceDraining();
   }
 

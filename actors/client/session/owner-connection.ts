@@ -13,6 +13,7 @@ import type { SessionReplies } from '#protocol/znodes/znode-api.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { ClientTiming } from '../contract.ts';
 import type { Outcome } from '../request-multiplexer.ts';
+import { createServiceSelector, type ServerSelector } from '../server-selector.ts';
 import { parseOpenReply, toError, undecodableReply } from './decode.ts';
 import { SessionExtension } from './extension.ts';
 import type { Attachment, OwnerConnectionDeps } from './owner-contract.ts';
@@ -39,6 +40,7 @@ export class OwnerConnection {
   lastError: MesozooError | undefined;
   private readonly deps: OwnerConnectionDeps;
   private readonly extension: SessionExtension | undefined;
+  private readonly selector: ServerSelector;
   private lastReplyAtMs = 0;
   private pingSentAtMs = 0;
   private pingAtMs = 0;
@@ -54,6 +56,7 @@ export class OwnerConnection {
 
   constructor(deps: OwnerConnectionDeps) {
     this.deps = deps;
+    this.selector = createServiceSelector(deps.ports, 'mesozoo-sessions');
     const { timeoutMs, timing } = deps.options;
     this.timeoutMs = timeoutMs;
     this.timing = computeTiming(timeoutMs, undefined, timing);
@@ -89,6 +92,7 @@ export class OwnerConnection {
   }
 
   startAttaching(): void {
+    this.selector.checkAfter(this.timing.attachRetryMs);
     this.attachAttempts = 0;
     this.tryToAttach();
   }
@@ -128,6 +132,7 @@ export class OwnerConnection {
 
   /** Forgets the session after it has ended. */
   forget(): void {
+    this.selector.stop();
     this.attachment = undefined;
     this.extension?.withdraw();
   }
@@ -312,6 +317,7 @@ export class OwnerConnection {
     );
     this.eventsSeen = opened.events ?? 0;
     this.lastError = undefined;
+    this.selector.stop();
     // A majority committed the attach after `sentAtMs`, so the lease starts there.
     this.recordReply();
     this.renewLease(sentAtMs);

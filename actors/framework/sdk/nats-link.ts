@@ -18,6 +18,7 @@ import type { OfferConstraints } from '#protocol/frameworks/offer-constraints.ts
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { type Call, type Outcome, RequestMultiplexer } from '../../client/request-multiplexer.ts';
+import { followLeadingMaster, type ServerSelector } from '../../client/server-selector.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Delivery, Logger, Ports, Subscription, Timer } from '../../ports/actor.ts';
 import type {
@@ -83,6 +84,7 @@ export class NatsLink implements SchedulerLink {
   private readonly format: PayloadFormat;
   private readonly lifecycle: Lifecycle<typeof subscriptionMachine>;
   private readonly requests: RequestMultiplexer;
+  private readonly selector: ServerSelector;
   private readonly calls: PendingCalls;
   private readonly inbox: string;
   private readonly subscription: Subscription;
@@ -112,6 +114,7 @@ export class NatsLink implements SchedulerLink {
     this.format = options.format ?? 'msgpack';
     this.frameworkId = options.info.id?.value ?? generateFrameworkId(options.info.name, ports);
     this.requests = new RequestMultiplexer(ports);
+    this.selector = followLeadingMaster(ports);
     this.calls = new PendingCalls(this.requests);
     this.inbox = `${ports.transport.inbox}.${hex(ports.random.bytes(8))}`;
     this.subscription = ports.transport.subscribe(`${this.inbox}.*`, (delivery) =>
@@ -377,6 +380,7 @@ export class NatsLink implements SchedulerLink {
   private release(): void {
     this.subscription.unsubscribe();
     this.requests.close();
+    this.selector.stop();
   }
 
   private describeNotSubscribed(): string {

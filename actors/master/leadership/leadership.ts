@@ -28,6 +28,7 @@ import { IDLE_TICKS } from '../config/options.ts';
 import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '../kernel/kernel.ts';
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
+import { MissingRoutes } from '../relay/missing-routes.ts';
 import { SupervisorRelay } from '../relay/supervisors.ts';
 import type { SubmissionListener } from '../submissions/listener.ts';
 import { SubmissionServer } from '../submissions/server.ts';
@@ -49,6 +50,7 @@ export class Leadership implements ServingLeadership {
   readonly natsApi: NatsDispatcher;
   private readonly deps: LeadershipDeps;
   private readonly submissions: SubmissionServer;
+  private readonly missingRoutes: MissingRoutes;
   private readonly supervisors: SupervisorRelay;
   private readonly recovery: Recovery;
   private readonly aclMigration: AclMigration;
@@ -112,6 +114,7 @@ export class Leadership implements ServingLeadership {
       serviceHost: createServiceHost(this.kernel, options.bundled.id, options),
     });
     this.bundledOwner.listener = this.bundled.attempts;
+    this.missingRoutes = new MissingRoutes(this.kernel);
     this.supervisors = new SupervisorRelay(this.kernel);
     this.natsApi = new NatsDispatcher({
       cluster: options.cluster,
@@ -215,6 +218,7 @@ export class Leadership implements ServingLeadership {
     this.natsApi.end();
     this.submissions.end();
     this.supervisors.end();
+    this.missingRoutes.end();
     kernel.coords.end();
     kernel.directories.end();
     this.bundled.end();
@@ -263,8 +267,12 @@ export class Leadership implements ServingLeadership {
     this.kernel.allocator.invariants();
   }
 
-  private warnings(): readonly string[] {
-    return [...this.kernel.skipped.warnings(), ...this.bundled.warnings()];
+  warnings(): readonly string[] {
+    return [
+      ...this.kernel.skipped.warnings(),
+      ...this.bundled.warnings(),
+      ...this.missingRoutes.warnings(),
+    ];
   }
 
   /**

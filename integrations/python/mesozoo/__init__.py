@@ -169,6 +169,7 @@ _INDEFINITE = {"TIMEOUT", "CONNECTION_LOST"}
 _CREDENTIALS = {"user", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str"}
 _REPLY_SECONDS = 6
 _WAIT_SECONDS = 3
+_SERVER_CHECK_SECONDS = 2
 _TASKS_PER_WAIT = 1000
 
 
@@ -181,6 +182,7 @@ class Cluster:
         self.retry_seconds = retry_seconds
         self.log_in_again: Callable[[], Awaitable[Client]] | None = None
         self._login_lock = asyncio.Lock()
+        self._next_server_check = 0.0
 
     async def submit(self, *, here: bool = False, **request: Unpack[Request]) -> str:
         """Returns the task id. With `here`, the task runs in this directory and environment."""
@@ -294,9 +296,21 @@ class Cluster:
                 # An earlier attempt whose reply was lost may have taken effect.
                 error.definite = definite = definite and error.definite
                 retryable = error.code in _REJECTED or (idempotent and error.code in _INDEFINITE)
+                if error.code in ("UNAVAILABLE", "TIMEOUT"):
+                    await self._leave_server_without_leader()
                 if not retryable or time.monotonic() >= until:
                     raise
             await asyncio.sleep(0.2)
+
+    async def _leave_server_without_leader(self) -> None:
+        """Reconnects if the leader does not answer here, because this server may lack a route."""
+        if len(self.connection.servers) < 2 or time.monotonic() < self._next_server_check:
+            return
+        self._next_server_check = time.monotonic() + _SERVER_CHECK_SECONDS
+        try:
+            await self.connection.request("$SRV.PING.mesozoo-tasks", timeout=_SERVER_CHECK_SECONDS)
+        except (nats.errors.NoRespondersError, nats.errors.TimeoutError):
+            await self.connection.force_reconnect()
 
     async def _request_once(self, subject: str, request: Mapping[str, object]) -> dict[str, Any]:
         # os.environ is a Mapping, but not a dict.

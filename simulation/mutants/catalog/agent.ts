@@ -14,6 +14,17 @@ export const agentMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'agent-stays-without-route',
+    description: 'The agent stays on a NATS server that has no route to the leading master.',
+    edits: [
+      {
+        file: 'actors/agent/master/presence.ts',
+        find: 'this.selector.checkAfter(inMs + PING_LATENESS_MS);',
+        replace: 'this.selector.stop();',
+      },
+    ],
+  },
+  {
     name: 'update-forgotten-before-acknowledgement',
     description: 'The agent forgets a status update as soon as it has sent it.',
     edits: [

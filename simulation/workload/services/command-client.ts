@@ -1,5 +1,6 @@
 /** A client that sends the commands of each queue in order, and retries each until it is answered. */
 import { RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
+import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import type { Actor, Ports } from '#actors/ports/actor.ts';
 import { encode } from '#protocol/core/codec.ts';
 import { CLUSTER } from '../../nodes/node.ts';
@@ -28,6 +29,7 @@ export class CommandClient implements Actor {
 
   start(): void {
     this.requests = new RequestMultiplexer(this.ports);
+    followLeadingMaster(this.ports);
     for (const queue of this.queues) this.poll(queue);
   }
 

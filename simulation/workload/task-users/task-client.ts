@@ -4,6 +4,7 @@
  */
 
 import { RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
+import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import type { Actor, Ports } from '#actors/ports/actor.ts';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
@@ -83,6 +84,7 @@ export class TaskClient implements Actor {
   start(): void {
     const { listener, random } = this.options;
     this.requests = new RequestMultiplexer(this.ports);
+    followLeadingMaster(this.ports);
     if (listener !== undefined && random.chance(0.5))
       this.ports.transport.subscribe(createSubjects(CLUSTER).taskEvents('*'), ({ payload }) =>
         listener.onEvent(decode(payload).value as unknown as TaskEvent),

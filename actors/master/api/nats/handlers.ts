@@ -25,6 +25,7 @@ export interface HandlerDeps {
     readonly leader: ClusterState['leader'];
     clusterState(): Omit<ClusterState, 'coords'>;
     metrics(): Metrics;
+    warnings(): readonly string[];
   };
   /** The bundled task framework. */
   readonly tasks: BundledFramework;
@@ -47,7 +48,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     'metrics.get': () => leadership.metrics(),
     'role.shares': (request) => listShares(kernel.allocator, request),
     'role.preview': (changes) => preview(kernel, changes),
-    'cluster.overview': () => buildOverview(kernel, agentRows, tasks),
+    'cluster.overview': () => buildOverview(kernel, agentRows, tasks, leadership.warnings()),
     'cluster.search': (request) => agentRows.search(request),
     'cluster.frameworks': (request) => listFrameworks(kernel, request),
     'cluster.state': {

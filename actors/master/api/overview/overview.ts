@@ -14,6 +14,7 @@ export function buildOverview(
   kernel: Kernel,
   agents: AgentRowCache,
   tasks: BundledFramework,
+  warnings: readonly string[],
 ): Overview {
   const { clock, eventBus, frameworks, operators } = kernel;
   const rows = agents.all().filter(({ state }) => state !== 'gone');
@@ -46,11 +47,7 @@ export function buildOverview(
       )
       .slice(0, ALERTS_MAX)
       .map((framework) => buildFrameworkRow(kernel, framework)),
-    warnings: [
-      ...kernel.skipped.warnings(),
-      ...tasks.warnings(),
-      ...kernel.volumeController.listWarnings(),
-    ],
+    warnings: [...warnings, ...kernel.volumeController.listWarnings()],
     minutes: kernel.clusterMetrics.minutes(tasks),
   };
 }
