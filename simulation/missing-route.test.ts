@@ -97,6 +97,20 @@ test('an agent finds a new leader to which its server has no route', () => {
   expect(request('cluster.state', {})).toMatchObject({ agents: [{ state: 'active' }] });
 });
 
+test('an agent leaves the server of a leader that is cut off from the quorum', () => {
+  const { world, routes, masters, request } = startCluster();
+  const { process } = masters[0]!;
+  process.crash('process');
+  world.runForMs(8000);
+  world.server.listHosts = () => [1];
+  process.start();
+  world.runForMs(2000);
+  routes.cut(1, 2);
+  routes.cut(1, 3);
+  world.runForMs(15_000);
+  expect(request('cluster.state', {})).toMatchObject({ agents: [{ state: 'active' }] });
+});
+
 test('nobody reconnects while the leader is paused, replaced or missing', () => {
   const { world, masters, agent, user } = startCluster();
   const startMs = world.nowMs;

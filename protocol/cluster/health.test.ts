@@ -38,6 +38,13 @@ test.each([
   });
 });
 
+test('a silent leader beside a silent coord suggests a missing route', () => {
+  const describe = (coords: CoordReport[]) =>
+    assessHealth({ coords, hasQuorum: true, electedHost: 'a', state: undefined }).problems.at(-1);
+  expect(describe(all.slice(1))?.message).toMatch(/master on a .*no route/);
+  expect(describe(all)?.message).toMatch(/no leading master/);
+});
+
 test('the worst problem decides', () => {
   expect(assessHealth({ coords: all.slice(1), hasQuorum: true, state: undefined })).toMatchObject({
     status: 'unavailable',

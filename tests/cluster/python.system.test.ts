@@ -3,10 +3,11 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { taskRequests } from '#protocol/tasks/task-api.ts';
 import { taskStates } from '#protocol/tasks/task-states.ts';
 import { releaseVersion } from '#runtime/process/version.ts';
+import { startNatsServer, testSecrets } from '../support/nats-server.ts';
 import { ensurePythonModule, findPython } from '../support/python.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
@@ -28,6 +29,23 @@ function python(...args: string[]) {
 
 it("the module's unit tests pass", async () => {
   expect((await python('-m', 'unittest')).stderr).toMatch(/Ran [1-9]\d* tests.*\n\nOK\n/);
+}, 120_000);
+
+it('leaves a server that has no route to the leader', async () => {
+  const [isolated, routed] = await Promise.all([startNatsServer(), startNatsServer()]);
+  for (const server of [isolated, routed]) onTestFinished(() => server.stop());
+  const code = `
+import asyncio, mesozoo, nats
+async def main():
+    async def answer(message): await message.respond(b'{"answered": true}')
+    leader = await nats.connect("${routed.url}", user="master", password="${testSecrets.master}")
+    await leader.subscribe("mz.cluster.state", cb=answer)
+    await leader.flush()
+    async with mesozoo.connect("${isolated.url},${routed.url}", dont_randomize=True) as cluster:
+        print(await cluster.request("cluster.state", {}, idempotent=True))
+    await leader.close()
+asyncio.run(main())`;
+  expect((await python('-c', code)).stdout).toBe("{'answered': True}\n");
 }, 120_000);
 
 it("the guide's example prints the documented output, after pip install", async () => {

@@ -17,7 +17,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test, vi } from 'vitest';
+import type { AssessedStatus } from '#cli/core/cluster-status.ts';
 import type { HostReplies } from '#protocol/cluster/host-api.ts';
 import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { isLong } from '../long-form.ts';
@@ -264,6 +265,40 @@ describe.each(servers)(
         return urls.map((url) => url.split(':')[0]).sort();
       };
       await expect.poll(listRedirectSchemes, pollOptions).toEqual(['http', 'https', 'https']);
+    });
+
+    test('an agent keeps its task if its server loses the route to the leader, and status names the route', async () => {
+      const serverHosts = [first, second, third];
+      const readStatus = async () =>
+        JSON.parse((await operatorHost.run('mesozoo status --json')).out) as AssessedStatus;
+      const listProblems = async () =>
+        (await readStatus()).health.problems.map(({ message }) => message);
+      const leader = await vi.waitUntil(async () => {
+        const hostname = (await readStatus()).masters[0]?.hostname;
+        return serverHosts.find(({ address }) => address === hostname);
+      }, pollOptions);
+      const followers = serverHosts.filter((host) => host !== leader);
+      // This moves the agent, if it uses the leader's own server.
+      far.partition(leader);
+      const used = await vi.waitUntil(async () => {
+        const sockets = await far.runOk('ss -Htn state established dport = :4223');
+        return (
+          !sockets.includes('\n') &&
+          followers.find(({ address }) => sockets.includes(`${address}:`))
+        );
+      }, pollOptions);
+      far.heal();
+      operatorHost = followers.find((host) => host !== used)!;
+      const { finish } = await startBlockingTask(far, 'route');
+
+      leader.partition(used);
+      const route = `route between the hosts ${[leader.name, used.name].sort().join(' and ')}`;
+      await expect.poll(listProblems, pollOptions).toContainEqual(expect.stringContaining(route));
+      await finish();
+      leader.heal();
+      operatorHost = first;
+      await expect.poll(listProblems, pollOptions).toEqual([]);
+      await expect.poll(() => getState(used), pollOptions).toBe('up');
     });
 
     if (isLong) {

@@ -14,6 +14,7 @@ import type { MasterOptions } from '../config/options.ts';
 import type { Agent } from '../model/agent.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
+import type { LeaderStatus } from '../state/leader-status.ts';
 import { AgentZnode } from './agent-znode.ts';
 
 export interface JoinedHostProxyDeps extends RecipeDeps {
@@ -23,6 +24,7 @@ export interface JoinedHostProxyDeps extends RecipeDeps {
   readonly epoch: Epoch;
   readonly agents: AgentRegistry;
   readonly launches: LaunchStore;
+  readonly leader: LeaderStatus;
 }
 
 /**
@@ -59,6 +61,10 @@ export class JoinedHostProxy {
     const { transport, subjects, options, epoch } = this.deps;
     const { masterId, hostname } = options;
     const leading = { type: 'leading', masterId, epoch, hostname };
+    // A master without a quorum may have a successor, which the agent must seek on other servers.
+    const answer = (reply: string) => {
+      if (this.deps.leader.isReachable()) transport.publish(reply, pack(leading));
+    };
     const listen = (pattern: string, handler: typeof receive) =>
       transport.subscribe(pattern, (delivery) =>
         handler(delivery, delivery.subject.split('.')[HOST_TOKEN_INDEX]!),
@@ -67,12 +73,10 @@ export class JoinedHostProxy {
       listen(subjects.toMaster(masterId, '*'), receive),
       listen(subjects.relayFromHost('*', '>'), (delivery, host) => this.republish(delivery, host)),
       listen(subjects.seekLeader('*'), ({ reply = '' }, host) => {
-        if (isInbox(reply) && parseInboxHost(reply) === host)
-          transport.publish(reply, pack(leading));
+        if (isInbox(reply) && parseInboxHost(reply) === host) answer(reply);
       }),
       transport.subscribe(subjects.seekLeader(), ({ reply = '' }) => {
-        if (isInbox(reply) && reply.startsWith(`${inboxPrefixes.agent}.`))
-          transport.publish(reply, pack(leading));
+        if (isInbox(reply) && reply.startsWith(`${inboxPrefixes.agent}.`)) answer(reply);
       }),
     ];
     const spreadMs = Math.round(this.deps.agents.size * REGISTRATION_MS);
