@@ -4,7 +4,8 @@
  */
 import { describe, expect, test } from 'vitest';
 import { callWithMutant } from '#simulation/mutants/call.ts';
-import { explore, type World } from './testing/explore.ts';
+import { explore } from './testing/explore.ts';
+import type { World } from './testing/explore-state.ts';
 
 const small: World = {
   members: 3,
@@ -64,6 +65,39 @@ describe('every order of messages, losses and crashes decides one value per slot
   });
 });
 
+const twoLeaders: Partial<World> = { leases: '1.2', candidates: [2], proposalsMax: 0 };
+/** The first leader returns, with a write and an expiry that the second may not have seen. */
+const threeLeaders: Partial<World> = {
+  leases: '1.2',
+  candidates: [2, 1],
+  partners: [3, 3, 1],
+  proposalsMax: 1,
+};
+const leaseWorlds: typeof worlds = [
+  ['two leaders', twoLeaders],
+  ['two leaders, before the upgrade is finalized', { ...twoLeaders, leases: '1.1' }],
+  ['three leaders', threeLeaders],
+];
+const longLeaseWorlds: typeof worlds = [
+  ['two leaders and a write', { ...twoLeaders, proposalsMax: 1 }],
+  ['two leaders and a crash', { ...twoLeaders, crashesMax: 1 }],
+  ['three leaders, before the upgrade is finalized', { ...threeLeaders, leases: '1.1' }],
+  ['three different leaders', { ...threeLeaders, candidates: [2, 3] }],
+];
+
+describe('no order of messages ends a session during its lease', () => {
+  test.each([...leaseWorlds, ...(process.env.EXPLORE === 'long' ? longLeaseWorlds : [])])(
+    '%s',
+    (name, world) => {
+      const result = explore({ ...small, ...world });
+      console.log(`${name}: ${result.states} states, ${result.steps} steps`);
+      expect(result.violation).toBeUndefined();
+      expect(result.isComplete).toBe(true);
+      expect(result.contestedLeases).toBeGreaterThan(0);
+    },
+  );
+});
+
 describe('a mutant is found', () => {
   const module = new URL('./testing/explore.ts', import.meta.url);
   const crashing: Partial<World> = { candidates: 1, crashesMax: 1, savesTakeTime: true };
@@ -74,6 +108,12 @@ describe('a mutant is found', () => {
     ['commit-index-under-another-ballot', { beatsMax: 1 }],
     ['promise-leaves-out-accepted-slot', {}],
     ['observer-votes', { observers: 1 }],
+    ['expiring-session-confirmed', twoLeaders],
+    ['ended-session-confirmed', twoLeaders],
+    ['confirmation-before-fence', twoLeaders],
+    ['no-fence-after-election', threeLeaders],
+    ['older-ballots-not-skipped', threeLeaders],
+    ['no-ops-too-few', { ...threeLeaders, leases: '1.1' }],
   ])('%s', async (mutant, world) => {
     const result = await callWithMutant(mutant, module, explore, { ...small, ...world });
     console.log(`${mutant}: found after ${result.states} states: ${result.violation?.message}`);

@@ -38,4 +38,125 @@ export const leaseMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'no-fence-after-election',
+    description: 'A new leader confirms sessions without an entry of its own.',
+    fix: 'e271c8a5',
+    edits: [
+      {
+        file: 'actors/coord/replication/ballot-fence.ts',
+        find: "paxos.propose({ kind: 'entry', bytes: encodeEntry(0, [], this.ballot) });",
+        replace: '',
+      },
+      {
+        file: 'actors/coord/replication/ballot-fence.ts',
+        find: 'while (paxos.freeSlots() > 0) paxos.propose(NOOP);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'older-ballots-not-skipped',
+    description: "The state machine applies a deposed leader's entry after one of its successor.",
+    edits: [
+      {
+        file: 'actors/coord/znodes/state-machine.ts',
+        find: ' || head.ballot < this.ballot',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'no-ops-too-few',
+    description: 'Before an upgrade is finalized, a new leader decides only one no-op.',
+    edits: [
+      {
+        file: 'actors/coord/replication/ballot-fence.ts',
+        find: 'while (paxos.freeSlots() > 0) ',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'expiring-session-confirmed',
+    description: 'The leader confirms a session whose expiry it has proposed.',
+    edits: [
+      {
+        file: 'actors/coord/sessions/lease-authority.ts',
+        find: 'this.expiring.has(id) || ',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'ended-session-confirmed',
+    description: 'The leader confirms a session that has ended.',
+    fix: '5676304f',
+    edits: [
+      {
+        file: 'actors/coord/sessions/lease-authority.ts',
+        find: ' || tree.session(id) === undefined',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'confirmation-before-fence',
+    description: 'A new leader confirms sessions before it has applied the recovered slots.',
+    edits: [
+      {
+        file: 'actors/coord/sessions/lease-authority.ts',
+        find: 'if (!this.fence.isApplied(tree)) return [];',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'pause-forgets-expiries',
+    description: 'A leader that was paused forgets which expiries it has proposed.',
+    fix: 'e271c8a5',
+    edits: [
+      {
+        file: 'actors/coord/server/housekeeper.ts',
+        find: 'for (const session of components.expiry.',
+        replace:
+          "if (nowMs - components.expiry['checkedMs'] > components.expiry['pauseThresholdMs']) leases['expiring'].clear(); for (const session of components.expiry.",
+      },
+    ],
+  },
+  {
+    name: 'output-not-held',
+    description:
+      'Watch events and late replies reach a ZooKeeper client whose session is not confirmed.',
+    fix: '1e4cefaf',
+    edits: [
+      {
+        file: 'actors/coord/api/zookeeper/connection/connection.ts',
+        find: ' && this.lease?.maySend(nowMs) !== false',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'opening-not-numbered',
+    description: 'A late copy of an opening creates an ended session again.',
+    edits: [
+      {
+        file: 'actors/coord/sessions/member-session.ts',
+        find: 'this.tree().ballot !== NO_BALLOT',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'election-ignores-slow-disks',
+    description: 'A candidate abandons its ballot after one election timeout.',
+    edits: [
+      {
+        file: 'actors/coord/paxos/roles/role.ts',
+        find: 'state.nowMs + SYNC_TIMEOUT_MS',
+        replace: 'state.nowMs + 600',
+      },
+    ],
+  },
 ];

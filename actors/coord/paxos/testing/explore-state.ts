@@ -4,6 +4,35 @@ import type { CoordinatorRole } from '../lifecycle.ts';
 import type { LogRecord, Value } from '../model/contract.ts';
 import type { QuorumMessage } from '../model/messages.ts';
 import type { PaxosState } from '../model/state.ts';
+import type { LeaseHistory, SessionLayer } from './explore-leases.ts';
+
+export interface World {
+  readonly members: number;
+  /** Observers get the ids after the members'. */
+  readonly observers?: number;
+  /** Members 1 to `candidates` campaign, or the listed ones in that order. */
+  readonly candidates: number | readonly number[];
+  /**
+   * If false, slots that the commit index does not decide stay undecided. That halves the states
+   * for the same choices of values.
+   */
+  readonly fetches: boolean;
+  /** Total over all members. */
+  readonly campaignsMax: number;
+  readonly proposalsMax: number;
+  readonly crashesMax: number;
+  readonly beatsMax: number;
+  /** If false, saves complete at once, and crashes lose only what is in memory. */
+  readonly savesTakeTime: boolean;
+  /**
+   * Adds a session, whose lease and expiry the leaders handle as at this cluster version
+   * (explore-leases.ts). Member 1 leads at the start, and only it has other proposals.
+   */
+  readonly leases?: '1.1' | '1.2';
+  /** For each member, the only one that its broadcasts reach. That makes three ballots affordable. */
+  readonly partners?: readonly number[];
+  readonly statesMax: number;
+}
 
 /** One member and its disk between two inputs. Immutable. */
 export interface MemberState {
@@ -14,6 +43,7 @@ export interface MemberState {
   readonly unsynced: readonly (readonly LogRecord[])[];
   /** Values of the decided slots, as text, from slot 1. */
   readonly decided: readonly string[];
+  readonly sessions: SessionLayer | undefined;
 }
 
 export interface Durable {
@@ -58,6 +88,10 @@ export function mayMatter(
         mayDecide(message.ballot, message.decidedUpTo) ||
         (receiver.disk.promised > message.ballot && mayDepose(message.ballot))
       );
+    case 'heartbeat':
+      return sender.sessions === undefined || isConfirming(sender, message.ballot);
+    case 'heartbeatAcknowledged':
+      return receiver.sessions === undefined || isConfirming(receiver, message.ballot);
     case 'fetch':
       return decidedUpTo(sender) <= message.after;
     case 'fetched':
@@ -65,6 +99,10 @@ export function mayMatter(
     default:
       return true;
   }
+}
+
+function isConfirming({ state }: MemberState, ballot: Ballot): boolean {
+  return state.candidacy?.ballot === ballot && (state.leadership?.confirmations.length ?? 0) > 0;
 }
 
 export function applyRecords(disk: Durable, records: readonly LogRecord[]): Durable {
@@ -102,16 +140,18 @@ export function deepCopy<Item>(item: Item): Item {
     return new Map([...item].map(([key, value]) => [key, deepCopy(value)])) as Item;
   }
   if (Array.isArray(item)) return item.map(deepCopy) as Item;
-  return Object.fromEntries(
-    Object.entries(item).map(([key, value]) => [key, deepCopy(value)]),
-  ) as Item;
+  if (item instanceof Set) return new Set(item) as Item;
+  const copy = Object.create(Object.getPrototypeOf(item));
+  for (const [key, value] of Object.entries(item)) copy[key] = deepCopy(value);
+  return copy;
 }
 
 /** Serializes equal content to equal text, whatever the insertion order of maps. */
 export function canonical(item: unknown): string {
   return JSON.stringify(item, (_, value) => {
     if (value instanceof Map) return [...value].sort(([a], [b]) => Number(a) - Number(b));
-    if (value instanceof Uint8Array) return new TextDecoder().decode(value);
+    if (value instanceof Set) return [...value].sort();
+    if (value instanceof Uint8Array) return String.fromCharCode(...value);
     return value;
   });
 }
@@ -124,11 +164,12 @@ export interface History {
   readonly proposals: number;
   readonly crashes: number;
   readonly beats: number;
+  readonly lease: LeaseHistory;
 }
 
 export function historyKey(history: History): string {
-  const { messages, decided, campaigns, proposals, crashes, beats } = history;
-  return `${messages.join(',')}|${decided.join(',')}|${campaigns},${proposals},${crashes},${beats}`;
+  const { messages, decided, campaigns, proposals, crashes, beats, lease } = history;
+  return `${messages.join(',')}|${decided.join(',')}|${campaigns},${proposals},${crashes},${beats}|${Object.values(lease).join(';')}`;
 }
 
 /** Assigns the same small id to equal items. */
