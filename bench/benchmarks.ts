@@ -21,6 +21,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: "the quorum in ZooKeeper's protocol, beside ZooKeeper",
   },
   {
+    name: 'coord-faults',
+    file: 'coord/faults/main.ts',
+    measures: 'a failover on fast and slow disks, and a mass expiry, beside ZooKeeper',
+  },
+  {
     name: 'timeline',
     file: 'coord/timeline/main.ts',
     measures: 'writes per second through failures, as a chart',

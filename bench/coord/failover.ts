@@ -12,53 +12,64 @@ const LONGEST_MS = 30_000;
 const NODE_EXISTS = -110;
 
 /**
- * Returns seconds. Rejects if no write succeeds within 30 s. Does not restart the killed server.
+ * Returns seconds: the longest time without a write, and the time from the kill to the reply to the
+ * first write after it. A client reconnects after `replyWaitMs` without a reply. Rejects if no write
+ * succeeds within 30 s. Does not restart the killed server.
  */
-export async function longestWithoutWrite(contender: Contender, leader: number): Promise<number> {
+export async function measureOutage(
+  contender: Contender,
+  leader: number,
+  replyWaitMs = REPLY_WAIT_MS,
+): Promise<{ longestSeconds: number; resumedSeconds: number }> {
   const pid = contender.serverPids()[leader];
   if (pid === undefined)
     throw new Error('cannot kill the leader: it was not started by this benchmark');
   const path = `/failover-${process.pid}`;
   await create(contender.servers, path);
-  const watch = { last: performance.now(), longest: 0, going: true };
+  const watch: Watch = {
+    lastReplyMs: performance.now(),
+    longestMs: 0,
+    isRunning: true,
+    replyWaitMs,
+  };
   const writers = contender.servers.map((server) => write(server, path, watch));
-  await pause(SETTLE_MS);
-  watch.longest = 0;
+  await pause(Math.max(SETTLE_MS, replyWaitMs));
+  watch.longestMs = 0;
   process.kill(pid, 'SIGKILL');
-  const killedAt = performance.now();
-  // Replies sent before the kill may still arrive, so the outage ends only once writes succeed
-  // steadily.
+  const killedMs = performance.now();
+  watch.killedMs = killedMs;
   await pause(SETTLE_MS);
-  while (
-    performance.now() - watch.last > SETTLE_MS / 4 &&
-    performance.now() - killedAt < LONGEST_MS
-  )
+  while (watch.resumedMs === undefined && performance.now() - killedMs < LONGEST_MS)
     await pause(RECONNECT_MS);
-  const { last, longest } = watch;
-  watch.going = false;
+  const { resumedMs, longestMs } = watch;
+  watch.isRunning = false;
   await Promise.all(writers);
-  if (performance.now() - last > LONGEST_MS - SETTLE_MS)
-    throw new Error('no write succeeded after the kill');
-  return longest / 1000;
+  if (resumedMs === undefined) throw new Error('no write succeeded after the kill');
+  return { longestSeconds: longestMs / 1000, resumedSeconds: (resumedMs - killedMs) / 1000 };
 }
 
 interface Watch {
-  last: number;
-  longest: number;
-  going: boolean;
+  readonly replyWaitMs: number;
+  lastReplyMs: number;
+  longestMs: number;
+  isRunning: boolean;
+  killedMs?: number;
+  resumedMs?: number;
 }
 
 /** Writes to one server at a fixed interval, and reconnects when the connection is lost. */
 async function write(server: Server, path: string, watch: Watch): Promise<void> {
   const request = setTemplate(path, Buffer.alloc(128, 'x'));
   let connection: LoadConnection | undefined;
-  while (watch.going) {
+  while (watch.isRunning) {
     try {
-      connection ??= await openConnection(server, REPLY_WAIT_MS);
-      if ((await connection.request(request, REPLY_WAIT_MS)) === 0) {
-        const now = performance.now();
-        watch.longest = Math.max(watch.longest, now - watch.last);
-        watch.last = now;
+      connection ??= await openConnection(server, watch.replyWaitMs);
+      const isAfterKill = watch.killedMs !== undefined;
+      if ((await connection.request(request, watch.replyWaitMs)) === 0) {
+        const nowMs = performance.now();
+        watch.longestMs = Math.max(watch.longestMs, nowMs - watch.lastReplyMs);
+        watch.lastReplyMs = nowMs;
+        if (isAfterKill) watch.resumedMs ??= nowMs;
       }
       await pause(PACE_MS);
     } catch {

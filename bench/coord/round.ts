@@ -5,7 +5,7 @@ import { median } from '../load/histogram.ts';
 import type { Comparison, Goal } from './comparison.ts';
 import type { Contender } from './contenders/contender.ts';
 import { waitForLeader } from './contenders/four-letter-words.ts';
-import { longestWithoutWrite } from './failover.ts';
+import { measureOutage } from './failover.ts';
 import { drive } from './load/drive.ts';
 import { type Load, type LoadName, loads } from './load/loads.ts';
 import { residentBytes, withDescendants } from './process-tree.ts';
@@ -120,7 +120,7 @@ export async function measureFailover(
   // A server killed in the previous round may still be loading a large tree.
   await waitForLeader(contender.servers);
   const leader = await contender.leader();
-  const seconds = await longestWithoutWrite(contender, leader);
+  const { longestSeconds: seconds } = await measureOutage(contender, leader);
   contender.restart(leader);
   options.progress(`leader killed, ${seconds.toFixed(2)} s without a write`);
   const figure = { what: 'leader killed: longest time without a write', unit: 's' };

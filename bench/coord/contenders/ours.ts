@@ -10,8 +10,8 @@ const coords = ['coord-1', 'coord-2', 'coord-3'];
  * Also starts a master, because the cluster's health check requires one. The master is not
  * measured.
  */
-export async function startOurs(): Promise<Contender> {
-  const cluster = await startCluster({ coords: coords.length, masters: 1, agents: 0 });
+export async function startOurs(env: Record<string, string> = {}): Promise<Contender> {
+  const cluster = await startCluster({ coords: coords.length, masters: 1, agents: 0, env });
   const pids = (parts: readonly string[]) =>
     parts.map((part) => {
       const pid = cluster.pidOf(part);

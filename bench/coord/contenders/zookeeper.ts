@@ -14,7 +14,7 @@ import { waitForLeader } from './four-letter-words.ts';
 
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
 
-export async function startZookeeper(): Promise<Contender> {
+export async function startZookeeper(env: Record<string, string> = {}): Promise<Contender> {
   if (!existsSync(ZOOKEEPER_JAR))
     throw new Error(`ZooKeeper is not installed (no ${ZOOKEEPER_JAR}): apt-get install zookeeper`);
   const directory = mkdtempSync(join(tmpdir(), 'bench-zookeeper-'));
@@ -38,7 +38,7 @@ export async function startZookeeper(): Promise<Contender> {
     writeFileSync(join(home, 'zoo.cfg'), `${[...settings, ...ensemble].join('\n')}\n`);
     writeFileSync(join(home, 'log4j.properties'), 'log4j.rootLogger=OFF\n');
   }
-  const processes = members.map(({ id }) => startServer(join(directory, String(id))));
+  const processes = members.map(({ id }) => startServer(join(directory, String(id)), env));
   const servers = members.map(({ client }) => ({ host: '127.0.0.1', port: client }));
   const stop = async () => {
     await Promise.all(processes.map(end));
@@ -58,14 +58,15 @@ export async function startZookeeper(): Promise<Contender> {
     leader: () => waitForLeader(servers),
     signal: (server, signal) => void processes[server]?.kill(signal),
     restart: (server) => {
-      processes[server] = startServer(join(directory, String(server + 1)));
+      processes[server] = startServer(join(directory, String(server + 1)), env);
     },
     stop,
   };
 }
 
-function startServer(home: string): ChildProcess {
+function startServer(home: string, env: Record<string, string>): ChildProcess {
   return spawn('java', ['-cp', `${home}:${ZOOKEEPER_JAR}`, MAIN, join(home, 'zoo.cfg')], {
+    env: { ...process.env, ...env },
     stdio: 'ignore',
   });
 }

@@ -16,6 +16,8 @@ import {
 export interface Server {
   readonly host: string;
   readonly port: number;
+  /** The client's address. A server accepts only 60 connections from each. */
+  readonly localAddress?: string;
 }
 
 /** `nowMs` is monotonic time. `error` is the ZooKeeper error code, or 0 for success. */
@@ -24,7 +26,11 @@ export type Replied = (nowMs: number, latencyMs: number, error: number) => void;
 const SESSION_TIMEOUT_MS = 30_000;
 
 /** Rejects if the server refuses or closes the connection, or the handshake times out. */
-export function openConnection(server: Server, waitMs = 10_000): Promise<LoadConnection> {
+export function openConnection(
+  server: Server,
+  waitMs = 10_000,
+  sessionTimeoutMs = SESSION_TIMEOUT_MS,
+): Promise<LoadConnection> {
   return new Promise((resolve, reject) => {
     const where = `${server.host}:${server.port}`;
     const socket = connect({ ...server, noDelay: true });
@@ -44,7 +50,7 @@ export function openConnection(server: Server, waitMs = 10_000): Promise<LoadCon
         resolve(new LoadConnection(socket, where));
       });
     socket.on('data', greeted).on('error', failed).on('close', closed);
-    socket.once('connect', () => socket.write(connectFrame(SESSION_TIMEOUT_MS)));
+    socket.once('connect', () => socket.write(connectFrame(sessionTimeoutMs)));
   });
 }
 

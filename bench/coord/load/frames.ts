@@ -56,10 +56,12 @@ export function setTemplate(path: string, data: Buffer): Template {
   return { bytes: request(operation.set, text(path), sized(data), int32(-1)) };
 }
 
-/** Builds a create request for a persistent znode with an open ACL. */
-export function createTemplate(path: string, data: Buffer): Template {
+/** Builds a create request for a znode with an open ACL. */
+export function createTemplate(path: string, data: Buffer, isEphemeral = false): Template {
   const acl = [int32(1), int32(31), text('world'), text('anyone')];
-  return { bytes: request(operation.create, text(path), sized(data), ...acl, int32(0)) };
+  return {
+    bytes: request(operation.create, text(path), sized(data), ...acl, int32(Number(isEphemeral))),
+  };
 }
 
 /** Builds a request whose path is `prefix` and ten digits, which `next` supplies for each send. */
