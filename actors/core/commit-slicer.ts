@@ -18,6 +18,7 @@ const SLICE_MS = 40;
 export class CommitSlicer {
   private readonly clock: Clock;
   private readonly countEffects: () => number;
+  private readonly workMax: number;
   /** The unfinished jobs by key. The key whose turn is next comes first. */
   private readonly queues = new Map<unknown, WeightedSteps[]>();
   private work = 0;
@@ -26,7 +27,8 @@ export class CommitSlicer {
   private last: { effects: number; atMs: number } | undefined;
 
   /** `countEffects` returns the number of effects that wait for a commit. */
-  constructor(clock: Clock, countEffects: () => number) {
+  constructor(clock: Clock, countEffects: () => number, workMax = SLICE_WORK_MAX) {
+    this.workMax = workMax;
     this.clock = clock;
     this.countEffects = countEffects;
   }
@@ -78,7 +80,7 @@ export class CommitSlicer {
     const queue = this.queues.get(key)!;
     const isNested = this.last !== undefined;
     this.measure();
-    while (queue.length > 0 && this.work < SLICE_WORK_MAX && this.spentMs < SLICE_MS) {
+    while (queue.length > 0 && this.work < this.workMax && this.spentMs < SLICE_MS) {
       const step = queue[0]!.next();
       if (step.done) queue.shift();
       else this.work += step.value ?? 1;

@@ -60,6 +60,8 @@ const masterTiming: Choices<MasterTiming> = {
   agentReregisterTimeoutMs: [3000, 6000],
   resendMs: [300, 1000],
   standbyScanMs: [700, 20_000],
+  sliceWorkMax: [1, 4],
+  multiOperationsMax: [2, 5],
 };
 
 const agentTiming: Choices<AgentTiming> = {

@@ -11,6 +11,7 @@ import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { Violations } from '../core/violations.ts';
 import { appliedOperations } from './applied-operations.ts';
+import { ElementBuffer } from './element-buffer.ts';
 import { type LaunchChange, LaunchChanges } from './launch-changes.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 import { findOvercommit } from './overcommit.ts';
@@ -33,6 +34,7 @@ export interface KnownLaunch {
 export class LaunchOracle {
   private readonly violations: Violations;
   private readonly total: Resources;
+  private readonly elements = new ElementBuffer();
   private readonly nowMs: () => number;
   private readonly launches = new Map<string, KnownLaunch>();
   private readonly changes = new LaunchChanges();
@@ -55,7 +57,7 @@ export class LaunchOracle {
 
   slot(applied: AppliedSlot): void {
     const touched = new Set<string>();
-    for (const operation of appliedOperations(applied))
+    for (const operation of this.elements.reorder(appliedOperations(applied)))
       for (const change of this.changes.find(operation)) {
         const launch = this.apply(applied.slot, change);
         if (launch !== undefined) touched.add(launch.node.agentId);

@@ -10,6 +10,7 @@ import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Violations } from '../core/violations.ts';
 import { appliedOperations } from './applied-operations.ts';
+import { ElementBuffer } from './element-buffer.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 import { type AttemptAllocation, findOvercommit } from './overcommit.ts';
 
@@ -37,6 +38,7 @@ export class TaskOracle {
   private readonly listener: TaskRecordListener | undefined;
   private readonly violations: Violations;
   private readonly total: Resources;
+  private readonly elements = new ElementBuffer();
   private readonly states = new Map<string, TaskStateData>();
   private readonly byAgent = new Map<string, Set<string>>();
 
@@ -48,7 +50,7 @@ export class TaskOracle {
 
   slot(applied: AppliedSlot): void {
     const touched = new Set<string>();
-    for (const operation of appliedOperations(applied))
+    for (const operation of this.elements.reorder(appliedOperations(applied)))
       this.operation(applied.slot, operation, touched);
     for (const agentId of touched) this.checkAgent(applied.slot, agentId);
   }

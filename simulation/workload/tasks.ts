@@ -91,12 +91,16 @@ export class TaskWorkload implements Workload {
     this.world = world;
     const { violations } = world;
     this.processes = new ProcessOracle(violations, AGENT);
-    this.checker = new TaskChecker(violations, {
-      records: this.records,
-      processes: this.processes.byAttempt,
-      nowMs: () => world.nowMs,
-      latestWallMs: () => Math.max(...clockErrors.map((error) => toWallMs(world.nowMs, error))),
-    });
+    this.checker = new TaskChecker(
+      violations,
+      {
+        records: this.records,
+        processes: this.processes.byAttempt,
+        nowMs: () => world.nowMs,
+        latestWallMs: () => Math.max(...clockErrors.map((error) => toWallMs(world.nowMs, error))),
+      },
+      world.tuning.masterTiming?.multiOperationsMax !== undefined,
+    );
     this.cleanup = new Cleanup(this.checker.tasks);
     const taskOracle = new TaskOracle(violations, AGENT, this.checker);
     this.launches = new LaunchOracle(violations, AGENT, () => world.nowMs);
@@ -123,7 +127,9 @@ export class TaskWorkload implements Workload {
     const pings = world.random.fork('cluster size').pick([{}, {}, { idlePingsPerSecond: 1 }]);
     this.isAlone = !(profile.framework || profile.services || profile.day);
     const retention = this.isAlone
-      ? world.random.fork('retention').pick<{ count?: number }>([{}, {}, { count: 0 }, { count: 5 }])
+      ? world.random
+          .fork('retention')
+          .pick<{ count?: number }>([{}, {}, { count: 0 }, { count: 5 }])
       : undefined;
     this.archivesAll = retention?.count === 0;
     const masters = numbers(profile.masters).map((number) =>
@@ -180,7 +186,7 @@ export class TaskWorkload implements Workload {
   }
 
   check(): void {
-    // The checks run at each commit and reply.
+    if (this.isDone()) this.checker.endRun();
   }
 
   private findLiveTask(): StoredTask | undefined {

@@ -3,8 +3,10 @@
 import type { ExecutorName } from '#protocol/agents/messages.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { SessionCredentials } from '../../client/contract.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
+import { SLICE_WORK_MAX } from '../../core/commit-slicer.ts';
 import type { HttpSettings } from '../../shared/http/server.ts';
 import type { SingleMetric } from '../../shared/prometheus.ts';
 import {
@@ -120,6 +122,10 @@ export interface MasterTiming {
   readonly shutdownTimeoutMs: number;
   /** How often a warm standby reads the changed znodes. */
   readonly standbyScanMs: number;
+  /** The work of one slice of a long job (commit-slicer.ts). */
+  readonly sliceWorkMax: number;
+  /** A turn's writes are split into multis of at most this many operations. */
+  readonly multiOperationsMax: number;
 }
 
 /** An idle leader runs only every n-th tick. */
@@ -140,4 +146,6 @@ export const defaultTiming: MasterTiming = {
   coordStatusWaitMs: 250,
   shutdownTimeoutMs: 1_000,
   standbyScanMs: 20_000,
+  sliceWorkMax: SLICE_WORK_MAX,
+  multiOperationsMax: limits.multiOperations,
 };

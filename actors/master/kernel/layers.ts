@@ -114,6 +114,7 @@ export function createBaseLayer(deps: KernelDeps) {
     (error) =>
       master.onLeadershipLost(`write to the quorum failed: ${error.code}: ${error.message}`),
     () => clock.monotonicMs(),
+    timing.multiOperationsMax,
   );
   return {
     clock,
@@ -131,7 +132,7 @@ export function createBaseLayer(deps: KernelDeps) {
     leader: new LeaderStatus(clock, transport, master),
     skipped: new SkippedRecords(log),
     writes,
-    slicer: new CommitSlicer(clock, () => writes.backlog()),
+    slicer: new CommitSlicer(clock, () => writes.backlog(), timing.sliceWorkMax),
     clusterVersion: new ClusterVersionStore(),
     users: new UserStore({ clock, random, digest, localAccount }),
     audit: new AuditLog(clock, log),

@@ -54,13 +54,16 @@ export class WriteBatcher {
   /** Commit latencies. */
   readonly durations = new Durations();
   private readonly nowMs: () => number;
+  private readonly operationsMax: number;
 
   constructor(
     client: CoordClient,
     candidate: string,
     onFailure: (error: MesozooError) => void,
     nowMs = () => 0,
+    operationsMax: number = limits.multiOperations,
   ) {
+    this.operationsMax = operationsMax;
     this.nowMs = nowMs;
     this.client = client;
     this.candidate = candidate;
@@ -93,7 +96,10 @@ export class WriteBatcher {
    * Groups are serialized lazily, so a znode may include later changes whose own effects run later.
    */
   send(groups: Iterable<WriteGroup>): void {
-    this.batches.push({ multis: splitIntoMultis(groups), effects: this.pendingEffects });
+    this.batches.push({
+      multis: splitIntoMultis(groups, this.operationsMax),
+      effects: this.pendingEffects,
+    });
     this.pendingEffects = [];
     this.sendPending();
   }
@@ -160,9 +166,10 @@ function run(effects: readonly (() => void)[]): void {
  */
 export function* splitIntoMultis(
   groups: Iterable<WriteGroup>,
+  multiOperationsMax: number = limits.multiOperations,
   reserved = { operations: 0, bytes: 0 },
 ): Generator<Write[]> {
-  const operationsMax = limits.multiOperations - 1 - reserved.operations;
+  const operationsMax = multiOperationsMax - 1 - reserved.operations;
   let operations: Write[] = [];
   let bytes = 0;
   for (const group of groups) {

@@ -142,6 +142,7 @@ export class ReceiptWriter {
     items: readonly Item[],
     acl: AclEntry[],
     written: Item[],
+    operationsMax: number = limits.multiOperations,
   ): Generator<WriteGroup> {
     const unwritten = new Set(items);
     // Of several requests with one idempotency key, the first has created the task.
@@ -151,7 +152,7 @@ export class ReceiptWriter {
       const receipts = some.map(({ receipt }) => receipt);
       return this.append(receipts, acl);
     };
-    for (const operations of splitIntoMultis(groups, RESERVED)) {
+    for (const operations of splitIntoMultis(groups, operationsMax, RESERVED)) {
       const own = operations
         .map(({ path }) => byPath.get(path)!)
         .filter((item) => unwritten.delete(item));

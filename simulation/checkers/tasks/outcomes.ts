@@ -1,4 +1,5 @@
 /** Compares the recorded ends of attempts and tasks with what the processes and the users did. */
+import { ArrayProgress } from '#actors/framework/tasks/model/array-progress.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
 import {
@@ -160,4 +161,12 @@ function* validateArrayResult(facts: TaskFacts, array: StoredTask): Generator<st
   const finished = array.elements.filter(({ node }) => node.state === 'TASK_FINISHED').length;
   if ((state === 'TASK_FINISHED') !== (finished === indices.length))
     yield `is ${state}, but ${finished} of its ${indices.length} elements have finished`;
+}
+
+/** A new leader takes an element for finished if its array has passed it and it has no znode. */
+export function* validateProgress({ tasks }: TaskFacts, array: StoredTask): Generator<string> {
+  const { next, unsuccessful } = new ArrayProgress(array.request, array.node.array);
+  for (const [position, index] of listIndices(array).slice(0, next).entries())
+    if (!unsuccessful.has(position) && !tasks.has(`${array.id}_${index}`))
+      yield `is stored as if its element ${index} existed`;
 }

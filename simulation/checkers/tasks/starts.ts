@@ -13,7 +13,6 @@ export function* validateStart(facts: TaskFacts, task: StoredTask): Generator<st
   if (!records.mayBeReopened(id) && records.listCalls(id, 'task.kill').some(isAcknowledged))
     yield 'starts after its kill was acknowledged';
   if (isHeld(facts, task)) yield 'starts while it is held';
-  if (!mayMeetDependencies(facts, task)) yield 'starts before its dependencies are met';
   // The change of an array does not reach the elements that are running at that time.
   const { beginAtMs } = {
     ...request,
@@ -41,6 +40,10 @@ export function* validateStart(facts: TaskFacts, task: StoredTask): Generator<st
       )
         yield `is a singleton, but starts beside ${other.id}`;
   yield* validatePlacement(task);
+}
+
+export function* validateDependencies(facts: TaskFacts, task: StoredTask): Generator<string> {
+  if (!mayMeetDependencies(facts, task)) yield 'starts before its dependencies are met';
 }
 
 function isHeld({ records }: TaskFacts, { id, request, attempts }: StoredTask): boolean {

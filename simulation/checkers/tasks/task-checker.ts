@@ -1,6 +1,7 @@
 /** Checks the promises about tasks at each commit, reply and process start. README.md lists them. */
 import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent } from '#protocol/tasks/task-views.ts';
 import type { CheckerName, Violations } from '../../core/violations.ts';
@@ -8,13 +9,19 @@ import type { TaskRecordListener } from '../../oracles/task-oracle.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
 import type { Call, ReplyListener } from '../../records/task-records.ts';
 import type { TaskFacts } from './facts.ts';
-import { validateOutcome, validateResult, validateRetries } from './outcomes.ts';
+import { validateOutcome, validateProgress, validateResult, validateRetries } from './outcomes.ts';
 import { type Report, validateEffect, validatePage, validateReport } from './replies.ts';
-import { validateProcess, validateStart } from './starts.ts';
+import { validateDependencies, validateProcess, validateStart } from './starts.ts';
 import { StoredTask } from './stored-task.ts';
 
 /** The users' submissions are well-formed. BAD_REQUEST is for a deadline that has passed. */
-const SUBMISSION_REFUSALS = ['LEASE_ENDED', 'GANG_TOO_LARGE', 'NOT_FINALIZED', 'BAD_REQUEST'];
+const SUBMISSION_REFUSALS = [
+  'LEASE_ENDED',
+  'GANG_TOO_LARGE',
+  'NO_DEPENDENCY',
+  'NOT_FINALIZED',
+  'BAD_REQUEST',
+];
 
 export class TaskChecker implements TaskRecordListener, ReplyListener {
   readonly tasks = new Map<string, StoredTask>();
@@ -22,23 +29,37 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
   private readonly facts: TaskFacts;
   /** Task ids by what only one task may have: a number, a key, or a schedule's due time. */
   private readonly identities = new Map<string, string>();
-  /** Elements are written before their array. Until then, a new leader would discard them. */
-  private readonly created = new Map<string, TaskNode>();
-  private written: (readonly [taskId: string, TaskStateNode])[] = [];
+  private readonly splitsCommits: boolean;
+  private readonly finalChecks: (() => void)[] = [];
+  private readonly written: (readonly [taskId: string, TaskStateNode])[] = [];
   private readonly deleted: string[] = [];
 
-  constructor(violations: Violations, sources: Omit<TaskFacts, 'tasks'>) {
+  constructor(violations: Violations, sources: Omit<TaskFacts, 'tasks'>, splitsCommits: boolean) {
+    this.splitsCommits = splitsCommits;
     this.violations = violations;
     this.facts = { ...sources, tasks: this.tasks };
   }
 
   onCreated(taskId: string, node: TaskNode): void {
-    if (node.request === undefined || this.facts.records.owns(node.request))
-      this.created.set(taskId, node);
+    const array = node.element && this.tasks.get(node.element.array);
+    const { request } = node;
+    if (!this.facts.records.owns(request ?? array?.request ?? {})) return;
+    if (this.tasks.has(taskId)) this.report('task-created-once', taskId, ['is created again']);
+    this.tasks.set(taskId, new StoredTask(taskId, node, array, this.facts.nowMs()));
+    if (request === undefined) return;
+    this.claim(`the number ${node.order}`, taskId);
+    const { MESOZOO_SCHEDULE: schedule, MESOZOO_DUE_AT: dueAt } = request.env;
+    if (schedule !== undefined) this.claim(`the run of ${schedule} at ${dueAt}`, taskId);
+    // A new leader takes a missing dependency for one that was met and archived.
+    for (const dependency of normalizeDependencies(request))
+      if (!this.tasks.has(dependency.taskId))
+        this.report('task-start-allowed', taskId, [
+          `is stored before its dependency ${dependency.taskId}`,
+        ]);
   }
 
   onState(taskId: string, node: TaskStateNode): void {
-    if (this.created.has(taskId) || this.tasks.has(taskId)) this.written.push([taskId, node]);
+    if (this.tasks.has(taskId)) this.written.push([taskId, node]);
   }
 
   onDeleted(taskId: string): void {
@@ -52,24 +73,30 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
   /** Checks the writes of a slot together, because one may be the reason for an earlier one. */
   endSlot(): void {
     const { facts, tasks } = this;
-    for (const [taskId, node] of this.created)
-      if (node.element === undefined) this.add(taskId, node);
-    for (const [taskId, node] of this.created)
-      if (tasks.has(node.element!.array)) this.add(taskId, node);
-    const changes = this.written.flatMap(([taskId, node]) => {
-      const task = tasks.get(taskId);
-      return task ? { task, hadEnded: task.hasEnded, ...task.update(node, facts.nowMs()) } : [];
+    const changes = this.written.splice(0).map(([taskId, node]) => {
+      const task = tasks.get(taskId)!;
+      return { task, hadEnded: task.hasEnded, ...task.update(node, facts.nowMs()) };
     });
     for (const { task, hadEnded, ended, started } of changes) {
       if (ended) this.report('attempt-outcome-true', task.id, validateOutcome(facts, task, ended));
       if (started && task.isActive)
         this.report('task-start-allowed', task.id, validateStart(facts, task));
+      if (started)
+        this.checkWithOthers(task, () =>
+          this.report('task-start-allowed', task.id, validateDependencies(facts, task)),
+        );
       if (started ?? ended) this.report('task-retries', task.id, validateRetries(facts, task));
       if (task.hasEnded && !hadEnded && task.attempts.at(-1)?.outcome?.state !== task.node.state)
-        this.report('task-result-true', task.id, validateResult(facts, task));
+        this.checkWithOthers(task, () =>
+          this.report('task-result-true', task.id, validateResult(facts, task)),
+        );
+      if (task.isArray) this.report('task-result-true', task.id, validateProgress(facts, task));
     }
     for (const taskId of this.deleted.splice(0)) this.remove(taskId);
-    this.written = this.written.filter(([taskId]) => this.created.has(taskId));
+  }
+
+  endRun(): void {
+    for (const check of this.finalChecks) check();
   }
 
   onProcessStarted(process: VirtualProcess): void {
@@ -132,19 +159,22 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
     return 'taskId' in reply && 'state' in reply ? [reply as Report] : [];
   }
 
-  private add(taskId: string, node: TaskNode): void {
-    this.created.delete(taskId);
-    if (this.tasks.has(taskId)) this.report('task-created-once', taskId, ['is created again']);
-    const array = node.element && this.tasks.get(node.element.array);
-    this.tasks.set(taskId, new StoredTask(taskId, node, array, this.facts.nowMs()));
-    if (node.request === undefined) return;
-    this.claim(`the number ${node.order}`, taskId);
-    const { MESOZOO_SCHEDULE: schedule, MESOZOO_DUE_AT: dueAt } = node.request.env;
-    if (schedule !== undefined) this.claim(`the run of ${schedule} at ${dueAt}`, taskId);
+  /**
+   * Runs a check that compares a task with others. If one multi may hold only a part of a commit, an
+   * effect can be stored before its cause, so the check waits for the end of the run.
+   */
+  private checkWithOthers(task: StoredTask, check: () => void): void {
+    if (!this.splitsCommits) {
+      check();
+      return;
+    }
+    this.finalChecks.push(() => {
+      const isChanged = (task.array ?? task).changes.dependsOn !== undefined;
+      if (!isChanged && !this.mayBeReopened(task.id)) check();
+    });
   }
 
   private remove(taskId: string): void {
-    this.created.delete(taskId);
     const task = this.tasks.get(taskId);
     if (task === undefined) return;
     task.isArchived = true;

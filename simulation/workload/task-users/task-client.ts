@@ -5,7 +5,9 @@
 
 import { RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
 import { followLeadingMaster } from '#actors/client/server-selector.ts';
+import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import type { Actor, Ports } from '#actors/ports/actor.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
@@ -159,14 +161,21 @@ export class TaskClient implements Actor {
     return `${this.options.name}.${this.options.run}.${this.counter++}`;
   }
 
-  private submitNew(context: DrawContext): void {
+  private submitNew(context: DrawContext, dependency?: string): void {
     const { random, records, vary, features = new Map() } = this.options;
     const key = this.createKey();
-    const request = addFeatures(context, features, drawPlainRequest(context, key));
+    const plain = {
+      ...drawPlainRequest(context, key),
+      ...(dependency && { dependsOn: [dependency] }),
+    };
+    const request = addFeatures(context, features, plain);
     const record = { key, request: vary?.(random, request) ?? request };
     records.byKey.set(key, record);
     this.ownTasks.push(record);
     this.submit(record);
+    // A key determines the id, so a user can name a dependency without waiting for its reply.
+    if (features.size > 0 && random.chance(0.1))
+      this.submitNew(context, deriveTaskId(key, LOCAL_USER));
   }
 
   private submit(record: TaskRecord): void {
