@@ -197,7 +197,7 @@ export const masterMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/tasks/store/task-store.ts',
-        find: 'op !== undefined && namesOtherTasks(change.task)',
+        find: 'change.kind in operationsByChange && namesOtherTasks(change.task)',
         replace: 'false',
       },
     ],

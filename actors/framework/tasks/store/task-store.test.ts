@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
+import { ArrayProgress } from '../model/array-progress.ts';
 import { type TaskPhase, taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
 import { encodeEarlierTaskState } from '../model/task-codec-v1-0.ts';
@@ -50,5 +51,15 @@ test('a new task overwrites an orphan that was removed in the same turn', () => 
   const taskStore = new TaskStore();
   for (const id of ['key', 'other']) taskStore.removeOrphan({ id: id as TaskId });
   taskStore.addNew(createTask('key', 'queued'));
-  expect(written(taskStore)).toEqual(['set key', 'delete other']);
+  expect(written(taskStore)).toEqual(['delete other', 'set key']);
+});
+
+test('an array does not count the elements that are created while its batch waits to be sent', () => {
+  const taskStore = new TaskStore();
+  const request = submitRequest.parse({ name: 't', command: 'true', array: { indices: '1-9' } });
+  const array = new ArrayProgress(request);
+  taskStore.addNew({ ...createTask('array', 'queued'), request, array });
+  const batch = taskStore.takeChanges([], (task) => Uint8Array.of(task.array!.next));
+  array.next = 1;
+  expect([...batch].flat().at(-1)).toMatchObject({ data: Uint8Array.of(0) });
 });

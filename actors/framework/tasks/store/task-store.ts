@@ -21,6 +21,11 @@ import { ListIndex } from './list-index.ts';
  * `reopened`: an update of a task whose znodes say that it has ended.
  */
 type Change = 'created' | 'updated' | 'reopened' | 'replaced' | 'removed';
+/** How a change writes the task's immutable znode, if it does. */
+const operationsByChange: Partial<Record<Change, 'create' | 'set'>> = {
+  created: 'create',
+  replaced: 'set',
+};
 /** An element whose array was never committed. */
 export type Orphan = Pick<Task, 'id' | 'hasStateZnode'>;
 type Changes = Map<
@@ -188,7 +193,13 @@ export class TaskStore {
   takeChanges(acl: AclEntry[], encodeState: StateEncoder): Iterable<WriteGroup> {
     const changes = this.dirty;
     this.dirty = new Map();
-    return encodeChanges(changes, acl, encodeState);
+    const encode = (task: Task, kind: Change) =>
+      buildWrites(task, operationsByChange[kind], acl, encodeState);
+    // Encoded later, an array could count elements that only the next batch creates or ends.
+    const arrays = new Map<Task, WriteGroup>();
+    for (const { task, kind } of changes.values())
+      if (kind !== 'removed' && task.array !== undefined) arrays.set(task, encode(task, kind));
+    return orderChanges(changes, (task, kind) => arrays.get(task) ?? encode(task, kind));
   }
 
   /** Counts as a search does: an array by its elements, including those not yet created. */
@@ -255,27 +266,25 @@ function* visitUpTo(
  * exists. A reopened array goes first, so that no ended array has a live element. A new task that
  * names other tasks goes last, because a new leader takes a missing dependency as satisfied.
  */
-function* encodeChanges(
+function* orderChanges(
   changes: Changes,
-  acl: AclEntry[],
-  encodeState: StateEncoder,
+  encode: (task: Task, kind: Change) => WriteGroup,
 ): Generator<WriteGroup> {
+  // An array that is submitted again must not adopt the orphans of its first submission.
+  for (const { task, kind } of changes.values())
+    if (kind === 'removed') yield buildDeleteWrites(task.id, task.hasStateZnode);
   const arrays: WriteGroup[] = [];
   const dependents: { order: number; group: WriteGroup }[] = [];
   for (const change of changes.values()) {
     if (change.kind === 'removed') continue;
-    const op =
-      change.kind === 'created' ? 'create' : change.kind === 'replaced' ? 'set' : undefined;
-    const group = buildWrites(change.task, op, acl, encodeState);
-    if (op !== undefined && namesOtherTasks(change.task))
+    const group = encode(change.task, change.kind);
+    if (change.kind in operationsByChange && namesOtherTasks(change.task))
       dependents.push({ order: change.task.order, group });
     else if (change.task.array === undefined || change.kind === 'reopened') yield group;
     else arrays.push(group);
   }
   yield* arrays;
   for (const { group } of dependents.sort((a, b) => a.order - b.order)) yield group;
-  for (const { task, kind } of changes.values())
-    if (kind === 'removed') yield buildDeleteWrites(task.id, task.hasStateZnode);
 }
 
 /** An element shares the dependencies of its array, and does not count until that is written. */
