@@ -7,8 +7,6 @@
 import { FIRST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { checkAgentRoutes } from './checkers/agent-routes.ts';
-import { LeaseChecker } from './checkers/znodes/leases.ts';
-import { SessionOrderChecker } from './checkers/znodes/session-order.ts';
 import { SeededRandom } from './core/random.ts';
 import type { SituationCounts } from './core/situations.ts';
 import type { Violation } from './core/violations.ts';
@@ -39,7 +37,8 @@ import { AGENT, TaskWorkload } from './workload/tasks.ts';
 import type { Workload } from './workload/workload.ts';
 import { LocksWorkload } from './workload/znodes/locks.ts';
 import { ObserversWorkload } from './workload/znodes/observers.ts';
-import { ZnodeWorkload } from './workload/znodes/znodes.ts';
+import { ReconfigWorkload } from './workload/znodes/reconfigs.ts';
+import { hasGateway, ZnodeWorkload } from './workload/znodes/znodes.ts';
 import { World } from './world/world.ts';
 
 export interface RunOptions {
@@ -107,13 +106,8 @@ class Simulation {
     const { world } = this;
     const random = world.random.fork('run');
     this.logOracle = new LogOracle(world.violations);
-    const sessionOrder = new SessionOrderChecker(world.violations);
-    this.logOracle.onSlot((slot) => sessionOrder.slot(slot));
-    const leases = new LeaseChecker(world);
-    this.logOracle.onSlot((slot) => leases.slot(slot));
     const members = random.pick(profile.coords);
     placeOnHosts(world, Math.max(members + (profile.observers ?? 0), profile.masters));
-    const { znodeClients, zookeeperClients = 0 } = profile;
     this.isUpgraded =
       profile.upgrade ?? (profile.masters === 0 && world.random.fork('upgrade').chance(0.15));
     this.coords = Array.from({ length: members + (profile.observers ?? 0) }, (_, index) =>
@@ -124,23 +118,21 @@ class Simulation {
         clusterVersion: this.isUpgraded ? FIRST_CLUSTER_VERSION : undefined,
         members,
         isObserver: index >= members,
-        hasGateway: zookeeperClients > 0,
+        hasGateway: hasGateway(profile),
       }),
     );
     const voters = this.coords.slice(0, members);
     const observers = this.coords.slice(members);
     if (observers.length > 0)
       this.workloads.push(new ObserversWorkload({ world, members: voters, observers }));
-    this.znodes = new ZnodeWorkload(world, this.logOracle, {
-      znodeClients,
-      zookeeperClients,
-      leases,
-      hasAbsences: Object.keys(profile.everyMs).length > 0,
-      servers: this.coords.map(({ name }) => name),
-    });
+    const servers = this.coords.map(({ name }) => name);
+    this.znodes = new ZnodeWorkload(world, this.logOracle, profile, servers);
     this.workloads.push(this.znodes);
-    const locks =
-      profile.locks === undefined ? undefined : new LocksWorkload({ world, ...profile.locks });
+    const clients = this.znodes.context;
+    const isReconfigured = world.random.fork('reconfigs').chance(profile.reconfigChance ?? 0);
+    const reconfigs = isReconfigured ? new ReconfigWorkload(clients, voters) : undefined;
+    if (reconfigs !== undefined) this.workloads.push(reconfigs);
+    const locks = profile.locks === undefined ? undefined : new LocksWorkload(clients, profile);
     if (locks !== undefined) this.workloads.push(locks);
     const loadCycle = new LoadCycle(() => world.nowMs, profile.day);
     const scheduling =
@@ -189,6 +181,7 @@ class Simulation {
     this.nodes = [
       ...this.coords,
       ...this.znodes.nodes,
+      ...(reconfigs === undefined ? [] : [reconfigs.node]),
       ...(locks?.nodes ?? []),
       ...(scheduling?.nodes ?? []),
       ...(backfill ? backfill.nodes : []),
@@ -200,7 +193,7 @@ class Simulation {
       ...(services === undefined ? [] : [services.node]),
       ...(operators === undefined ? [] : [operators.node]),
     ];
-    for (const node of this.nodes) leases.observe(node);
+    for (const node of this.nodes) clients.leases.observe(node);
     this.tasks = backfill || scheduling;
     this.framework = framework;
     checkAgentRoutes(world, this.nodes);
@@ -244,7 +237,7 @@ class Simulation {
       steps: this.world.scheduler.steps,
       virtualMs: Math.round(this.world.nowMs),
       slots: this.logOracle.lastSlot,
-      operations: this.znodes.history.entries.length,
+      operations: this.znodes.context.history.callCount,
       tasks: this.tasks?.records.acknowledged.length ?? 0,
       launches: this.framework?.records.tasks.size ?? 0,
       faults: Object.fromEntries(this.injector.counts),

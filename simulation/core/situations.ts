@@ -22,6 +22,14 @@ const situations = {
   'a session expires': /^applied session expired/,
   'a session moves to another coord': /^applied session moved/,
   'a write is in the log twice': /^applied duplicate/,
+  'a write is replicated in parts': 'reported',
+  'a container or TTL znode is due': 'reported',
+  'a watch fires after a reconnect': 'reported',
+  'an ACL withholds a watch event': 'reported',
+  'a paused holder loses its lock': 'reported',
+  'a client removes a voter': 'reported',
+  'a client returns just after an expiry is proposed': 'reported',
+  'a client uses up the number of a refused write': /^log write rejected/,
 
   // Masters
   'a master is deposed during its recovery': /^chart master elected.recovering > deposed/,

@@ -4,15 +4,21 @@ import type { Trace } from './trace.ts';
 export type CheckerName =
   | 'one-value-per-slot'
   | 'equal-trees'
-  | 'acknowledged-writes-present'
+  | 'tree-model'
+  | 'writes-match-log'
+  | 'reads-match-tree'
+  | 'reconfig'
   | 'session-order'
   /** No client trusts a session that any coord has expired. */
   | 'session-lease'
   | 'session-stays-ended'
+  /** A client is told that its session has ended only if it has. */
+  | 'session-end-is-true'
   | 'reply-order'
-  | 'sequential-order'
   | 'linearizable-reads'
   | 'watch-before-reply'
+  | 'watch-events'
+  | 'fencing-token'
   | 'no-overcommit'
   | 'one-final-state'
   | 'no-second-live-attempt'

@@ -56,6 +56,8 @@ export interface Profile {
   readonly znodeClients: number;
   /** Number of clients that use ZooKeeper's protocol over TCP. */
   readonly zookeeperClients?: number;
+  /** Probability that a client changes the voters during a run. */
+  readonly reconfigChance?: number;
   readonly taskClients: number;
   /** The task clients submit bursts of mostly short tasks, which are prefetched. */
   readonly bursts?: boolean;

@@ -11,6 +11,7 @@ export const quorumProfiles = {
     ...quorumOnly,
     coords: [3, 3, 3, 5],
     znodeClients: 3,
+    reconfigChance: 0.25,
     faultPhaseMs: [4000, 9000],
     recoveryMs: 60_000,
     everyMs: {
@@ -40,6 +41,7 @@ export const quorumProfiles = {
     ...quorumOnly,
     coords: [3],
     znodeClients: 3,
+    reconfigChance: 0.25,
     faultPhaseMs: [4000, 8000],
     recoveryMs: 60_000,
     everyMs: {
@@ -60,6 +62,7 @@ export const quorumProfiles = {
     ...quorumOnly,
     coords: [3, 5],
     znodeClients: 3,
+    reconfigChance: 0.25,
     faultPhaseMs: [5000, 9000],
     recoveryMs: 60_000,
     everyMs: { partition: 1200, isolateLeader: 1500, pause: 3000, storm: 2500, crashProcess: 4000 },
@@ -122,6 +125,7 @@ export const quorumProfiles = {
     observers: 2,
     znodeClients: 2,
     zookeeperClients: 2,
+    reconfigChance: 0.25,
     faultPhaseMs: [5000, 9000],
     recoveryMs: 60_000,
     everyMs: {
@@ -146,6 +150,7 @@ export const quorumProfiles = {
     coords: [3],
     znodeClients: 3,
     zookeeperClients: 3,
+    reconfigChance: 0.25,
     faultPhaseMs: [10_000, 20_000],
     recoveryMs: 60_000,
     everyMs: {
@@ -245,6 +250,7 @@ export const quorumProfiles = {
     ...quorumOnly,
     coords: [3, 5],
     znodeClients: 4,
+    reconfigChance: 0.25,
     faultPhaseMs: [6000, 9000],
     recoveryMs: 60_000,
     everyMs: { isolateLeader: 700, pause: 1200, partition: 1500 },

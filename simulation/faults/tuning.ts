@@ -47,6 +47,7 @@ const coordTiming: Choices<CoordTiming> = {
   shutdownTimeoutMs: [50],
   snapshotPauseMs: [20],
   transferTimeoutMs: [300],
+  containerCheckIntervalMs: [200, 1000],
   groupCommitLingerMs: [1, 20],
 };
 
@@ -80,6 +81,9 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
   const timingChance = toleratesDelays(profile) ? chance : 0;
   const testsQuorum = profile.masters === 0 || profile.znodeClients > 0;
   return {
+    // A coord then splits even a write of moderate size into parts.
+    ...(profile.masters === 0 &&
+      random.fork('payload').chance(0.3) && { maxPayloadBytes: 96 * 1024 }),
     coordLimits: {
       ...draw(random, testsQuorum ? storageLimits : cheapStorageLimits, 1),
       ...draw(random, batchingLimits, chance),

@@ -21,6 +21,8 @@ export interface CoordNode extends ClusterNode<CoordActor> {
   damagedUntilSlot: number | undefined;
   /** The disk has been wiped, so the coord must never be bootstrapped again. */
   wiped: boolean;
+  /** A client has asked to remove this voter, and not all coords know yet that it votes again. */
+  mayHaveLeft?: boolean;
 }
 
 export interface CoordNodeOptions {

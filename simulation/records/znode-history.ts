@@ -1,92 +1,169 @@
 /**
- * The history of all znode clients: their requests, replies and watch events in order. Workloads
- * write it and checkers read it.
+ * The history of the znode clients, in one form for both APIs: the requests, replies and watch
+ * events of each session. Workloads write it and checkers read it.
  */
+import type { Identity, TreeEvent, WriteOperation } from '#protocol/znodes/operations.ts';
+import type { StatBody } from '#protocol/znodes/znode-api.ts';
+import type { LogOracle } from '../oracles/log-oracle.ts';
 
-/**
- * `failed`: a definite error, so nothing changed. `unknown`: the operation may have taken effect.
- */
-export type Outcome = 'pending' | 'ok' | 'failed' | 'unknown';
+export type Api = 'nats' | 'zookeeper';
+export type WatchKind = 'data' | 'exist' | 'child' | 'persistent' | 'recursive';
 
-export type ClientOperation =
-  | 'create'
-  | 'set'
-  | 'delete'
-  | 'multi'
-  | 'get'
-  | 'children'
-  | 'exists'
-  | 'sync';
-
-export interface HistoryEntry {
-  readonly client: string;
-  /** Unique name of the client's session. */
-  readonly session: string;
-  readonly operation: ClientOperation;
+export interface NodeRead {
+  /** `count` is the number of descendants, and `ephemerals` lists the session's own. */
+  readonly kind: 'get' | 'exists' | 'children' | 'acl' | 'count' | 'ephemerals' | 'sync';
   readonly path: string;
-  /** The data written; unique within a run. */
-  readonly written?: string;
-  readonly linearizable: boolean;
-  readonly watch: boolean;
+  readonly watch?: boolean;
+  readonly linearizable?: boolean;
+  readonly page?: { readonly after: string; readonly limit: number; readonly changedSince: number };
+}
+
+export interface Reconfig {
+  readonly kind: 'reconfig';
+  readonly joining: string;
+  readonly leaving: string;
+  readonly version: number;
+}
+
+export type Request = (
+  | { readonly kind: 'write'; readonly body: WriteOperation }
+  | NodeRead
+  | { readonly kind: 'bulk'; readonly paths: readonly string[] }
+  | { readonly kind: 'sessions'; readonly ids: readonly string[] }
+  | {
+      readonly kind: 'addWatch' | 'removeWatches' | 'checkWatches';
+      readonly path: string;
+      readonly watchKind: Exclude<WatchKind, 'exist'>;
+    }
+  | {
+      readonly kind: 'setWatches';
+      readonly seenZxid: number;
+      readonly paths: Readonly<Record<WatchKind, readonly string[]>>;
+    }
+  | { readonly kind: 'ping' | 'close' }
+  | Reconfig
+) & {
+  /** Sent over NATS to any coord, outside the session. */
+  readonly isSessionless?: boolean;
+};
+
+/** What a reply says about a znode. Data have one character per byte. */
+export interface NodeValue {
+  readonly path?: string;
+  readonly data?: string;
+  readonly stat?: StatBody;
+  readonly names?: readonly string[];
+  readonly more?: boolean;
+  readonly acl?: readonly Identity[];
+  readonly count?: number;
+}
+
+export interface Reply {
+  /** Errors have one only in ZooKeeper's protocol. */
+  readonly zxid?: number;
+  /** One for each path that was read, or for each create, set and setAcl. */
+  readonly values?: readonly NodeValue[];
+  /** Of a page: the indexes of the children that may have changed. */
+  readonly changed?: readonly number[];
+  readonly error?: string;
+  /** The request has failed, but may have taken effect. */
+  readonly isIndefinite?: boolean;
+}
+
+export interface Call {
+  readonly request: Request;
   readonly invokedMs: number;
-  /** Highest version of the path that any client had seen before this request; -1 if none. */
-  readonly versionBefore: number;
-  /** Highest version of the path that this session had seen before this request. */
-  readonly sessionVersionBefore: number;
-  /** The version that the reply must have, if this client is the path's only writer. */
-  readonly versionExpected?: number;
-  outcome: Outcome;
-  /** Position among all replies and events of this client. */
-  repliedAt?: number;
-  error?: string;
-  zxid?: number;
-  version?: number;
-  /** Path of the created znode. */
-  createdPath?: string;
-  /** The data read. */
-  read?: string;
+  /** The highest zxids that any client, and this session, had seen before the request. */
+  readonly zxidBefore: number;
+  readonly sessionZxidBefore: number;
+  /** `lastSlot` is the last slot that any coord may have begun to apply when the reply arrived. */
+  reply?: Reply & { readonly lastSlot: number };
 }
 
-export interface WatchEventEntry {
-  readonly client: string;
-  readonly session: string;
-  readonly type: string;
-  readonly path: string;
+export interface WatchEvent extends TreeEvent {
+  /** -1 for an event that `setWatches` causes. */
   readonly zxid: number;
-  /** Position among all replies and events of this client. */
-  readonly at: number;
 }
+
+/** A call stands for its reply. */
+export type Observation = Required<Call> | WatchEvent | 'disconnected';
 
 export class History {
-  readonly entries: HistoryEntry[] = [];
-  readonly events: WatchEventEntry[] = [];
-  private readonly versions = new Map<string, number>();
-  private readonly sessionVersions = new Map<string, number>();
-  private readonly positions = new Map<string, number>();
+  readonly sessions: SessionHistory[] = [];
+  readonly log: Pick<LogOracle, 'lastSlot'>;
+  /** The highest zxid that any client has seen. */
+  zxid = 0;
 
-  getVersion(path: string): number {
-    return this.versions.get(path) ?? -1;
+  constructor(log: Pick<LogOracle, 'lastSlot'>) {
+    this.log = log;
   }
 
-  getSessionVersion(session: string, path: string): number {
-    return this.sessionVersions.get(`${session} ${path}`) ?? -1;
+  get callCount(): number {
+    return this.sessions.reduce((sum, { calls }) => sum + calls.length, 0);
   }
 
-  /** Records that a reply contained this version of the path. */
-  recordVersion(session: string, path: string, version: number): void {
-    if (version > this.getVersion(path)) this.versions.set(path, version);
-    if (version > this.getSessionVersion(session, path))
-      this.sessionVersions.set(`${session} ${path}`, version);
-  }
-
-  nextPosition(client: string): number {
-    const position = (this.positions.get(client) ?? 0) + 1;
-    this.positions.set(client, position);
-    return position;
+  addSession(client: string, api: Api, identities: readonly Identity[]): SessionHistory {
+    const session = new SessionHistory(this, client, api, identities);
+    this.sessions.push(session);
+    return session;
   }
 }
 
-/** The workload's znodes at the end of the run. */
-export interface FinalTree {
-  readonly nodes: ReadonlyMap<string, { readonly data: string; readonly version: number }>;
+export class SessionHistory {
+  readonly client: string;
+  readonly api: Api;
+  readonly identities: readonly Identity[];
+  /** In the order of the requests. */
+  readonly calls: Call[] = [];
+  /** In the order in which the application got them. */
+  readonly observations: Observation[] = [];
+  /** Empty until the session is open. */
+  id = '';
+  /** The highest zxid of any reply. */
+  zxid = 0;
+  /** Set when the client is told that the session has ended; see `lastSlot` of a reply. */
+  endedBySlot: number | undefined;
+  private readonly history: History;
+
+  constructor(history: History, client: string, api: Api, identities: readonly Identity[]) {
+    this.history = history;
+    this.client = client;
+    this.api = api;
+    this.identities = identities;
+  }
+
+  /** Records a request, and returns the function that records its reply. */
+  invoke(request: Request, invokedMs: number): (reply: Reply) => void {
+    const { history } = this;
+    const call: Call = {
+      request,
+      invokedMs,
+      zxidBefore: history.zxid,
+      sessionZxidBefore: this.zxid,
+    };
+    this.calls.push(call);
+    return (reply) => {
+      call.reply = { ...reply, lastSlot: history.log.lastSlot + 1 };
+      history.zxid = Math.max(history.zxid, reply.zxid ?? 0);
+      if (request.isSessionless) return;
+      this.zxid = Math.max(this.zxid, reply.zxid ?? 0);
+      this.observations.push(call as Required<Call>);
+    };
+  }
+
+  recordEnd(): void {
+    this.endedBySlot = this.history.log.lastSlot + 1;
+  }
+
+  describe({ request, invokedMs, reply }: Call): string {
+    return `${this.client} (session ${this.id}) sent ${format(request)} at ${Math.round(invokedMs)} ms and got ${format(reply)}`;
+  }
+}
+
+/** Formats a value for the text of a violation. */
+export function format(value: unknown): string {
+  const text = JSON.stringify(value ?? 'nothing', (_, field) =>
+    field instanceof Uint8Array ? Buffer.from(field.subarray(0, 40)).toString() : field,
+  );
+  return text.slice(0, 600);
 }

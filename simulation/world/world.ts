@@ -20,6 +20,8 @@ import { SimulatedTcp } from '../network/tcp.ts';
 
 /** The settings in which the servers of a run differ from the defaults. */
 export interface Tuning {
+  /** NATS' `max_payload`. */
+  readonly maxPayloadBytes?: number;
   readonly coordLimits?: Partial<CoordLimits>;
   readonly coordTiming?: Partial<CoordTiming>;
   readonly masterTiming?: Partial<MasterTiming>;
@@ -57,6 +59,7 @@ export class World {
     this.server = new SimulatedServer({
       scheduler: this.scheduler,
       random: this.random.fork('network'),
+      maxPayloadBytes: this.tuning.maxPayloadBytes,
       trace: this.trace,
       ...(options.isUnreliable !== undefined && { isUnreliable: options.isUnreliable }),
       ...(options.describe !== undefined && { describe: options.describe }),

@@ -49,13 +49,12 @@ export class LeaseChecker {
     this.check(session);
   }
 
-  /** Follows the lease of each `SessionClient` that is a field of the node's actor. */
+  /** Follows the lease of each `SessionClient` of the node's actor. */
   observe({ name, process }: ClusterNode): void {
     let known: Actor | undefined;
     let clients: SessionClient[] = [];
     process.onTurnEnd((actor, clock) => {
-      if (actor !== known)
-        clients = Object.values(actor).filter((field) => field instanceof SessionClient);
+      if (actor !== known) clients = findClients(actor);
       known = actor;
       for (const client of clients) {
         const remainingMs = leaseRemainingMs(client, clock);
@@ -73,4 +72,10 @@ export class LeaseChecker {
       `session ${session} expired at ${Math.round(expiredMs)} ms, but since ${Math.round(lease.renewedMs)} ms ${lease.client} trusts it until ${Math.round(lease.untilMs)} ms`,
     );
   }
+}
+
+/** Searches the actor's fields and theirs, so that the product need not expose its clients. */
+function findClients(actor: Actor): SessionClient[] {
+  const fields = Object.values(actor).flatMap((field) => [field, ...Object.values(field ?? {})]);
+  return [...new Set(fields.filter((field) => field instanceof SessionClient))];
 }

@@ -48,6 +48,7 @@ export function createDiskFaults(context: FaultContext, logOracle: LogOracle) {
 
 /** Lists the coords of which one can lose its disk while a majority of the disks stays intact. */
 function listExpendable(coords: readonly CoordNode[]): readonly CoordNode[] {
+  if (coords.some((node) => node.mayHaveLeft)) return [];
   const intact = coords.filter((node) => !isDamaged(node));
   return intact.length - 1 > coords.length / 2 ? intact : [];
 }

@@ -98,10 +98,7 @@ export function pauseRepeatedly(
 function makeHostBusy(context: FaultContext): void {
   const { world, nodes, random } = context;
   const share = random.pick([0.5, 1]);
-  // A paused lock holder cannot be notified in time; only its fencing token protects it.
-  const processes = nodes
-    .filter((node) => node.lockSessionOwner === undefined && random.chance(share))
-    .map(({ process }) => process);
+  const processes = nodes.filter(() => random.chance(share)).map(({ process }) => process);
   const untilMs = world.nowMs + random.between(5000, 15_000);
   startBusyHost(world, random, processes, {
     usualPauseMs: random.pick([50, 300]),

@@ -16,6 +16,8 @@ export class Absences {
   private readonly share: number;
   /** Each function ends one current absence. */
   private readonly endings = new Set<() => void>();
+  /** Those of `endings` that wait for a leader to propose an expiry. */
+  private readonly awaitingExpiry = new Set<() => void>();
   private isActive = true;
 
   constructor(world: World, coords: readonly string[]) {
@@ -23,6 +25,14 @@ export class Absences {
     this.coords = coords;
     this.random = world.random.fork('absences');
     this.share = this.random.pick([0, 0.3, 0.6, 0.9]);
+    world.events.listen((node, event) => {
+      if (event !== 'log session expired' || !coords.includes(node)) return;
+      for (const end of this.awaitingExpiry) {
+        world.situations.reach('a client returns just after an expiry is proposed');
+        world.scheduler.after(this.random.pick([0, 30_000, 1_000_000]) * this.random.next(), end);
+      }
+      this.awaitingExpiry.clear();
+    });
   }
 
   add(node: ClusterNode, timeoutMs: number): void {
@@ -42,16 +52,25 @@ export class Absences {
       const restore = this.begin(node);
       const end = () => {
         if (!this.endings.delete(end)) return;
+        this.awaitingExpiry.delete(end);
         world.trace.record(node.name, 'returns');
+        world.events.emit(node.name, 'client returns');
         restore();
         this.schedule(node, timeoutMs);
       };
       this.endings.add(end);
-      // The wider range also meets expiries that an election or a slow disk has delayed.
-      const absentMs = random.chance(0.5)
-        ? timeoutMs + random.between(-300, 400)
-        : timeoutMs * random.between(0.6, 1.8);
-      world.scheduler.after(absentMs * 1000, end);
+      if (random.chance(0.5)) {
+        world.scheduler.after(
+          0.7 * timeoutMs * 1000,
+          () => this.endings.has(end) && this.awaitingExpiry.add(end),
+        );
+        world.scheduler.after(2.5 * timeoutMs * 1000, end);
+      } else {
+        const absentMs = random.chance(0.5)
+          ? timeoutMs + random.between(-300, 400)
+          : timeoutMs * random.between(0.6, 1.8);
+        world.scheduler.after(absentMs * 1000, end);
+      }
     });
   }
 

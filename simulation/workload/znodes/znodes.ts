@@ -1,148 +1,157 @@
 /** Workload of znode clients over NATS and TCP, and the checks of their history. */
 
-import type { Actor } from '#actors/ports/actor.ts';
-import { checkAcknowledgedWrites } from '../../checkers/znodes/acknowledged-writes.ts';
-import { checkClientOrder } from '../../checkers/znodes/client-order.ts';
-import type { LeaseChecker } from '../../checkers/znodes/leases.ts';
-import { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
-import { checkSequentialOrder } from '../../checkers/znodes/sequential-order.ts';
-import { checkWatchOrder } from '../../checkers/znodes/watch-order.ts';
-import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
+import { LeaseChecker } from '../../checkers/znodes/leases.ts';
+import { NatsWatchChecker } from '../../checkers/znodes/nats-watches.ts';
+import { ReadChecker } from '../../checkers/znodes/reads.ts';
+import { SessionOrderChecker } from '../../checkers/znodes/session-order.ts';
+import { checkWrites } from '../../checkers/znodes/writes.ts';
+import { ZookeeperWatchChecker } from '../../checkers/znodes/zookeeper-watches.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import type { Profile } from '../../faults/profile.ts';
+import { type ClusterNode, makeClientNode } from '../../nodes/node.ts';
 import type { LogOracle } from '../../oracles/log-oracle.ts';
-import { History } from '../../records/znode-history.ts';
-import { workloadPaths } from '../../records/znode-paths.ts';
+import { TreeOracle } from '../../oracles/tree-oracle.ts';
+import { type Api, History } from '../../records/znode-history.ts';
 import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
 import { Absences } from './absences.ts';
-import { FinalReader } from './final-reader.ts';
-import { ZnodeClient } from './znode-client.ts';
-import { ZookeeperClient } from './zookeeper-client.ts';
+import type { ClientContext } from './api-session.ts';
+import { DIGESTS, PATHS, ROOT, requestWeights } from './requests.ts';
+import { type Load, ZnodeClient } from './znode-client.ts';
 
-export interface ZnodeWorkloadOptions {
-  readonly znodeClients: number;
-  readonly zookeeperClients: number;
-  /** Names of the coords that ZooKeeper clients connect to. */
-  readonly servers: readonly string[];
-  readonly leases: LeaseChecker;
-  /** Whether clients may be paused or cut off for about a session timeout. */
-  readonly hasAbsences: boolean;
-}
-
-/** A client of either API. */
-interface TreeClient extends Actor {
-  readonly state: string;
-  readonly outstanding: number;
-  readonly probed: boolean;
-  probe(): void;
-  stopIssuing(): void;
+/** Whether the coords of a profile speak ZooKeeper's protocol. */
+export function hasGateway({ masters, zookeeperClients = 0 }: Profile): boolean {
+  return masters === 0 || zookeeperClients > 0;
 }
 
 export class ZnodeWorkload implements Workload {
-  readonly history = new History();
-  readonly nodes: readonly ClusterNode<TreeClient>[];
-  private readonly world: World;
-  private readonly logOracle: LogOracle;
-  private readonly absences: Absences;
-  private reader: ClusterNode<FinalReader> | undefined;
-  private stopped = false;
+  readonly context: ClientContext;
+  readonly nodes: readonly ClusterNode<ZnodeClient>[];
+  /** Only some runs wait for abandoned sessions and stale znodes to go, because that takes long. */
+  private readonly awaitsCleanup: boolean;
+  private isIssuing = true;
 
-  constructor(world: World, logOracle: LogOracle, options: ZnodeWorkloadOptions) {
-    this.world = world;
-    this.logOracle = logOracle;
+  /** `servers` are the names of the coords. */
+  constructor(world: World, logOracle: LogOracle, profile: Profile, servers: readonly string[]) {
     const random = world.random.fork('znode workload');
-    const registers = random.integer(1, 3);
-    const slowestMs = random.pick([40, 200, 600, 3000]);
-    const outstandingMax = random.pick([1, 4, 16]);
-    const sessionTimeoutMs = random.pick([2000, 2000, 2000, 4000, 10_000]);
-    const overNats = Array.from({ length: options.znodeClients }, (_, index) => {
-      const name = `client${index + 1}`;
-      return makeClientNode(world, name, (ports, run) => {
-        const client = new ZnodeClient(ports, {
-          name,
-          cluster: CLUSTER,
-          history: this.history,
-          random: random.fork(`${name} ${run}`),
-          registers,
-          thinkMs: [2, slowestMs],
-          outstandingMax,
-          sessionTimeoutMs,
-          run,
-        });
-        if (this.stopped) client.stopIssuing();
-        return client;
-      });
+    const [tree, leases] = [new TreeOracle(world), new LeaseChecker(world)];
+    for (const checker of [new SessionOrderChecker(world.violations), leases, tree])
+      logOracle.onSlot((slot) => checker.slot(slot));
+    const absences = new Absences(world, servers);
+    if (Object.keys(profile.everyMs).length === 0) absences.stop();
+    this.context = { world, tree, leases, absences, servers, history: new History(logOracle) };
+    this.awaitsCleanup = profile.masters === 0 && random.chance(0.25);
+    const { znodeClients, zookeeperClients = 0 } = profile;
+    // A ZooKeeper client keeps the quorum from quiescing, so many runs must have none.
+    const zookeeperShare =
+      hasGateway(profile) && zookeeperClients === 0 ? random.pick([0, 0.5]) : 0;
+    const load = drawLoad(random);
+    this.nodes = Array.from({ length: znodeClients + zookeeperClients }, (_, index) => {
+      const api = index >= znodeClients || random.chance(zookeeperShare) ? 'zookeeper' : 'nats';
+      const name = `${api === 'nats' ? 'client' : api}${index + 1}`;
+      const isIdle = index > 0 && random.chance(0.25);
+      return this.addClient(
+        name,
+        api,
+        isIdle ? { ...load, thinkMsMax: 20_000 } : load,
+        random.fork(name),
+      );
     });
-    const replies = new ReplyOrderChecker(world.violations);
-    const overTcp = Array.from({ length: options.zookeeperClients }, (_, index) => {
-      const name = `zookeeper${index + 1}`;
-      return makeClientNode(world, name, (ports, run, lifetime) => {
-        const client = new ZookeeperClient(ports, {
-          name,
-          run,
-          replies,
-          sessionTimeoutMs,
-          trust: (session, forMs) => options.leases.trust(name, session, forMs),
-          registers,
-          outstandingMax,
-          servers: options.servers,
-          dial: (server, handlers) => world.tcp.dial(name, lifetime, server, handlers),
-          history: this.history,
-          random: random.fork(`${name} ${run}`),
-          thinkMs: [2, slowestMs],
-        });
-        if (this.stopped) client.stopIssuing();
-        return client;
-      });
-    });
-    this.nodes = [...overNats, ...overTcp];
-    this.absences = new Absences(world, options.servers);
-    if (options.hasAbsences)
-      for (const node of this.nodes) this.absences.add(node, sessionTimeoutMs);
   }
 
   stopIssuing(): void {
-    this.stopped = true;
-    this.absences.stop();
-    for (const node of this.nodes) node.process.actor?.stopIssuing();
+    this.isIssuing = false;
+    this.context.absences.stop();
   }
 
   probe(): void {
-    for (const client of this.clients()) if (client.outstanding === 0) client.probe();
-    const written = this.clients().every((client) => client.probed && client.outstanding === 0);
-    if (written && this.reader === undefined) {
-      this.reader = makeClientNode(
-        this.world,
-        'reader',
-        (ports) => new FinalReader(ports, { cluster: CLUSTER, roots: [workloadPaths.root] }),
-      );
-      this.reader.process.start();
-    }
+    for (const { process } of this.nodes) process.actor?.probe();
   }
 
   isDone(): boolean {
-    return this.reader?.process.actor?.result() !== undefined;
+    return this.listIncomplete().next().done === true;
   }
 
   describeIncomplete(): string {
-    const waiting = this.nodes
-      .filter(({ process }) => process.actor?.probed !== true || process.actor.outstanding > 0)
-      .map(
-        ({ name, process }) =>
-          `${name} (${process.actor?.state}, ${process.actor?.outstanding} outstanding, final write ${process.actor?.probed === true ? 'done' : 'missing'})`,
-      );
-    return waiting.length > 0 ? waiting.join(', ') : 'the final read of the znodes';
+    return [...this.listIncomplete()].join(', ');
   }
 
   check(): void {
-    const final = this.reader?.process.actor?.result();
-    const { violations } = this.world;
-    if (final !== undefined) checkAcknowledgedWrites(this.history, final, violations);
-    checkClientOrder(this.history, violations);
-    checkSequentialOrder(this.history, violations);
-    checkWatchOrder(this.history, this.logOracle.changes, violations);
+    const { world, tree, history } = this.context;
+    for (const session of history.sessions) {
+      checkWrites(session, tree, world.violations);
+      new ReadChecker(session, tree, world.violations).check();
+      if (session.api === 'nats') new NatsWatchChecker(session, tree, world.violations).check();
+      else new ZookeeperWatchChecker(session, tree, world).check();
+    }
   }
 
-  private clients(): readonly TreeClient[] {
-    return this.nodes.flatMap(({ process }) => process.actor ?? []);
+  private addClient(
+    name: string,
+    api: Api,
+    load: Load,
+    random: SeededRandom,
+  ): ClusterNode<ZnodeClient> {
+    const { world, absences } = this.context;
+    const timeoutMs = random.pick([2000, 2000, 2000, 4000, 10_000]);
+    const node: ClusterNode<ZnodeClient> = makeClientNode(
+      world,
+      name,
+      (ports, run, lifetime) =>
+        new ZnodeClient({
+          ...this.context,
+          ...load,
+          name,
+          api,
+          ports,
+          lifetime,
+          timeoutMs,
+          digest: random.chance(0.7) ? random.pick(DIGESTS) : undefined,
+          random: random.fork(run),
+          isIssuing: () => this.isIssuing,
+          // The delay lets the requests of the same burst get under way.
+          disconnect: () =>
+            world.scheduler.after(random.between(0, 5000), () =>
+              node.process.breakConnections('clean'),
+            ),
+        }),
+    );
+    absences.add(node, timeoutMs);
+    return node;
   }
+
+  private *listIncomplete(): Generator<string> {
+    const { tree, history } = this.context;
+    for (const { name, process } of this.nodes) {
+      const client = process.actor;
+      if (client?.probed !== true) yield `the final write of ${name}`;
+      else if (client.outstanding > 0) yield `${client.outstanding} requests of ${name}`;
+      else if (client.hasStaleCache) yield `the update of the cached tree of ${name}`;
+      if (!this.awaitsCleanup) continue;
+      for (const session of history.sessions)
+        if (
+          session.client === name &&
+          session !== client?.session.history &&
+          tree.isOpen(session.id)
+        )
+          yield `the expiry of the abandoned session ${session.id}`;
+    }
+    if (!this.awaitsCleanup) return;
+    for (const { path } of tree.listSubtree(ROOT, Infinity))
+      if (tree.model.isStale(path, Infinity)) yield `the removal of ${path}`;
+  }
+}
+
+/** Each run leaves out some kinds of requests and favours others (swarm testing). */
+function drawLoad(random: SeededRandom): Load {
+  const weights = { ...requestWeights, close: 0.15, disconnect: 0.3 };
+  for (const action of Object.keys(weights) as (keyof typeof weights)[])
+    weights[action] *= random.pick([0, 1, 1, 4]);
+  const burstMax = random.pick([1, 1, 4, 16]);
+  return {
+    weights,
+    paths: PATHS.slice(0, random.integer(1, PATHS.length)),
+    thinkMsMax: random.pick([40, 100, 200, 600, 3000]) * Math.sqrt(burstMax),
+    burstMax,
+  };
 }

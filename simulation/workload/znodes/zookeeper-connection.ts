@@ -11,67 +11,62 @@ import {
 } from '#actors/coord/api/zookeeper/testing/frames.ts';
 import type { JuteWriter } from '#actors/coord/api/zookeeper/wire/jute.ts';
 import { opcodes, specialXids } from '#actors/coord/api/zookeeper/wire/opcodes.ts';
-import type { Ports, TcpConnection } from '#actors/ports/actor.ts';
-import type { ReplyOrderChecker } from '../../checkers/znodes/reply-order.ts';
-import type { SeededRandom } from '../../core/random.ts';
-import type { DialHandlers } from '../../network/tcp.ts';
+import type { TcpConnection } from '#actors/ports/actor.ts';
+import type { SessionOptions } from './api-session.ts';
 
-/** `lost`: the connection ended before the reply arrived. */
-export type Reply =
-  | { readonly kind: 'reply'; readonly zxid: number; readonly error: number; readonly body: Buffer }
-  | { readonly kind: 'lost' };
-
-export interface ZookeeperConnectionOptions {
-  readonly servers: readonly string[];
-  readonly dial: (server: string, handlers: DialHandlers) => TcpConnection;
-  readonly sessionTimeoutMs: number;
-  /** Called whenever the client gets a reason to trust its session for `forMs` from now. */
-  readonly trust: (session: string, forMs: number) => void;
-  readonly random: SeededRandom;
-  readonly replies: ReplyOrderChecker;
-  /** Returns the name of the current session, for the checkers. */
-  readonly sessionName: () => string;
-  /** `isNew` is true if the handshake created a new session. */
-  readonly connected: (isNew: boolean) => void;
-  readonly expired: () => void;
-  readonly event: (path: string) => void;
+export interface ConnectionListener {
+  connected(session: string): void;
+  disconnected(): void;
+  expired(): void;
+  event(frame: Buffer): void;
+  pingDue(): void;
 }
 
-const RECONNECT_MS = [50, 300] as const;
+const RECONNECT_MS = [20, 300] as const;
 /**
- * Like ZooKeeper's client: ping after a third of the session timeout, and disconnect after two
+ * Like ZooKeeper's client: ping within a third of the session timeout, and disconnect after two
  * thirds without data.
  */
 const PING_SHARE = 1 / 3;
 const SILENCE_SHARE = 2 / 3;
 const TICK_SHARE = 1 / 20;
 const NO_PASSWORD = Buffer.alloc(16);
-const HEADER_BYTES = 16;
-const SESSION_EXPIRED = -112;
+const FIXED_XIDS: Readonly<Record<number, number>> = {
+  [opcodes.ping]: specialXids.ping,
+  [opcodes.auth]: specialXids.auth,
+  [opcodes.setWatches2]: specialXids.setWatches,
+};
 
-interface PendingRequest {
-  readonly xid: number;
-  readonly then: (reply: Reply) => void;
-}
+/** Gets no frame if the connection ends first. */
+type ReplyHandler = (frame: Buffer | undefined) => void;
 
 export class ZookeeperConnection {
-  private readonly ports: Ports;
-  private readonly options: ZookeeperConnectionOptions;
-  private connection: TcpConnection | undefined;
-  private pieces: Buffer = Buffer.alloc(0);
-  private waiting: PendingRequest[] = [];
-  private session = '';
-  private password: Uint8Array = NO_PASSWORD;
-  private xid = 0;
-  private lastReceivedMs = 0;
-  private sentMs = 0;
   /** The highest zxid of any reply. */
   lastZxid = 0;
   isOpen = false;
+  /** The coord of the latest connection. */
+  server = '';
+  /** Until this time of the world, the coord's last bytes promise that the session lives. */
+  trustedUntilMs = 0;
+  private readonly options: SessionOptions;
+  private readonly listener: ConnectionListener;
+  private connection: TcpConnection | undefined;
+  private pieces: Buffer = Buffer.alloc(0);
+  private readonly waiting: { readonly xid: number; readonly done: ReplyHandler }[] = [];
+  private session = '';
+  private password: Uint8Array = NO_PASSWORD;
+  private isClosing = false;
+  private xid = 0;
+  private receivedMs = 0;
+  private sentMs = 0;
 
-  constructor(ports: Ports, options: ZookeeperConnectionOptions) {
-    this.ports = ports;
+  constructor(options: SessionOptions, listener: ConnectionListener) {
     this.options = options;
+    this.listener = listener;
+  }
+
+  get isReady(): boolean {
+    return this.isOpen && !this.isClosing;
   }
 
   start(): void {
@@ -79,77 +74,49 @@ export class ZookeeperConnection {
     this.tick();
   }
 
-  sendRequest(type: number, body: (out: JuteWriter) => void, then: (reply: Reply) => void): void {
-    this.send(++this.xid, type, body, then);
-  }
-
-  setWatches(paths: readonly string[]): void {
-    this.send(
-      specialXids.setWatches,
-      opcodes.setWatches,
-      (out) => {
-        out.long(this.lastZxid);
-        for (const list of [paths, [], []]) out.strings(list);
-      },
-      () => undefined,
-    );
-  }
-
-  private send(
-    xid: number,
-    type: number,
-    body: (out: JuteWriter) => void,
-    then: (reply: Reply) => void,
-  ): void {
-    if (!this.isOpen) {
-      then({ kind: 'lost' });
+  send(opcode: number, body: (out: JuteWriter) => void, done: ReplyHandler): void {
+    if (!this.isReady) {
+      done(undefined);
       return;
     }
-    this.waiting.push({ xid, then });
-    this.sentMs = this.ports.clock.monotonicMs();
-    this.connection?.write(request(xid, type, body));
+    const xid = FIXED_XIDS[opcode] ?? ++this.xid;
+    this.waiting.push({ xid, done });
+    this.isClosing = opcode === opcodes.closeSession;
+    this.sentMs = this.options.ports.clock.monotonicMs();
+    this.connection?.write(request(xid, opcode, body));
   }
 
   private connect(): void {
-    const { options, ports } = this;
+    const { world, name, lifetime, random, servers, ports, leases, timeoutMs } = this.options;
     this.pieces = Buffer.alloc(0);
-    this.lastReceivedMs = ports.clock.monotonicMs();
+    this.receivedMs = ports.clock.monotonicMs();
+    this.server = random.pick(servers);
     let granted: { session: string; timeoutMs: number } | undefined;
-    const handlers: DialHandlers = {
+    const connection: TcpConnection = world.tcp.dial(name, lifetime, this.server, {
       // Any bytes count, even just before a close, because the close can be lost.
       peerWrote: (bytes) => {
         granted ??= parseConnectResponse(Buffer.from(bytes.subarray(4)));
-        if (granted.timeoutMs > 0)
-          options.trust(granted.session, granted.timeoutMs * SILENCE_SHARE);
+        if (granted.timeoutMs === 0 || this.isClosing) return;
+        const forMs = granted.timeoutMs * SILENCE_SHARE;
+        this.trustedUntilMs = world.nowMs + forMs;
+        leases.trust(name, granted.session, forMs);
       },
       data: (bytes) => this.connection === connection && this.receive(bytes),
       drained: () => undefined,
       closed: () => this.connection === connection && this.lost(),
-    };
-    const connection: TcpConnection = options.dial(options.random.pick(options.servers), handlers);
+    });
     this.connection = connection;
-    connection.write(
-      connectRequest(this.session, this.password, this.lastZxid, false, options.sessionTimeoutMs),
-    );
+    connection.write(connectRequest(this.session, this.password, this.lastZxid, false, timeoutMs));
   }
 
   private tick(): void {
-    const { clock } = this.ports;
-    const { sessionTimeoutMs } = this.options;
-    clock.after(sessionTimeoutMs * TICK_SHARE, () => {
-      const nowMs = clock.monotonicMs();
-      if (
-        this.connection !== undefined &&
-        nowMs - this.lastReceivedMs > sessionTimeoutMs * SILENCE_SHARE
-      )
+    const { ports, timeoutMs } = this.options;
+    ports.clock.after(timeoutMs * TICK_SHARE, () => {
+      const nowMs = ports.clock.monotonicMs();
+      if (this.connection !== undefined && nowMs - this.receivedMs > timeoutMs * SILENCE_SHARE)
         this.drop();
-      else if (this.isOpen && nowMs - this.sentMs > sessionTimeoutMs * (PING_SHARE - TICK_SHARE))
-        this.send(
-          specialXids.ping,
-          opcodes.ping,
-          () => undefined,
-          () => undefined,
-        );
+      else if (this.isReady && nowMs - this.sentMs > timeoutMs * (PING_SHARE - TICK_SHARE))
+        this.listener.pingDue();
       this.tick();
     });
   }
@@ -162,17 +129,23 @@ export class ZookeeperConnection {
   }
 
   private lost(): void {
+    const { random, ports } = this.options;
     this.connection = undefined;
     this.isOpen = false;
-    const { waiting } = this;
-    this.waiting = [];
-    for (const { then } of waiting) then({ kind: 'lost' });
-    const { random } = this.options;
-    this.ports.clock.after(random.between(...RECONNECT_MS), () => this.connect());
+    if (this.isClosing) this.forgetSession();
+    this.listener.disconnected();
+    for (const { done } of this.waiting.splice(0)) done(undefined);
+    ports.clock.after(random.between(...RECONNECT_MS), () => this.connect());
+  }
+
+  private forgetSession(): void {
+    this.session = '';
+    this.password = NO_PASSWORD;
+    this.isClosing = false;
   }
 
   private receive(bytes: Uint8Array): void {
-    this.lastReceivedMs = this.ports.clock.monotonicMs();
+    this.receivedMs = this.options.ports.clock.monotonicMs();
     this.pieces = Buffer.concat([this.pieces, bytes]);
     while (this.pieces.length >= 4 && this.connection !== undefined) {
       const end = 4 + this.pieces.readInt32BE();
@@ -187,39 +160,33 @@ export class ZookeeperConnection {
   private onConnectResponse(frame: Buffer): void {
     const { timeoutMs, session, password } = parseConnectResponse(frame);
     if (timeoutMs === 0) {
-      this.session = '';
-      this.password = NO_PASSWORD;
-      this.options.expired();
+      if (this.session !== '') this.listener.expired();
+      this.forgetSession();
       this.drop();
       return;
     }
-    const isNew = this.session === '';
     this.session = session;
     this.password = Buffer.from(password);
     this.isOpen = true;
-    this.options.connected(isNew);
+    this.listener.connected(session);
   }
 
   private read(frame: Buffer): void {
-    const { xid, zxid, error } = header(frame);
-    const body = frame.subarray(HEADER_BYTES);
+    const { world, name } = this.options;
+    const { xid, zxid } = header(frame);
     if (xid === specialXids.notification) {
-      // The path follows the event type and the state.
-      const length = body.readInt32BE(8);
-      this.options.event(body.toString('utf8', 12, 12 + length));
+      this.listener.event(frame);
       return;
     }
-    const oldest = this.waiting[0];
-    this.options.replies.reply(this.options.sessionName(), oldest?.xid, xid, zxid);
-    // Like ZooKeeper's client, disconnect on an unexpected xid: the body cannot be decoded as the
-    // reply to another request.
+    const oldest = this.waiting.shift();
     if (oldest?.xid !== xid) {
-      this.drop();
+      world.violations.report(
+        'reply-order',
+        `${name} received a reply with xid ${xid}, but its oldest outstanding request is ${oldest?.xid ?? 'none'}`,
+      );
       return;
     }
-    this.waiting.shift();
-    if (zxid > this.lastZxid) this.lastZxid = zxid;
-    oldest.then({ kind: 'reply', zxid, error, body });
-    if (error === SESSION_EXPIRED) this.drop();
+    this.lastZxid = Math.max(this.lastZxid, zxid);
+    oldest.done(frame);
   }
 }
