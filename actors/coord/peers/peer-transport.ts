@@ -13,8 +13,8 @@ import {
  * Must exceed the socket buffers of both ends: 9 MB were measured on Linux loopback (limits of 4
  * and 32 MB).
  */
-const PADDING_MESSAGES = 16;
-const PADDING_BYTES = 1024 * 1024;
+const PADDING_BYTES = 16 * 1024 * 1024;
+const PADDING_PIECE_BYTES = 1024 * 1024;
 
 export class PeerTransport {
   private readonly transport: Transport;
@@ -50,9 +50,12 @@ export class PeerTransport {
    * delay heartbeats.
    */
   evictStalledMember(to: MemberId, from: MemberId): void {
-    const bytes = new Uint8Array(PADDING_BYTES);
+    // An external server may have a lower `max_payload` than ours.
+    const bytes = new Uint8Array(
+      Math.min(PADDING_PIECE_BYTES, Math.floor(this.bulk.maxPayloadBytes / 2)),
+    );
     const message = encodePeerMessage({ type: 'padding', from, bytes });
-    for (let piece = 0; piece < PADDING_MESSAGES; piece++)
+    for (let sentBytes = 0; sentBytes < PADDING_BYTES; sentBytes += bytes.length)
       this.bulk.publish(this.subjects.quorumMember(to), message);
   }
 }
