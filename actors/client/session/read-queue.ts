@@ -191,7 +191,7 @@ export class ReadQueue {
       this.session.onOwnerLost(error.code);
       return;
     }
-    this.session.onReply();
+    this.session.onReply(outcome.value);
     if (isTransient(error)) {
       read.lastError = error;
       read.retryAtMs = this.session.nowMs() + backoffMs(RETRY_MIN_MS, read.attempts);

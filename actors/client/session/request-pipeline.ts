@@ -85,8 +85,8 @@ export class RequestPipeline {
       name,
       request,
       (result, overtakenBy) => {
-        // An error reveals no change, and must not be held back beyond its deadline.
-        if (!result.ok) {
+        // Other errors reveal no change, and must not be held back beyond their deadline.
+        if (!result.ok && result.error.code !== 'NO_NODE' && result.error.code !== 'NO_AUTH') {
           settle(result);
           return;
         }

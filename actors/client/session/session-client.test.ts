@@ -559,6 +559,20 @@ describe('one-shot watches', () => {
     expect(order).toEqual(['dataChanged /a', 'read']);
   });
 
+  test('deliver a lost event before the error that shows the deletion', () => {
+    const { world, coord, client, events } = setUp();
+    coord.write('create', { path: '/a' });
+    client.request('get', { path: '/a', watch: true }, () => undefined);
+    world.run(10);
+    world.intercept = once(/^_INBOX\.client\./, 'lose');
+    coord.write('delete', { path: '/a' });
+    client.request('get', { path: '/a' }, (result) =>
+      events.push(result.ok ? 'ok' : result.error.code),
+    );
+    world.run(50);
+    expect(events).toEqual(['deleted /a', 'NO_NODE']);
+  });
+
   test('deliver replies that were held back for an event even if the session expires', () => {
     const { world, coord, client } = setUp();
     coord.write('create', { path: '/a' });
