@@ -19,6 +19,20 @@ function write(client: Client, path: string): void {
 }
 
 describe('a quorum', () => {
+  it('ignores a late duplicate of a reconfig request', () => {
+    const cluster = new Cluster({ seed: 1, spare: 1 }).ready();
+    const client = cluster.client();
+    const addObserver = () => {
+      requestReconfig(cluster, client, 'same', { joining: serverLine(4, 'observer') });
+      cluster.run(1000);
+    };
+    addObserver();
+    expect(describeMembers(cluster)).toBe('1,2,3 4');
+    reconfigureTo(cluster, client, [1, 2, 3]);
+    addObserver();
+    expect(describeMembers(cluster)).toBe('1,2,3');
+  });
+
   it.each([1, 2, 3, 4, 5, 6, 7, 8])(
     'changes its members without losing a write, seed %i',
     (seed) => {

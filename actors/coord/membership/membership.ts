@@ -57,7 +57,8 @@ interface PendingReconfig {
   readonly message: ReconfigRequest;
   readonly done: ReconfigDone;
   readonly untilMs: number;
-  isSent: boolean;
+  /** Undefined while the request waits for a leader. */
+  sentTo: MemberId | undefined;
   decided: { readonly slot: Slot; readonly members: readonly QuorumMember[] } | undefined;
 }
 
@@ -72,6 +73,8 @@ export class MembershipManager {
   private requestCount = 0;
   /** At the leader: requests from all members, including itself. */
   private requests: ReconfigRequest[] = [];
+  /** Ids of the latest requests. Deciding a duplicate could reject a change that takes effect. */
+  private readonly received = new Set<string>();
   /** At the leader: the id of the request that it proposed last. */
   private proposed: string | undefined;
   /**
@@ -225,7 +228,7 @@ export class MembershipManager {
       message: { type: 'reconfigRequest', from, request, ...change, after: tree().slot },
       done,
       untilMs: clock.monotonicMs() + RECONFIG_TIMEOUT_MS,
-      isSent: false,
+      sentTo: undefined,
       decided: undefined,
     });
     this.sendRequests();
@@ -236,22 +239,18 @@ export class MembershipManager {
     const { leader } = paxos.status();
     if (leader === undefined) return;
     for (const pending of this.pending.values()) {
-      if (pending.isSent) continue;
-      pending.isSent = true;
+      if (pending.sentTo !== undefined) continue;
+      pending.sentTo = leader;
       if (leader === member) this.onReconfigRequest(pending.message);
       else send(leader, pending.message);
     }
   }
 
-  onReconfigRejected({
-    request,
-    code,
-    reason,
-  }: Pick<ReconfigRejected, 'request' | 'code' | 'reason'>) {
+  onReconfigRejected({ from, request, code, reason }: ReconfigRejected): void {
     const pending = this.pending.get(request);
-    if (pending === undefined) return;
+    if (pending?.sentTo !== from || pending.decided !== undefined) return;
     // Nothing was proposed, so it is safe to ask the next leader.
-    if (code === 'NOT_LEADER') pending.isSent = false;
+    if (code === 'NOT_LEADER') pending.sentTo = undefined;
     else this.finish(pending, new MesozooError(toErrorCode(code), reason));
   }
 
@@ -285,6 +284,10 @@ export class MembershipManager {
   // ── At the leader ───────────────────────────────────────────────────────────────────────────────────────────
 
   onReconfigRequest(message: ReconfigRequest): void {
+    const { received } = this;
+    if (received.has(message.request)) return;
+    received.add(message.request);
+    if (received.size > REQUESTS_MAX) received.delete(received.values().next().value!);
     if (this.requests.length < REQUESTS_MAX) this.requests.push(message);
     else
       this.reject(
@@ -307,6 +310,8 @@ export class MembershipManager {
     const { paxos, tree, log, clock } = this.deps;
     const { role, isReconfiguring } = paxos.status();
     if (role !== 'leading') {
+      // The sender asks again, and this member may lead by then.
+      this.received.delete(message.request);
       this.reject(message, 'NOT_LEADER', 'this member is not the leader');
       return true;
     }
