@@ -12,6 +12,7 @@ export type CheckerName =
   /** No client trusts a session that any coord has expired. */
   | 'session-lease'
   | 'session-stays-ended'
+  | 'session-kept-alive'
   /** A client is told that its session has ended only if it has. */
   | 'session-end-is-true'
   | 'reply-order'

@@ -85,7 +85,7 @@ export interface WatchEvent extends TreeEvent {
   readonly zxid: number;
 }
 
-/** A call stands for its reply. */
+/** A call stands for its reply. Our client is `disconnected` only when its session ends. */
 export type Observation = Required<Call> | WatchEvent | 'disconnected';
 
 export class History {

@@ -40,7 +40,8 @@ export class NatsWatchChecker {
 
   check(): void {
     for (const observation of this.session.observations) {
-      if (observation === 'disconnected') continue;
+      // The watches end with the session, and the client then delivers the replies that it held.
+      if (observation === 'disconnected') return;
       if ('request' in observation) this.checkReply(observation);
       else this.checkEvent(observation);
     }
@@ -60,6 +61,8 @@ export class NatsWatchChecker {
         type === 'deleted' ? Infinity : zxid,
       );
       hasCause ||= versions.some((node) => hasChanged(watch, node));
+      // One multi may create and delete the znode.
+      hasCause ||= watch.node === undefined && versions.length > 1;
     }
     if (!hasCause)
       this.violations.report(

@@ -26,6 +26,7 @@ export function checkWrites(
   violations: Violations,
 ): void {
   const report = (text: string) => violations.report('writes-match-log', text);
+  checkReplyOrder(session, violations);
   // Our client uses up the number of a refused write with an empty multi.
   const logged = (tree.sessions.get(session.id)?.writes ?? []).filter(
     ({ body }) => body.kind !== 'multi' || body.operations.length > 0,
@@ -57,6 +58,20 @@ export function checkWrites(
     report(
       `the log has ${format(logged[Math.max(...positions)])}, which ${session.client} (session ${session.id}) did not send at that point, or was told had failed`,
     );
+}
+
+function checkReplyOrder(session: SessionHistory, violations: Violations): void {
+  let lastZxid = 0;
+  for (const call of session.observations) {
+    if (call === 'disconnected' || !('request' in call) || call.request.kind !== 'write') continue;
+    const { zxid = lastZxid } = call.reply;
+    if (zxid < lastZxid)
+      violations.report(
+        'reply-order',
+        `${session.describe(call)} after the reply to a later write`,
+      );
+    lastZxid = zxid;
+  }
 }
 
 function isSameWrite(session: SessionHistory, body: WriteOperation, write: ExecutedWrite): boolean {

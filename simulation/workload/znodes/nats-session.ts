@@ -48,9 +48,12 @@ export class NatsSession implements ApiSession {
 
   send(request: Request, done?: (reply: Reply) => void): void {
     const { world, digest } = this.options;
-    const record = this.history.invoke(request, world.nowMs);
+    const { history } = this;
+    const record = history.invoke(request, world.nowMs);
     const settle = (result: Result<object>) => {
       const reply = toReply(result);
+      if (history.id !== '' && history.id !== this.client.session)
+        history.observations.push('disconnected');
       record(reply);
       done?.(reply);
     };

@@ -200,6 +200,8 @@ export class RequestSource {
     return random.pick<Request>([
       { kind: 'children', path: random.pick([QUEUE, ROOT]), page },
       { kind: 'sessions', ids: ['f'.repeat(16), ...tree.sessions.keys()].slice(-8) },
+      // The client cannot tell whether such a BAD_REQUEST has used up the write's number.
+      write({ kind: 'delete', path: '/zookeeper', version: -1 }),
       { kind: 'get', path, isSessionless: true },
       { ...write(this.set(path)), isSessionless: true },
     ]);

@@ -9,7 +9,7 @@ import { ZookeeperWatchChecker } from '../../checkers/znodes/zookeeper-watches.t
 import type { SeededRandom } from '../../core/random.ts';
 import type { Profile } from '../../faults/profile.ts';
 import { type ClusterNode, makeClientNode } from '../../nodes/node.ts';
-import type { LogOracle } from '../../oracles/log-oracle.ts';
+import type { AppliedSlot, LogOracle } from '../../oracles/log-oracle.ts';
 import { TreeOracle } from '../../oracles/tree-oracle.ts';
 import { type Api, History } from '../../records/znode-history.ts';
 import type { World } from '../../world/world.ts';
@@ -18,6 +18,11 @@ import { Absences } from './absences.ts';
 import type { ClientContext } from './api-session.ts';
 import { DIGESTS, PATHS, ROOT, requestWeights } from './requests.ts';
 import { type Load, ZnodeClient } from './znode-client.ts';
+
+/** This long after the faults are healed, every broken connection has been noticed and replaced. */
+const SETTLE_MS = 20_000;
+/** Long enough for most sessions to expire if their pings did not count. */
+const IDLE_MS = 6000;
 
 /** Whether the coords of a profile speak ZooKeeper's protocol. */
 export function hasGateway({ masters, zookeeperClients = 0 }: Profile): boolean {
@@ -29,6 +34,9 @@ export class ZnodeWorkload implements Workload {
   readonly nodes: readonly ClusterNode<ZnodeClient>[];
   /** Only some runs wait for abandoned sessions and stale znodes to go, because that takes long. */
   private readonly awaitsCleanup: boolean;
+  /** A few runs end with idle clients, which must keep their sessions. */
+  private readonly endsIdle: boolean;
+  private settledMs = Infinity;
   private isIssuing = true;
 
   /** `servers` are the names of the coords. */
@@ -41,6 +49,8 @@ export class ZnodeWorkload implements Workload {
     if (Object.keys(profile.everyMs).length === 0) absences.stop();
     this.context = { world, tree, leases, absences, servers, history: new History(logOracle) };
     this.awaitsCleanup = profile.masters === 0 && random.chance(0.25);
+    this.endsIdle = this.awaitsCleanup && random.chance(0.15);
+    logOracle.onSlot((slot) => this.checkExpiries(slot));
     const { znodeClients, zookeeperClients = 0 } = profile;
     // A ZooKeeper client keeps the quorum from quiescing, so many runs must have none.
     const zookeeperShare =
@@ -65,6 +75,7 @@ export class ZnodeWorkload implements Workload {
   }
 
   probe(): void {
+    this.settledMs = Math.min(this.settledMs, this.context.world.nowMs + SETTLE_MS);
     for (const { process } of this.nodes) process.actor?.probe();
   }
 
@@ -84,6 +95,18 @@ export class ZnodeWorkload implements Workload {
       if (session.api === 'nats') new NatsWatchChecker(session, tree, world.violations).check();
       else new ZookeeperWatchChecker(session, tree, world).check();
     }
+  }
+
+  private checkExpiries({ applied }: AppliedSlot): void {
+    const { nowMs, violations } = this.context.world;
+    if (nowMs < this.settledMs) return;
+    for (const { ended } of applied)
+      for (const { name, process } of this.nodes)
+        if (ended?.reason === 'expired' && ended.session === process.actor?.session.history.id)
+          violations.report(
+            'session-kept-alive',
+            `session ${ended.session} of ${name} expired without a fault`,
+          );
   }
 
   private addClient(
@@ -121,7 +144,8 @@ export class ZnodeWorkload implements Workload {
   }
 
   private *listIncomplete(): Generator<string> {
-    const { tree, history } = this.context;
+    const { world, tree, history } = this.context;
+    if (this.endsIdle && world.nowMs < this.settledMs + IDLE_MS) yield 'the idle period';
     for (const { name, process } of this.nodes) {
       const client = process.actor;
       if (client?.probed !== true) yield `the final write of ${name}`;
