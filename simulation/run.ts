@@ -129,6 +129,7 @@ class Simulation {
     this.znodes = new ZnodeWorkload(world, this.logOracle, profile, servers);
     this.workloads.push(this.znodes);
     const clients = this.znodes.context;
+    clients.leases.allowsUnnumberedOpenings = this.isUpgraded;
     const isReconfigured = world.random.fork('reconfigs').chance(profile.reconfigChance ?? 0);
     const reconfigs = isReconfigured ? new ReconfigWorkload(clients, voters) : undefined;
     if (reconfigs !== undefined) this.workloads.push(reconfigs);

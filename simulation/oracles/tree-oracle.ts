@@ -37,9 +37,8 @@ export interface ExecutedWrite {
 }
 
 export interface LoggedSession {
-  readonly openedZxid: number;
-  /** Infinite while the session lives. */
-  endedZxid: number;
+  /** The zxids of its opening and its end. See `allowsUnnumberedOpenings` for further ones. */
+  readonly bounds: number[];
   readonly writes: ExecutedWrite[];
   parts: Uint8Array[];
 }
@@ -110,8 +109,8 @@ export class TreeOracle {
   }
 
   isOpen(id: string, zxid = this.model.zxid): boolean {
-    const session = this.sessions.get(id);
-    return session !== undefined && session.openedZxid <= zxid && zxid < session.endedZxid;
+    const bounds = this.sessions.get(id)?.bounds ?? [];
+    return bounds.filter((bound) => bound <= zxid).length % 2 === 1;
   }
 
   private apply({ body, identities }: Operation, outcome: Applied): void {
@@ -119,12 +118,12 @@ export class TreeOracle {
     this.compare('zxid', zxid, this.model.zxid);
     if (result.kind === 'session') {
       const id = outcome.created ?? session;
-      if (!this.sessions.has(id))
-        this.sessions.set(id, { openedZxid: zxid, endedZxid: Infinity, writes: [], parts: [] });
-      // Before cluster version 1.2, a late opening can create an ended session again.
-      Object.assign(this.sessions.get(id)!, { parts: [], endedZxid: Infinity });
+      const logged = this.sessions.get(id) ?? { bounds: [], writes: [], parts: [] };
+      this.sessions.set(id, logged);
+      if (!this.isOpen(id)) logged.bounds.push(zxid);
+      logged.parts = [];
     } else if (result.kind === 'closed') {
-      this.sessions.get(session)!.endedZxid = zxid;
+      this.sessions.get(session)!.bounds.push(zxid);
       this.model.removeEphemerals(session);
     }
     if (result.kind === 'error' && sessionErrors.has(result.error.code)) return;

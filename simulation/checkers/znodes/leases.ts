@@ -16,6 +16,8 @@ interface Lease {
 }
 
 export class LeaseChecker {
+  /** Before an upgrade is finalized, a late opening can create an ended session again. */
+  allowsUnnumberedOpenings = false;
   private readonly world: World;
   private readonly leases = new Map<string, Lease>();
   private readonly expiredMs = new Map<string, number>();
@@ -26,12 +28,16 @@ export class LeaseChecker {
   }
 
   slot({ slot, applied }: AppliedSlot): void {
-    for (const { session, result, repeat, created = session, ended } of applied) {
-      if (result.kind === 'session' && !repeat && this.ended.has(created))
-        this.world.violations.report(
-          'session-stays-ended',
-          `slot ${slot} opened session ${created} again after its end`,
-        );
+    for (const { session, result, repeat, created, ended } of applied) {
+      const id = created ?? session;
+      if (result.kind === 'session' && !repeat && this.ended.delete(id)) {
+        this.expiredMs.delete(id);
+        if (created !== undefined || !this.allowsUnnumberedOpenings)
+          this.world.violations.report(
+            'session-stays-ended',
+            `slot ${slot} opened session ${id} again after its end`,
+          );
+      }
       if (ended === undefined || ended.reason === 'moved') continue;
       this.ended.add(ended.session);
       if (ended.reason !== 'expired') continue;
