@@ -12,7 +12,6 @@ const notConsumed: ReadonlySet<ErrorCode> = new Set([
   'SEQUENCE_GAP',
   'SESSION_MOVED',
   'SESSION_EXPIRED',
-  'BAD_REQUEST',
 ]);
 
 interface SessionProgress {
