@@ -16,6 +16,7 @@ import { LoadCycle } from './faults/load-cycle.ts';
 import type { ProfileName } from './faults/profile.ts';
 import { profiles } from './faults/profiles.ts';
 import { drawTuning } from './faults/tuning.ts';
+import { LivenessPhase } from './liveness/phase.ts';
 import type { Message } from './network/server.ts';
 import { type CoordNode, getCoordStatus, makeCoordNode } from './nodes/coord.ts';
 import { placeOnHosts } from './nodes/hosts.ts';
@@ -89,6 +90,7 @@ class Simulation {
   private readonly workloads: Workload[] = [];
   private readonly nodes: readonly ClusterNode[];
   private readonly injector: FaultInjector;
+  private readonly liveness: LivenessPhase | undefined;
   private readonly znodes: ZnodeWorkload;
   private readonly tasks: Pick<TaskWorkload, 'records'> | undefined;
   private readonly framework: FrameworkWorkload | undefined;
@@ -179,8 +181,10 @@ class Simulation {
     if (preemption) this.workloads.push(preemption);
     const lending = profile.lending && new LendingWorkload(world, this.logOracle, profile);
     if (lending) this.workloads.push(lending);
+    this.liveness = profile.liveness && new LivenessPhase(world, this.logOracle, profile, voters);
     this.nodes = [
       ...this.coords,
+      ...(this.liveness?.nodes ?? []),
       ...this.znodes.nodes,
       ...(reconfigs === undefined ? [] : [reconfigs.node]),
       ...(locks?.nodes ?? []),
@@ -224,6 +228,7 @@ class Simulation {
     world.runForMs(random.between(...profile.faultPhaseMs), () => this.hasViolation);
     this.injector.heal();
     for (const workload of this.workloads) workload.stopIssuing();
+    this.liveness?.run({ world, coords: this.coords, observers: [], nodes: this.nodes });
     this.awaitCompletion(profile.recoveryMs);
     if (this.hasViolation) return;
     for (const workload of this.workloads) workload.check();

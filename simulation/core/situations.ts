@@ -10,6 +10,7 @@
 const situations = {
   // The quorum
   'a candidate loses its election': /^chart coordinator preparing > (following|preVoting)/,
+  'a leader is elected under lasting faults': 'reported',
   'a leader is deposed': /^chart coordinator leading > following/,
   'a leader transfers its leadership': /^log leadership transferred/,
   'a coord fetches a snapshot': /^log snapshot transfer started/,

@@ -23,7 +23,7 @@ export interface InjectorOptions extends FaultTargets {
   readonly loadCycle: LoadCycle;
 }
 
-/** Faults that only lose messages or take time. Every profile that tolerates delays gets them. */
+/** Faults that only affect messages or take time. Every profile that tolerates delays gets them. */
 const delayingKinds: readonly FaultKind[] = [
   'pauseServer',
   'pauseAllCoords',
@@ -32,6 +32,7 @@ const delayingKinds: readonly FaultKind[] = [
   'cutOneWay',
   'loseMessageTypes',
   'delayMessageTypes',
+  'repeatMessageTypes',
 ];
 const DELAYING_EVERY_MS = 20_000;
 /** The share of the seeds that have triggers. */

@@ -40,6 +40,7 @@ export const faultKinds = [
   'cutOneWay',
   'loseMessageTypes',
   'delayMessageTypes',
+  'repeatMessageTypes',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -83,6 +84,8 @@ export interface Profile {
   readonly locks?: { readonly clients: number; readonly timeoutsMs: readonly number[] };
   /** Adds an operator and varied tasks, and alternates busy and quiet periods. */
   readonly day?: LoadPeriods;
+  /** Adds the liveness phase, which has its own masters and agents. */
+  readonly liveness?: true;
   /** Range of the duration of the fault phase. */
   readonly faultPhaseMs: readonly [number, number];
   /**
@@ -117,6 +120,8 @@ export type ProfileName =
   | 'power'
   | 'wipes'
   | 'duel'
+  | 'lasting-quorum'
+  | 'lasting-cluster'
   | 'late'
   | 'restarts'
   | 'bursts'

@@ -1,6 +1,7 @@
 /** All profiles by name. */
 import { clusterProfiles } from './cluster-profiles.ts';
 import { lendingProfiles } from './lending-profiles.ts';
+import { livenessProfiles } from './liveness-profiles.ts';
 import type { Profile, ProfileName } from './profile.ts';
 import { quorumProfiles } from './quorum-profiles.ts';
 import { routeProfiles } from './route-profiles.ts';
@@ -10,6 +11,7 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = {
   ...clusterProfiles,
   ...lendingProfiles,
   ...routeProfiles,
+  ...livenessProfiles,
 };
 
 export const profileNames = Object.keys(profiles) as readonly ProfileName[];

@@ -76,6 +76,8 @@ const agentTiming: Choices<AgentTiming> = {
 };
 
 export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
+  // The documented bounds hold for the default settings.
+  if (profile.liveness) return {};
   const chance = random.pick([0, 0.3, 0.6, 0.9]);
   // Checkers that measure delays assume the default timings.
   const timingChance = toleratesDelays(profile) ? chance : 0;

@@ -1,5 +1,5 @@
 /**
- * Faults that lose or delay all messages of some types for a while. One step of a protocol then
+ * Faults that lose, repeat or delay all messages of some types for a while. One step of a protocol then
  * stalls while the others go on, which random loss almost never achieves.
  */
 import type { Fate } from '../../network/server.ts';
@@ -30,9 +30,9 @@ export function createMessageTypeFaults(context: FaultContext) {
     if (filters.size === 0 || !context.isActive) return usual;
     const type = getMessageType(message.subject, message.payload);
     for (const { fate, matches } of filters) {
-      // A session's requests may be lost, but NATS keeps them in order.
+      // A session's requests may be lost or repeated, but NATS keeps them in order.
       const isPossible =
-        isUnreliable(message.subject) || (fate === 'lose' && type.startsWith('session.'));
+        isUnreliable(message.subject) || (typeof fate === 'string' && type.startsWith('session.'));
       if (isPossible && matches(message.from, message.to, type)) return fate;
     }
     return usual;
@@ -44,6 +44,7 @@ export function createMessageTypeFaults(context: FaultContext) {
   };
   return {
     loseMessageTypes: (target) => addFilter('lose', target),
+    repeatMessageTypes: (target) => addFilter('repeat', target),
     delayMessageTypes: (target) =>
       addFilter({ delayMs: random.between(100, random.pick([1000, 4000, 8000])) }, target),
   } satisfies Record<string, Fault>;

@@ -60,7 +60,9 @@ export function cutLinks(
 
 function repairLater(context: FaultContext, repair: () => void): void {
   const { random } = context;
-  context.later(random.between(200, random.chance(0.9) ? 5000 : 15_000), repair);
+  // A short cut loses a few messages unnoticed, and a long one outlasts most timeouts.
+  const longestMs = random.chance(0.7) ? 5000 : random.pick([200, 200, 15_000]);
+  context.later(random.between(0.04, 1) * longestMs, repair);
 }
 
 function partition(context: FaultContext, target: ClusterNode | undefined): void {
