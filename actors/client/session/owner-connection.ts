@@ -46,6 +46,8 @@ export class OwnerConnection {
   private pingAtMs = 0;
   /** Send time of the first ping since the owner last replied. */
   private unansweredPingAtMs: number | undefined;
+  /** While attaching: when that began, or when a ping last got an answer of any kind. */
+  private silentSinceMs = 0;
   private attachAttempts = 0;
   private attachAtMs = 0;
   private unansweredAttaches = 0;
@@ -94,6 +96,7 @@ export class OwnerConnection {
   startAttaching(): void {
     this.selector.checkAfter(this.timing.attachRetryMs);
     this.attachAttempts = 0;
+    this.silentSinceMs = this.nowMs();
     this.tryToAttach();
   }
 
@@ -123,6 +126,7 @@ export class OwnerConnection {
     if (!this.deps.canSuspend() || this.attachment === undefined) return;
     this.deps.log.info('session suspended', { session: this.attachment.session, reason });
     this.attachment = { ...this.attachment, ownerSubject: undefined };
+    this.silentSinceMs = this.nowMs();
     this.deps.onLost();
     // If this client's own attach has moved the session, a further one would only move it again.
     if (reason === 'SESSION_MOVED' && this.unansweredAttaches > 0)
@@ -190,7 +194,16 @@ export class OwnerConnection {
         this.handleOwnerLost('stuck');
       else if (this.shouldPing(nowMs)) this.ping();
     } else if (nowMs - this.pingSentAtMs >= this.timing.pingIntervalMs / 2) this.pingAnyCoord();
-    if (this.isAttaching() && nowMs >= this.attachAtMs) this.tryToAttach();
+    if (this.isAttaching() && nowMs >= this.attachAtMs && !this.hearsNothing()) this.tryToAttach();
+  }
+
+  /**
+   * A client that can only send would keep its session alive for good, and so block its locks. It
+   * therefore stops naming the session after a timeout of silence, until anything answers.
+   */
+  private hearsNothing(): boolean {
+    const silentMs = this.nowMs() - this.silentSinceMs;
+    return this.attachment !== undefined && silentMs > this.timeoutMs + this.extensionMs;
   }
 
   /**
@@ -203,8 +216,11 @@ export class OwnerConnection {
     const { session: sessionId, password } = this.attachment;
     const sentAtMs = this.nowMs();
     this.pingSentAtMs = sentAtMs;
-    const payload = pack({ sessionId, password });
-    this.deps.requests()?.request(subjects.session('ping'), payload, this.timeoutMs, (outcome) => {
+    const [subject, payload] = this.hearsNothing()
+      ? ['$SRV.PING.mesozoo-sessions', new Uint8Array(0)]
+      : [subjects.session('ping'), pack({ sessionId, password })];
+    this.deps.requests()?.request(subject, payload, this.timeoutMs, (outcome) => {
+      if (outcome.kind !== 'timeout') this.silentSinceMs = this.nowMs();
       if (outcome.kind !== 'reply' || sessionId !== this.session) return;
       const { confirmedAgoMs: agoMs } = outcome.value;
       if (typeof agoMs === 'number') this.renewLease(sentAtMs - agoMs);
