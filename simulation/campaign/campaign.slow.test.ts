@@ -5,7 +5,11 @@ import { type Job, runCampaign } from './campaign.ts';
 const JOB: Job = { seed: 1, profile: 'quorum' };
 const NEVER_MS = 86_400_000;
 
-async function listFailures(jobs: Job[], seedTimeoutMs: number, signal = new AbortController().signal) {
+async function listFailures(
+  jobs: Job[],
+  seedTimeoutMs: number,
+  signal = new AbortController().signal,
+) {
   const failures: (readonly string[])[] = [];
   await runCampaign({
     nextJob: () => jobs.shift(),
@@ -19,7 +23,10 @@ async function listFailures(jobs: Job[], seedTimeoutMs: number, signal = new Abo
 
 test('a worker that exits fails its seed, and another one continues', async () => {
   const throwing = { seed: 1, profile: 'missing' as ProfileName };
-  expect(await listFailures([throwing, JOB], NEVER_MS)).toEqual([['the worker exited with code 1'], []]);
+  expect(await listFailures([throwing, JOB], NEVER_MS)).toEqual([
+    ['the worker exited with code 1'],
+    [],
+  ]);
 });
 
 test('a worker that does not answer fails its seed', async () => {

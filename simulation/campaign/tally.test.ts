@@ -17,5 +17,7 @@ test('it lists the failed seeds, and the situations that no seed has reached', (
   const result = { situations: { 'a session expires': 2 } } as RunResult;
   tally.add({ seed: 7, profile: 'quorum', cpuMs: 1, failures: ['liveness'], result });
   expect(tally.format()).toContain('npm run simulate -- --seed 7 --profile quorum');
-  expect(tally.listUnreached()).toEqual(situationNames.filter((name) => name !== 'a session expires'));
+  expect(tally.listUnreached()).toEqual(
+    situationNames.filter((name) => name !== 'a session expires'),
+  );
 });

@@ -7,6 +7,7 @@ import type { FaultContext } from '../faults/kinds/context.ts';
 import { setDisks } from '../faults/kinds/disks.ts';
 import { cutLinks } from '../faults/kinds/network.ts';
 import { pauseRepeatedly } from '../faults/kinds/processes.ts';
+import { cutRoute, stopNatsServer } from '../faults/kinds/routes.ts';
 import { GOOD_NETWORK } from '../network/settings.ts';
 import type { ClusterNode } from '../nodes/node.ts';
 import { GOOD_DISK } from '../world/disk.ts';
@@ -51,14 +52,9 @@ const coordFaults: Readonly<Record<string, LastingFault>> = {
   'has a stalling disk': ({ random }, node) =>
     setDisks([node], { ...GOOD_DISK, syncUs: [2e6, random.pick([5e6, 40e6])] }),
   'has no NATS server': (context, node) =>
-    context.world.server.stop([getHost(context, node)], { isSilent: context.random.chance(0.5) }),
-  'lacks a route': (context, node) => {
-    const { world, random } = context;
-    const { routes } = world.server;
-    const host = getHost(context, node);
-    const other = random.pick(routes.hosts.filter((each) => each !== host));
-    routes.cut(host, other, { isOneWay: random.chance(0.3) });
-  },
+    stopNatsServer(context.world, context.random, getHost(context, node)),
+  'lacks a route': (context, node) =>
+    cutRoute(context.world, context.random, getHost(context, node)),
 };
 
 export function startLastingFaults(
