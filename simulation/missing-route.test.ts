@@ -179,3 +179,15 @@ test('the leader warns once of a route that both hosts report, until the reports
   world.runForMs(5000);
   expect(request('cluster.state', {})?.warnings).toEqual([]);
 });
+
+test('an agent that can only send gives up its launch, and returns after the repair', () => {
+  const { world, masters, agent, request } = startCluster();
+  request('task.submit', { name: 'running', command: 'sleep 300' });
+  world.server.block(masters[0]!.name, agent.name);
+  const { taskId } = request('task.submit', { name: 'late', command: 'sleep 300' })!;
+  world.runForMs(70_000);
+  expect(request('task.get', { taskId })).toMatchObject({ state: 'TASK_QUEUED' });
+  world.server.healPartitions();
+  world.runForMs(10_000);
+  expect(request('task.get', { taskId })).toMatchObject({ state: 'TASK_RUNNING' });
+});

@@ -103,6 +103,8 @@ export class Registration {
   /** Set if the leader has announced the end of its recovery. */
   private spreadMs: number | undefined;
   private lastMessageAtMs = 0;
+  /** The time of the last ping timeout, announcement, or message of any master. */
+  private silentSinceMs = 0;
   private pingTimeoutMs = 10_000;
   private pingTimer: Timer | undefined;
 
@@ -165,6 +167,7 @@ export class Registration {
   // ── Leader detection ─────────────────────────────────────────────────────────────────────────────────────────────
 
   onLeaderDetected(leader: LeadingMaster): void {
+    this.silentSinceMs = this.deps.clock.monotonicMs();
     // An announcement may lag behind an epoch that a master's message has already shown.
     const known = Math.max(this.highestEpoch, this.leader?.epoch ?? 0);
     if (leader.epoch < known) return;
@@ -194,6 +197,7 @@ export class Registration {
    * its messages once the epoch is checkpointed.
    */
   passesEpochFence(message: MasterMessage): boolean {
+    this.silentSinceMs = this.deps.clock.monotonicMs();
     if (message.epoch < this.highestEpoch) {
       this.deps.log.warn('rejecting message with stale epoch', {
         messageType: message.type,
@@ -303,6 +307,10 @@ export class Registration {
   }
 
   send(to: MasterId, message: AgentMessageBody): void {
+    // An agent that can only send would stay connected for good, and its launches would never start.
+    // It goes on asking for the leader (presence.ts), and the first answer ends its silence.
+    const silentMs = this.deps.clock.monotonicMs() - this.silentSinceMs;
+    if (silentMs > this.pingTimeoutMs && this.lifecycle.matches('registering')) return;
     this.deps.send(to, message);
   }
 
@@ -395,6 +403,7 @@ export class Registration {
   }
 
   private pingsMissed(): void {
+    this.silentSinceMs = this.deps.clock.monotonicMs();
     if (!this.lifecycle.trySend({ type: 'PINGS_MISSED' }) || this.isRejected) return;
     this.deps.log.warn('ping timeout: registering with the master again', {
       ...this.leader,
