@@ -346,6 +346,7 @@ export class SimulatedServer {
     if (reply === undefined) return;
     for (const connection of this.connections) {
       if (!connection.isRead() || !this.routes.isOpen(from.host, connection.host)) continue;
+      if (this.isBlocked(from.node, connection.node)) continue;
       for (const payload of buildServiceReplies(subject, connection.node, connection.endpoints()))
         this.arrived(connection, { subject: reply, payload, reply: undefined, error: undefined });
     }
