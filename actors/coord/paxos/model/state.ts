@@ -38,7 +38,7 @@ export interface PromiseProgress {
 export interface Candidacy {
   readonly ballot: Ballot;
   readonly promises: Map<MemberId, PromiseProgress>;
-  /** The prepare is not sent until this member's own promise is on disk. */
+  /** Until then the member must not lead, because it could choose the same ballot after a crash. */
   isOwnPromiseSaved: boolean;
   sentMs: number;
 }

@@ -1,7 +1,7 @@
 /** Paxos phase 1 at the candidate: sends the prepare, and requests the missing parts of promises. */
 import { ballotCounter, type MemberId, makeBallot, type Slot } from '#protocol/core/ids.ts';
 import type { Promised, Refused } from '../model/messages.ts';
-import { send, sendAfterSave } from '../model/outbox.ts';
+import { send } from '../model/outbox.ts';
 import type { Candidacy, Context } from '../model/state.ts';
 import { PROMISE_CHUNKS_MAX, sendPromise } from './acceptor.ts';
 import { raisePromise } from './durable.ts';
@@ -9,8 +9,8 @@ import { coveredUpTo } from './promises.ts';
 import { armPrepareTimeout, observeBallot, stepDown } from './role.ts';
 
 /**
- * Chooses a ballot greater than any seen, promises it, and broadcasts the prepare once that promise
- * is saved.
+ * Chooses a ballot greater than any seen, promises it, and broadcasts the prepare. All members sync
+ * their promises at the same time.
  */
 export function startPrepare(context: Context): void {
   const { state, me } = context;
@@ -18,7 +18,7 @@ export function startPrepare(context: Context): void {
   raisePromise(context, ballot);
   state.candidacy = { ballot, promises: new Map(), isOwnPromiseSaved: false, sentMs: state.nowMs };
   armPrepareTimeout(context);
-  sendAfterSave(context, 'all', {
+  send(context, 'all', {
     type: 'prepare',
     from: me,
     ballot,
@@ -31,7 +31,7 @@ export function startPrepare(context: Context): void {
 export function resendPrepare(context: Context): void {
   const { state, me, options } = context;
   const { candidacy } = state;
-  if (candidacy === undefined || !candidacy.isOwnPromiseSaved) return;
+  if (candidacy === undefined) return;
   if (state.nowMs - candidacy.sentMs < options.timing.resendMs) return;
   candidacy.sentMs = state.nowMs;
   for (const { id } of state.configuration.members)

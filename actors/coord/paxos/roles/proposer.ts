@@ -23,7 +23,7 @@ import {
   reportedAt,
 } from './promises.ts';
 import { planAdmission } from './reconfiguration.ts';
-import { armPrepareTimeout, stepDown } from './role.ts';
+import { stepDown } from './role.ts';
 
 /** Limits the accepts resent per tick, so that a slow majority is not flooded. */
 const RESEND_BYTES_MAX = 4 * 1024 * 1024;
@@ -33,17 +33,17 @@ const RESEND_BACKOFF_FACTOR_MAX = 8;
 export function onPromise(context: Context, message: Promised): void {
   const { state, me, lifecycle } = context;
   if (message.ballot !== state.candidacy?.ballot) return;
-  if (message.from === me) {
-    state.candidacy.isOwnPromiseSaved = true;
-    armPrepareTimeout(context);
-  }
+  if (message.from === me && message.last) state.candidacy.isOwnPromiseSaved = true;
   addChunk(context, message);
   learnDecided(
     context,
     message.entries.filter((entry) => entry.slot <= message.decidedUpTo),
   );
   if (lifecycle.role() !== 'preparing') return;
-  if (isMajority(state.configuration, completePromises(context))) {
+  if (
+    state.candidacy.isOwnPromiseSaved &&
+    isMajority(state.configuration, completePromises(context))
+  ) {
     lifecycle.send({ type: 'ELECTED' });
     startLeading(context);
   } else requestNextChunks(context, message);
