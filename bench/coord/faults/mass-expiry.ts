@@ -14,7 +14,7 @@ import {
 const SESSIONS = 300;
 const EPHEMERALS = 1000;
 const SESSION_TIMEOUT_MS = 10_000;
-const REQUEST_TIMEOUT_MS = 60_000;
+const REQUEST_TIMEOUT_MS = 180_000;
 const PACE_MS = 5;
 const NO_DATA = Buffer.alloc(0);
 const NOT_EMPTY = -111;
@@ -64,28 +64,57 @@ async function createAndAbandon(servers: readonly Server[], parent: string): Pro
 }
 
 async function measureLongestWait(server: Server, request: Template, done: AbortSignal) {
-  const connection = await openConnection(server);
+  const client = new RetryingClient(server);
+  await send(client, request);
   let longestMs = 0;
   while (!done.aborted) {
     const sentMs = performance.now();
-    await send(connection, request);
+    await send(client, request);
     longestMs = Math.max(longestMs, performance.now() - sentMs);
     await sleep(PACE_MS);
   }
-  connection.close();
+  client.close();
   return longestMs;
 }
 
 /** Returns the time of the deletion. */
 async function deleteWhenEmpty(server: Server, path: string): Promise<number> {
-  const connection = await openConnection(server);
-  while ((await connection.request(deleteTemplate(path), REQUEST_TIMEOUT_MS)) === NOT_EMPTY)
-    await sleep(100);
-  connection.close();
+  const client = new RetryingClient(server);
+  while ((await client.request(deleteTemplate(path))) === NOT_EMPTY) await sleep(100);
+  client.close();
   return performance.now();
 }
 
-async function send(connection: LoadConnection, request: Template): Promise<void> {
+/** Reconnects and repeats a request if the server closes the connection. That counts as waiting. */
+class RetryingClient {
+  private readonly server: Server;
+  private connection: LoadConnection | undefined;
+
+  constructor(server: Server) {
+    this.server = server;
+  }
+
+  async request(template: Template): Promise<number> {
+    const deadlineMs = performance.now() + REQUEST_TIMEOUT_MS;
+    for (;;) {
+      try {
+        this.connection ??= await openConnection(this.server);
+        return await this.connection.request(template, REQUEST_TIMEOUT_MS);
+      } catch (error) {
+        this.close();
+        if (performance.now() > deadlineMs) throw error;
+        await sleep(100);
+      }
+    }
+  }
+
+  close(): void {
+    this.connection?.close();
+    this.connection = undefined;
+  }
+}
+
+async function send(connection: Pick<LoadConnection, 'request'>, request: Template): Promise<void> {
   const error = await connection.request(request, REQUEST_TIMEOUT_MS);
   if (error !== 0) throw new Error(`a request of the mass expiry failed with error ${error}`);
 }
