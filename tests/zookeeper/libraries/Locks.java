@@ -4,11 +4,12 @@ import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.RetryForever;
+import org.apache.zookeeper.AddWatchMode;
 
 /**
  * Two Curator clients contend for one lock. Prints "waits" once the first holds it and the second is queued. The first
  * counts as having released the lock when its connection is suspended. Then prints how long the lock was free, measured
- * on one clock; a negative time means that both clients held it.
+ * on one clock; a negative time means that both clients held it. Shortly before the first would give up, its watch fires.
  */
 public final class Locks {
   private Locks() {}
@@ -18,6 +19,7 @@ public final class Locks {
     CuratorFramework first = client(arguments[0], arguments[3]);
     CuratorFramework second = client(arguments[1], arguments[3]);
     new InterProcessMutex(first, path).acquire();
+    first.getZookeeperClient().getZooKeeper().addWatch(path, event -> {}, AddWatchMode.PERSISTENT);
     CompletableFuture<Long> releasedNs = new CompletableFuture<>();
     first.getConnectionStateListenable().addListener((client, state) -> {
       if (!state.isConnected()) releasedNs.complete(System.nanoTime());
@@ -30,7 +32,10 @@ public final class Locks {
     new Thread(acquiredNs).start();
     // On a busy host, the first client may already have lost its session.
     while (next.getParticipantNodes().size() < 2 && !acquiredNs.isDone()) Thread.sleep(10);
+    first.checkExists().forPath(path);
     System.out.println("waits");
+    Thread.sleep(Integer.parseInt(arguments[3]) * 55 / 100);
+    second.setData().inBackground().forPath(path, new byte[0]);
     System.out.println("free for " + (acquiredNs.get() - releasedNs.get()) / 1e6 + " ms");
     System.exit(0);
   }

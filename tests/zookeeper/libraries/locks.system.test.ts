@@ -2,8 +2,10 @@
  * Tests mutual exclusion of Curator and kazoo locks when the holder's coord is partitioned from the
  * others. The holder must learn of its disconnection before the next client acquires the lock.
  */
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { limits } from '#protocol/core/limits.ts';
 import { startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { InteractiveProcess } from '../support/interactive.ts';
@@ -27,6 +29,25 @@ async function readLockFreeMs(program: InteractiveProcess): Promise<number> {
   return Number(await program.waitFor(' ms'));
 }
 
+/** After `cut`, the server receives nothing, and the client everything except the close. */
+async function startOneWayRelay(server: { host: string; port: number }) {
+  let isCut = false;
+  const relay = createServer((client) => {
+    const upstream = connect(server);
+    client.on('data', (bytes) => isCut || upstream.write(bytes));
+    upstream.on('data', (bytes) => client.write(bytes));
+    client.on('close', () => upstream.destroy());
+    upstream.on('close', () => isCut || client.end());
+    for (const socket of [client, upstream]) socket.on('error', () => socket.destroy());
+  });
+  await once(relay.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void relay.close());
+  const cut = () => {
+    isCut = true;
+  };
+  return { address: `127.0.0.1:${(relay.address() as AddressInfo).port}`, cut };
+}
+
 describe("a lock never has two holders when the holder's coord", () => {
   let cluster: TestCluster;
   let running: InteractiveProcess[] = [];
@@ -38,6 +59,22 @@ describe("a lock never has two holders when the holder's coord", () => {
     await Promise.all(running.map((program) => program.stop()));
   });
   afterAll(() => cluster?.stop());
+
+  it(
+    'no longer hears the holder, but has a watch event for it',
+    async () => {
+      const [first, second] = cluster.zookeeperAddresses;
+      const relay = await startOneWayRelay(first!);
+      const [program, ...args] = programs.Curator;
+      const servers = [relay.address, `${second!.host}:${second!.port}`];
+      const curator = new InteractiveProcess(program, [...args, ...servers, '/one-way', '6000']);
+      running = [curator];
+      await curator.waitFor('waits\n');
+      relay.cut();
+      expect(await readLockFreeMs(curator)).toBeGreaterThan(0);
+    },
+    TIMEOUT_MS,
+  );
 
   it.each([
     ['is a partitioned follower', 'follows', 'pauseTraffic'],
