@@ -25,6 +25,8 @@ type SelectorPorts = Pick<Ports, 'clock' | 'random' | 'transport' | 'log'>;
 
 interface Check {
   readonly servers: ServerPool;
+  /** Its own, so that a late reply to an earlier check does not count. */
+  readonly inbox: string;
   /** These end the subscription and the probes. */
   readonly cleanups: (() => void)[];
   step: number;
@@ -35,7 +37,8 @@ interface Check {
 export class ServerSelector {
   private readonly ports: SelectorPorts;
   private readonly subject: string;
-  private readonly inbox: string;
+  private readonly inboxPrefix: string;
+  private checkCount = 0;
   private isStopped = true;
   private check: Check | undefined;
   private timer: Timer | undefined;
@@ -44,7 +47,7 @@ export class ServerSelector {
   constructor(ports: SelectorPorts, subject: string) {
     this.ports = ports;
     this.subject = subject;
-    this.inbox = `${ports.transport.inbox}.check-${subject.split('.').at(-1)}`;
+    this.inboxPrefix = `${ports.transport.inbox}.check-${subject.split('.').at(-1)}`;
     // What a check has found says nothing about the next connection.
     ports.transport.onConnection(() => this.isStopped || this.checkAfter(FIRST_CHECK_MS));
   }
@@ -77,8 +80,9 @@ export class ServerSelector {
       this.checkLater();
       return;
     }
-    const check: Check = { servers, cleanups: [], step: 0 };
-    const subscription = transport.subscribe(this.inbox, (reply) => this.onReply(check, reply));
+    const inbox = `${this.inboxPrefix}-${++this.checkCount}`;
+    const check: Check = { servers, inbox, cleanups: [], step: 0 };
+    const subscription = transport.subscribe(inbox, (reply) => this.onReply(check, reply));
     check.cleanups.push(() => subscription.unsubscribe());
     this.check = check;
     this.ask(check);
@@ -86,7 +90,7 @@ export class ServerSelector {
 
   private ask(check: Check): void {
     this.timer = this.ports.clock.after(STEP_MS, () => this.advance(check));
-    this.ports.transport.publish(this.subject, EMPTY, { reply: this.inbox });
+    this.ports.transport.publish(this.subject, EMPTY, { reply: check.inbox });
   }
 
   private advance(check: Check): void {

@@ -48,6 +48,24 @@ test('a short cut, an isolated host, and a host whose routes open one by one are
   expect(reports.size).toBe(0);
 });
 
+test('a subscription that one route does not know is made again, and not reported', () => {
+  const { world, reports } = startHosts();
+  const ports = world.ports('d');
+  new RouteMonitor({
+    ...ports,
+    subjects: createSubjects('mz'),
+    localName: 'd',
+    reportError: () => undefined,
+  });
+  world.run(10_000);
+  const { registered } = ports.transport;
+  const [hidden] = registered;
+  world.intercept = ({ from, to }) =>
+    from + to === 'ad' && registered.has(hidden!) ? 'lose' : 'deliver';
+  world.run(60_000);
+  expect(reports.size).toBe(0);
+});
+
 test.each([0, 2000, 4000, 6000])(
   'hosts that stop %i ms apart and return are not reported',
   (apartMs) => {

@@ -17,6 +17,12 @@ import type { Subjects } from '#protocol/nats/subjects.ts';
 const REPORT_ROUNDS = 2;
 /** Longer than a stopped host stays in the others' reports, and than a new route takes to open. */
 const UNHEARD_ROUNDS = 4;
+/**
+ * nats-server 2.9 can hide a subscription from a route until it is made again
+ * (findings/nats-reload-hides-subscriptions-from-new-routes.sh). The monitor subscribes again this
+ * many rounds after its start, which coincides with a reload, and after it first misses a host.
+ */
+const RESUBSCRIBE_ROUNDS = 2;
 
 export interface RouteMonitorDeps extends Pick<Ports, 'clock' | 'transport'> {
   readonly subjects: Subjects;
@@ -26,7 +32,7 @@ export interface RouteMonitorDeps extends Pick<Ports, 'clock' | 'transport'> {
 
 export class RouteMonitor {
   private readonly deps: RouteMonitorDeps;
-  private readonly subscription: Subscription;
+  private subscription: Subscription;
   /** The latest report of each host, by name. */
   private readonly reports = new Map<string, RouteReport & { readonly round: number }>();
   /** For how many rounds in a row only others have heard a host, by name. */
@@ -36,20 +42,22 @@ export class RouteMonitor {
 
   constructor(deps: RouteMonitorDeps) {
     this.deps = deps;
-    this.subscription = deps.transport.subscribe(
-      deps.subjects.supervisors('heard'),
-      ({ payload }) => {
-        const report = readRouteReport(payload);
-        if (report === undefined || report.host === deps.localName) return;
-        this.reports.set(report.host, { ...report, round: this.round });
-      },
-    );
+    this.subscription = this.subscribe();
     this.runRound();
   }
 
   stop(): void {
     this.timer?.cancel();
     this.subscription.unsubscribe();
+  }
+
+  private subscribe(): Subscription {
+    const { transport, subjects, localName } = this.deps;
+    return transport.subscribe(subjects.supervisors('heard'), ({ payload }) => {
+      const report = readRouteReport(payload);
+      if (report === undefined || report.host === localName) return;
+      this.reports.set(report.host, { ...report, round: this.round });
+    });
   }
 
   private runRound(): void {
@@ -66,6 +74,10 @@ export class RouteMonitor {
     this.unheardRounds = new Map(
       unheard.map((host) => [host, (this.unheardRounds.get(host) ?? 0) + 1]),
     );
+    if ([this.round, ...this.unheardRounds.values()].includes(RESUBSCRIBE_ROUNDS)) {
+      this.subscription.unsubscribe();
+      this.subscription = this.subscribe();
+    }
     const missing: string[] = [];
     for (const [host, rounds] of this.unheardRounds) {
       if (rounds >= UNHEARD_ROUNDS) missing.push(host);
