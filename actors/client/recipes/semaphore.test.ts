@@ -57,3 +57,16 @@ test('a lease is lost with its session, and is not released twice', () => {
   expect(checker.log).toEqual(['a held', 'a lost UNAVAILABLE']);
   expect(place.contender.isHolding).toBe(false);
 });
+
+test('a contender that leaves while it takes a lease is not told that it holds one', () => {
+  const { cluster, open } = recipeWorld();
+  const a = open('a');
+  for (let afterMs = 0; afterMs < 30; afterMs += 0.5) {
+    const checker = atMost(1);
+    const place = checker.enter(a, 'a', createSemaphore('/pool', 1));
+    cluster.run(afterMs);
+    place.leave();
+    cluster.run(50);
+    expect([...checker.holders], `left after ${afterMs} ms`).toEqual([]);
+  }
+});

@@ -43,6 +43,8 @@ class LeaseContender implements ContenderHandle {
         },
         {
           onAcquired: (lock) => {
+            // `leave` gives up the lease only after the entry lock is gone.
+            if (this.hasLeft) return;
             this.entryLock.leave();
             handlers.onAcquired(lock);
           },
