@@ -116,11 +116,12 @@ export class RequestPipeline {
 
   /** Starts afresh after the session has ended. Returns the old queues, whose requests the caller must fail. */
   reset(): { writes: WriteQueue; reads: ReadQueue } {
-    const { writes, reads } = this;
-    [this.writes, this.reads] = this.createQueues();
     // Deliver the replies and events that were held back, before their watches are dropped.
+    // The requests that their callbacks make still belong to the old session.
     this.callbacks.flush();
     this.watches.clear();
+    const { writes, reads } = this;
+    [this.writes, this.reads] = this.createQueues();
     return { writes, reads };
   }
 

@@ -589,6 +589,21 @@ describe('one-shot watches', () => {
     expect(answers).toEqual(['/mine ok']);
   });
 
+  test('do not let the callback of a held reply write in the next session', () => {
+    const { world, coord, client } = setUp({ reopen: true });
+    coord.write('create', { path: '/a' });
+    client.request('get', { path: '/a', watch: true }, () => undefined);
+    world.run(10);
+    const { answers, create } = createRecorder(client);
+    coord.kill(coord.findOwner(client.session!));
+    world.intercept = ({ subject }) => (subject.endsWith('.get') ? 'lose' : 'deliver');
+    client.request('create', { path: '/first' }, () => create('/second'));
+    world.run(1_000);
+    coord.expire(client.session!);
+    world.run(1_000);
+    expect(answers).toEqual(['/second SESSION_EXPIRED']);
+  });
+
   test('survive an event for a change that their read had already seen', () => {
     const { world, coord, client, events } = setUp();
     coord.write('create', { path: '/a' });
