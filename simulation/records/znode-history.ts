@@ -117,6 +117,8 @@ export class SessionHistory {
   readonly calls: Call[] = [];
   /** In the order in which the application got them. */
   readonly observations: Observation[] = [];
+  /** Over NATS: the events that have reached our client, which may hold them back. */
+  readonly arrivedEvents: WatchEvent[] = [];
   /** Empty until the session is open. */
   id = '';
   /** The highest zxid of any reply. */

@@ -30,6 +30,7 @@ export class NatsWatchChecker {
   private readonly reads: ReadChecker;
   /** By the kind of the read and its path. */
   private readonly watches = new Map<string, Watch>();
+  private hasEnded = false;
 
   constructor(session: SessionHistory, tree: TreeOracle, violations: Violations) {
     this.session = session;
@@ -40,9 +41,8 @@ export class NatsWatchChecker {
 
   check(): void {
     for (const observation of this.session.observations) {
-      // The watches end with the session, and the client then delivers the replies that it held.
-      if (observation === 'disconnected') return;
-      if ('request' in observation) this.checkReply(observation);
+      if (observation === 'disconnected') this.hasEnded = true;
+      else if ('request' in observation) this.checkReply(observation);
       else this.checkEvent(observation);
     }
   }
@@ -51,8 +51,7 @@ export class NatsWatchChecker {
     const { type, path, zxid } = event;
     let hasCause = false;
     for (const [key, watch] of this.watches) {
-      const isOfKind = type === 'deleted' || watch.isOfChildren === (type === 'childrenChanged');
-      if (watch.path !== path || !isOfKind || zxid <= watch.zxid) continue;
+      if (!fires(event, watch)) continue;
       this.watches.delete(key);
       // The client does not know the zxid of a deletion whose event was lost.
       const versions = this.tree.listVersions(
@@ -92,6 +91,12 @@ export class NatsWatchChecker {
     const { tree, session } = this;
     const { path } = watch;
     if (zxid <= watch.zxid || !hasChanged(watch, tree.find(path, zxid))) return false;
+    // At the end of its session the client delivers what it holds, but cannot look for lost events.
+    if (
+      this.hasEnded &&
+      !session.arrivedEvents.some((event) => fires(event, watch) && event.zxid <= zxid)
+    )
+      return false;
     // As with ZooKeeper, a client misses a znode that comes and goes while it is disconnected.
     if (watch.node === undefined && tree.listVersions(path, zxid, lastZxid).includes(undefined))
       return false;
@@ -101,6 +106,11 @@ export class NatsWatchChecker {
         (node) => node === undefined || isGranted(node.acl, permissions.read, session.identities),
       );
   }
+}
+
+function fires({ type, path, zxid }: WatchEvent, watch: Watch): boolean {
+  const isOfKind = type === 'deleted' || watch.isOfChildren === (type === 'childrenChanged');
+  return watch.path === path && isOfKind && zxid > watch.zxid;
 }
 
 function hasChanged({ node: before, isOfChildren }: Watch, node: ModelNode | undefined): boolean {

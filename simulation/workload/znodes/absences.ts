@@ -18,7 +18,8 @@ export class Absences {
   private readonly endings = new Set<() => void>();
   /** Those of `endings` that wait for a leader to propose an expiry. */
   private readonly awaitingExpiry = new Set<() => void>();
-  private isActive = true;
+  /** False once the clients' own faults have ended. */
+  isActive = true;
 
   constructor(world: World, coords: readonly string[]) {
     this.world = world;

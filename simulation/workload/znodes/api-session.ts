@@ -6,7 +6,13 @@ import type { LeaseChecker } from '../../checkers/znodes/leases.ts';
 import type { Lifetime } from '../../core/lifetime.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { TreeOracle } from '../../oracles/tree-oracle.ts';
-import type { History, Reply, Request, SessionHistory } from '../../records/znode-history.ts';
+import type {
+  History,
+  Reply,
+  Request,
+  SessionHistory,
+  WatchEvent,
+} from '../../records/znode-history.ts';
 import type { World } from '../../world/world.ts';
 import type { Absences } from './absences.ts';
 
@@ -36,7 +42,11 @@ export interface ApiSession {
   readonly history: SessionHistory;
   /** Whether a request can be sent now. Our client also takes them while it is disconnected. */
   readonly isReady: boolean;
+  /** Like ZooKeeper's default watcher, which also gets the states of the connection. */
+  watcher: ((event: WatchEvent | 'connected' | 'disconnected') => void) | undefined;
   start(): void;
+  /** Breaks the connection, so that the session moves. */
+  disconnect(): void;
   send(request: Request, done?: (reply: Reply) => void): void;
   close(): void;
 }

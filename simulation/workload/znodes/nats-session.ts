@@ -4,21 +4,32 @@ import { RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
 import { toError } from '#actors/client/session/decode.ts';
 import { SessionClient } from '#actors/client/session/session-client.ts';
 import { toModelData } from '#actors/coord/znodes/testing/naive-tree.ts';
-import { pack } from '#protocol/core/codec.ts';
+import { decode, pack } from '#protocol/core/codec.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import type { WriteOperation } from '#protocol/znodes/operations.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import { CLUSTER } from '../../nodes/node.ts';
-import type { NodeValue, Reply, Request, SessionHistory } from '../../records/znode-history.ts';
+import type {
+  NodeValue,
+  Reply,
+  Request,
+  SessionHistory,
+  WatchEvent,
+} from '../../records/znode-history.ts';
 import { type ApiSession, type SessionOptions, toIdentities } from './api-session.ts';
+import { FaultyLink } from './faulty-link.ts';
 
 const SESSIONLESS_DEADLINE_MS = 2000;
+/** The subject of a reply has one more token. */
+const EVENT_SUBJECT = /\.[0-9a-f]{16}$/;
 const subjects = createSubjects(CLUSTER);
 
 export class NatsSession implements ApiSession {
   readonly client: SessionClient;
   history: SessionHistory;
   isReady = true;
+  watcher: ApiSession['watcher'];
+  private readonly link: FaultyLink;
   private readonly options: SessionOptions;
   private readonly sessionless: RequestMultiplexer;
 
@@ -27,13 +38,19 @@ export class NatsSession implements ApiSession {
     this.options = options;
     this.history = this.addHistory();
     this.sessionless = new RequestMultiplexer(ports);
-    this.client = new SessionClient(ports, {
-      cluster: CLUSTER,
-      timeoutMs,
-      reopen: true,
-      inspectionId: name,
-      ...(digest !== undefined && { digest }),
-    });
+    this.link = new FaultyLink(options);
+    this.client = new SessionClient(
+      { ...ports, transport: this.link.transport },
+      {
+        cluster: CLUSTER,
+        timeoutMs,
+        reopen: true,
+        // With the default, a client on a lossy link mostly waits.
+        timing: options.random.pick([{}, { resendMs: 100 }, { resendMs: 100 }]),
+        inspectionId: name,
+        ...(digest !== undefined && { digest }),
+      },
+    );
   }
 
   start(): void {
@@ -42,7 +59,16 @@ export class NatsSession implements ApiSession {
       if (state === 'expired') this.history.recordEnd();
       if (state === 'expired' || state === 'closed') this.history = this.addHistory();
     });
-    this.client.onEvent((event) => this.history.observations.push(event));
+    this.client.onEvent((event) => {
+      this.history.observations.push(event);
+      this.watcher?.(event);
+    });
+    this.link.onDelivered = ({ subject, payload }) => {
+      if (!EVENT_SUBJECT.test(subject)) return;
+      const { event, path, zxid, sessionId } = decode(payload).value;
+      if (sessionId === this.history.id)
+        this.history.arrivedEvents.push({ type: event, path, zxid } as WatchEvent);
+    };
     this.client.open();
   }
 
@@ -74,6 +100,10 @@ export class NatsSession implements ApiSession {
             : { ok: false, error: toError(outcome) },
         ),
     );
+  }
+
+  disconnect(): void {
+    this.link.interrupt();
   }
 
   close(): void {

@@ -22,8 +22,8 @@ export const SUBTREE = '/w/tree';
 const PROTECTED = '/w/protected';
 export const PATHS = [
   SUBTREE,
-  `${SUBTREE}/a`,
   PROTECTED,
+  `${SUBTREE}/a`,
   `${PROTECTED}/a`,
   `${SUBTREE}/b`,
   `${SUBTREE}/a/a`,
@@ -56,7 +56,7 @@ export const requestWeights = {
   delete: 3,
   enqueue: 2,
   dequeue: 2,
-  setAcl: 1,
+  setAcl: 2,
   multi: 3,
   longMulti: 0.1,
   largeWrite: 0.2,

@@ -30,11 +30,11 @@ export interface Load {
 export interface ZnodeClientOptions extends SessionOptions, Load {
   readonly api: Api;
   readonly isIssuing: () => boolean;
-  readonly disconnect: () => void;
 }
 
 /** A new session starts with a burst, so that even an idle client has watches and ephemerals. */
-const FIRST_BURST = 6;
+const FIRST_BURST = 10;
+const OUTSTANDING_MAX = 24;
 
 export class ZnodeClient implements Actor {
   readonly session: ApiSession;
@@ -54,6 +54,15 @@ export class ZnodeClient implements Actor {
   }
 
   start(): void {
+    const { random, isIssuing } = this.options;
+    // Like most applications, most clients set a watch again when it has fired.
+    const renewChance = random.pick([0, 0.9, 1]);
+    this.session.watcher = (event) => {
+      if (typeof event === 'string' || !isIssuing() || !this.session.isReady) return;
+      const kind = event.type === 'childrenChanged' ? 'children' : 'exists';
+      if (random.chance(renewChance) && !event.path.startsWith(`${QUEUE}/`))
+        this.send({ kind, path: event.path, watch: true });
+    };
     this.session.start();
     this.issueLater();
   }
@@ -113,13 +122,15 @@ export class ZnodeClient implements Actor {
   }
 
   private issue(count: number): void {
-    const { random, weights, burstMax, isIssuing, disconnect } = this.options;
-    if (!isIssuing() || !this.session.isReady || this.outstanding >= 3 * burstMax) return;
+    const { random, weights, isIssuing, ports } = this.options;
+    if (!isIssuing() || !this.session.isReady || this.outstanding >= OUTSTANDING_MAX) return;
     this.createFixedNodes();
     for (let left = count; left > 0 && this.session.isReady; left--) {
       const action = random.weighted(weights) ?? 'set';
       if (action === 'close') this.close();
-      else if (action === 'disconnect') disconnect();
+      // The delay lets the requests of the same burst get under way.
+      else if (action === 'disconnect')
+        ports.clock.after(random.between(0, 10), () => this.session.disconnect());
       else this.send(this.requests.draw(action));
     }
   }

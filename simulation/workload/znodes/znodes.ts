@@ -132,11 +132,6 @@ export class ZnodeWorkload implements Workload {
           digest: random.chance(0.7) ? random.pick(DIGESTS) : undefined,
           random: random.fork(run),
           isIssuing: () => this.isIssuing,
-          // The delay lets the requests of the same burst get under way.
-          disconnect: () =>
-            world.scheduler.after(random.between(0, 5000), () =>
-              node.process.breakConnections('clean'),
-            ),
         }),
     );
     absences.add(node, timeoutMs);
@@ -168,14 +163,14 @@ export class ZnodeWorkload implements Workload {
 
 /** Each run leaves out some kinds of requests and favours others (swarm testing). */
 function drawLoad(random: SeededRandom): Load {
-  const weights = { ...requestWeights, close: 0.15, disconnect: 0.3 };
+  const weights = { ...requestWeights, close: 0.2, disconnect: 1 };
   for (const action of Object.keys(weights) as (keyof typeof weights)[])
-    weights[action] *= random.pick([0, 1, 1, 4]);
+    weights[action] *= random.pick([0, 1, 1, 1, 4]);
   const burstMax = random.pick([1, 1, 4, 16]);
   return {
     weights,
     paths: PATHS.slice(0, random.integer(1, PATHS.length)),
-    thinkMsMax: random.pick([40, 100, 200, 600, 3000]) * Math.sqrt(burstMax),
+    thinkMsMax: random.pick([30, 60, 100, 200, 600, 3000]) * Math.sqrt(burstMax),
     burstMax,
   };
 }

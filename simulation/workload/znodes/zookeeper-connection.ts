@@ -22,7 +22,7 @@ export interface ConnectionListener {
   pingDue(): void;
 }
 
-const RECONNECT_MS = [20, 300] as const;
+const RECONNECT_MS = [1, 200] as const;
 /**
  * Like ZooKeeper's client: ping within a third of the session timeout, and disconnect after two
  * thirds without data.
@@ -121,7 +121,7 @@ export class ZookeeperConnection {
     });
   }
 
-  private drop(): void {
+  drop(): void {
     const { connection } = this;
     // Detach first, or the close callback of `destroy` would reconnect a second time.
     this.lost();

@@ -15,8 +15,7 @@ const CONNECTION_LOST: Reply = { error: 'CONNECTION_LOST', isIndefinite: true };
 export class ZookeeperSession implements ApiSession {
   readonly connection: ZookeeperConnection;
   history: SessionHistory;
-  /** Like ZooKeeper's default watcher, it gets the events and the states of the connection. */
-  watcher: ((event: WatchEvent | 'connected' | 'disconnected') => void) | undefined;
+  watcher: ApiSession['watcher'];
   private readonly options: SessionOptions;
   private watches = new WatchSet();
 
@@ -52,6 +51,10 @@ export class ZookeeperSession implements ApiSession {
       this.watches.update(request, reply);
       done?.(reply);
     });
+  }
+
+  disconnect(): void {
+    if (this.connection.isOpen) this.connection.drop();
   }
 
   close(): void {
