@@ -180,7 +180,6 @@ export class Applier implements ApplyListener {
       leases?.onIncarnationEnded(ended.session);
       for (const api of this.components.clientApis) api.handleSessionEnd(ended);
       this.components.expiry.onSessionEnded(ended.session);
-      if (ended.reason !== 'moved') this.components.reports.onSessionEnded(ended.session);
     }
     if (result.kind === 'session' && !applied.repeat && leases !== undefined)
       this.components.expiry.onSessionStarted(
@@ -194,6 +193,9 @@ export class Applier implements ApplyListener {
     this.components.outbox
       .complete(applied.tag, session, applied.number)
       ?.done(result, applied.zxid);
+    // Only now, because the reply to a close needs the session's last confirmation.
+    if (ended !== undefined && ended.reason !== 'moved')
+      this.components.reports.onSessionEnded(ended.session);
   }
 }
 

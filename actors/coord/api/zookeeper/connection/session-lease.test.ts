@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { Cluster } from '#actors/coord/testing/cluster.ts';
 import { ZooKeeperClient } from '#actors/coord/testing/zookeeper-client.ts';
 import type { SessionId } from '#protocol/core/ids.ts';
-import { create, exists } from '#tests/zookeeper/wire/requests.ts';
+import { GOOD_DISK } from '#simulation/world/disk.ts';
+import { closeSession, create, exists } from '#tests/zookeeper/wire/requests.ts';
 import { LockHolder } from '../testing/lock-holder.ts';
 
 const TIMEOUT_MS = 4000;
@@ -100,4 +101,12 @@ test.each([
   }
   cluster.run(20_000);
   expect(holder.lostMs !== undefined).toBe(each.isLost);
+});
+
+test('a close is answered if the lease was renewed while it waited for the disks', () => {
+  const { cluster, owner } = startCluster();
+  const client = new ZooKeeperClient(cluster, owner, TIMEOUT_MS);
+  cluster.run(TIMEOUT_MS / 3);
+  for (const { disk } of cluster.members) disk.settings = { ...GOOD_DISK, syncUs: [5e5, 6e5] };
+  expect(client.request(closeSession()).error).toBe(0);
 });
