@@ -216,7 +216,9 @@ export class OwnerConnection {
     const { session: sessionId, password } = this.attachment;
     const sentAtMs = this.nowMs();
     this.pingSentAtMs = sentAtMs;
-    const [subject, payload] = this.hearsNothing()
+    // A client whose login is refused must not keep its locks either.
+    const shouldExpire = this.hearsNothing() || this.lastError?.code === 'AUTH_FAILED';
+    const [subject, payload] = shouldExpire
       ? ['$SRV.PING.mesozoo-sessions', new Uint8Array(0)]
       : [subjects.session('ping'), pack({ sessionId, password })];
     this.deps.requests()?.request(subject, payload, this.timeoutMs, (outcome) => {

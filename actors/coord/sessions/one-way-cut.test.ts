@@ -1,4 +1,4 @@
-/** The session of a client that hears nothing from the coords. */
+/** The session of a client that hears nothing from the coords, or that they refuse. */
 import { expect, test } from 'vitest';
 import { SessionClient } from '#actors/client/session/session-client.ts';
 import { makeClientNode } from '#simulation/nodes/node.ts';
@@ -6,11 +6,15 @@ import { CLUSTER, Cluster } from '../testing/cluster.ts';
 
 const TIMEOUT_MS = 2000;
 
-function connect() {
-  const cluster = new Cluster().ready();
+function connect(cluster = new Cluster().ready(), login: { digest?: string } = {}) {
   let client!: SessionClient;
   makeClientNode(cluster.world, 'holder', (ports) => {
-    client = new SessionClient(ports, { cluster: CLUSTER, timeoutMs: TIMEOUT_MS, reopen: false });
+    client = new SessionClient(ports, {
+      cluster: CLUSTER,
+      timeoutMs: TIMEOUT_MS,
+      reopen: false,
+      ...login,
+    });
     return { start: () => client.open(), endTurn: () => undefined, stop: (done) => done() };
   }).process.start();
   cluster.until('a session', () => client.state === 'connected');
@@ -33,4 +37,16 @@ test('it survives if all coords were paused', () => {
   for (const coord of coords) coord.resume();
   world.runForMs(2 * TIMEOUT_MS);
   expect(client.state).toBe('connected');
+});
+
+test('it expires if the secret of the client was retired', () => {
+  const [old, current] = ['system:old', 'system:new'];
+  const keyring = { current, accepted: [old, current], known: [old, current], passwords: [] };
+  const cluster = new Cluster({ systemDigest: () => keyring }).ready();
+  const { world, coords, client } = connect(cluster, { digest: old });
+  const session = client.session!;
+  expect(coords[0]!.actor!.tree().session(session)).toBeDefined();
+  keyring.accepted = [current];
+  world.runForMs(4 * TIMEOUT_MS);
+  expect(coords[0]!.actor!.tree().session(session)).toBeUndefined();
 });
