@@ -92,10 +92,10 @@ describe('the admin commands', () => {
     expect(text).toContain(`"session_id": ${session.id},`);
     expect(await (await fetchAdmin('/commands/watches')).text()).toContain(`"${session.id}": [`);
     expect(await runAdminCommand('wchp')).toHaveProperty(['path_to_session_ids', '/seen']);
-    expect(await runAdminCommand('dump', 2)).toHaveProperty([
-      'session_id_to_ephemeral_paths',
-      String(session.id),
-    ]);
+    // Another coord may lag.
+    await expect
+      .poll(() => runAdminCommand('dump', 2))
+      .toHaveProperty(['session_id_to_ephemeral_paths', String(session.id)]);
     expect(await runAdminCommand('stats')).toMatchObject({
       server_stats: { num_alive_client_connections: 1 },
     });

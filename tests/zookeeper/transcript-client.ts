@@ -16,6 +16,9 @@ import { closeSession, ping, type Request } from './wire/requests.ts';
 
 /** Longer than any reply takes, even on a busy host. */
 const REPLY_TIMEOUT_MS = 20_000;
+/** A coord holds back the watch events of a silent client. The transcript omits these pings. */
+const KEEP_ALIVE = ping();
+const KEEP_ALIVE_INTERVAL_MS = 1000;
 
 const writeRequestNames = new Set([
   ...['create', 'create2', 'createContainer', 'createTtl', 'delete', 'setData', 'setACL'],
@@ -93,8 +96,13 @@ export class TranscriptClient {
   }
 
   async waitForEvents(notifications = 1): Promise<void> {
-    for (let received = 0; received < notifications; received += 1)
-      await this.#receiveUntil(({ kind }) => kind === 'event');
+    const timer = setInterval(() => this.#connection!.send(KEEP_ALIVE), KEEP_ALIVE_INTERVAL_MS);
+    try {
+      for (let received = 0; received < notifications; received += 1)
+        await this.#receiveUntil(({ kind }) => kind === 'event');
+    } finally {
+      clearInterval(timer);
+    }
   }
 
   sendBytes(label: string, bytes: Buffer): void {
@@ -138,6 +146,7 @@ export class TranscriptClient {
   ): Promise<void> {
     while (this.#open) {
       const incoming = await this.#connection!.next(REPLY_TIMEOUT_MS);
+      if (incoming.kind === 'reply' && incoming.request === KEEP_ALIVE) continue;
       if (!isOmitted(incoming)) this.#write(`< ${this.#describe(incoming)}`);
       if (incoming.kind === 'closed') this.#open = false;
       if (isExpected(incoming)) return;
