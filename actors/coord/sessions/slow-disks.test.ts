@@ -107,7 +107,7 @@ test.each([
   let client!: SessionClient;
   let readLeaseMs = () => 0;
   const { process } = makeClientNode(cluster.world, 'writer', (ports) => {
-    client = new SessionClient(ports, { cluster: CLUSTER, timeoutMs });
+    client = new SessionClient(ports, { cluster: CLUSTER, timeoutMs, reopen: false });
     readLeaseMs = () => leaseRemainingMs(client, ports.clock);
     return { start: () => client.open(), endTurn: () => undefined, stop: (done) => done() };
   });
