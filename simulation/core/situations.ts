@@ -17,7 +17,6 @@ const situations = {
   'a snapshot transfer fails': /^log snapshot transfer failed/,
   'a coord finds its log damaged': /^log log damaged/,
   'a coord finds a snapshot damaged': /^log snapshot damaged/,
-  'a coord loses its member session': /^log member session lost/,
 
   // Sessions, watches and writes
   'a session expires': /^applied session expired/,
@@ -39,7 +38,7 @@ const situations = {
   'a master removes an agent': /^log agent is removed/,
   'an unreachable task runs again': /^chart task active.unreachable > active.running/,
   'a task is preempted': /^log task is preempted/,
-  'a revocable task is evicted': /^log revocable task is evicted/,
+  'a launch waits for an eviction': /^log launch waits for evicted/,
   'a deployment is rolled back': /^chart deployment \S+ > rolledBack/,
 
   // Agents

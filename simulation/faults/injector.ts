@@ -6,7 +6,7 @@ import type { NetworkSettings } from '../network/settings.ts';
 import type { ClusterNode } from '../nodes/node.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { type Fault, FaultContext, type FaultTargets } from './kinds/context.ts';
-import { createDiskFaults, wipeIfLogDamaged } from './kinds/disks.ts';
+import { createDiskFaults, keepDisksSlow, wipeIfLogDamaged } from './kinds/disks.ts';
 import { createMessageTypeFaults } from './kinds/message-types.ts';
 import { createNetworkFaults } from './kinds/network.ts';
 import { createProcessFaults } from './kinds/processes.ts';
@@ -37,6 +37,8 @@ const delayingKinds: readonly FaultKind[] = [
 const DELAYING_EVERY_MS = 20_000;
 /** The share of the seeds that have triggers. */
 const TRIGGERS_CHANCE = 0.75;
+/** The share of the seeds whose disks are slow throughout. */
+const SLOW_DISKS_CHANCE = 0.35;
 
 export class FaultInjector {
   private readonly options: InjectorOptions;
@@ -60,10 +62,12 @@ export class FaultInjector {
   }
 
   start(): void {
-    const { world, loadCycle } = this.options;
+    const { world, profile, loadCycle } = this.options;
     const { random } = this.context;
     world.server.settings = this.network;
     loadCycle.begin();
+    if (toleratesDelays(profile) && random.chance(SLOW_DISKS_CHANCE))
+      keepDisksSlow(this.context, random.pick(profile.masters === 0 ? [30, 200, 800] : [20, 100]));
     const everyMs = this.drawKinds();
     const hasTriggers = everyMs.size > 0 && random.chance(TRIGGERS_CHANCE);
     if (hasTriggers) this.startTriggers(everyMs);

@@ -26,6 +26,8 @@ export class FaultContext implements FaultTargets {
   readonly nodes: readonly ClusterNode[];
   readonly servers: readonly ClusterNode[];
   readonly random: SeededRandom;
+  /** How the disks behave between faults. */
+  usualDisk = GOOD_DISK;
   /** False once the faults are healed. */
   isActive = true;
 

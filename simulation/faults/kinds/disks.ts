@@ -64,7 +64,14 @@ function slowDown(context: FaultContext, nodes: readonly ClusterNode[], worstUs:
     spikeChance: 0.05,
     spikeUs: [worstUs, 3 * worstUs],
   });
-  context.later(random.between(500, 4000), () => setDisks(nodes, GOOD_DISK));
+  context.later(random.between(500, 4000), () => setDisks(nodes, context.usualDisk));
+}
+
+/** Makes all disks slow until the healing, which widens every window between a write and its sync. */
+export function keepDisksSlow(context: FaultContext, worstMs: number): void {
+  context.world.trace.record('faults', 'all syncs take up to', `${worstMs} ms`);
+  context.usualDisk = { ...GOOD_DISK, syncUs: [worstMs * 200, worstMs * 1000] };
+  setDisks(context.servers, context.usualDisk);
 }
 
 /**
