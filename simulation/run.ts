@@ -16,7 +16,7 @@ import { profiles } from './faults/profiles.ts';
 import { drawTuning } from './faults/tuning.ts';
 import type { Message } from './network/server.ts';
 import { getCoordStatus } from './nodes/coord.ts';
-import { emitProtocolEvents } from './oracles/protocol-events.ts';
+import { emitProtocolEvents } from './nodes/protocol-events.ts';
 import { scheduleFinalization } from './upgrade.ts';
 import { World } from './world/world.ts';
 

@@ -52,10 +52,10 @@ export const checkGlobals: Rule = (file) => {
 
 /** In the simulator, only the command-line entry points may read the real clock. */
 export const checkSimulationGlobals: Rule = (file) => {
-  // The search for mutants runs outside the simulated world.
-  if (file.path.startsWith('simulation/mutants/')) return [];
+  // Campaigns and the search for mutants run outside the simulated world.
+  if (/^simulation\/(campaign|mutants)\//.test(file.path)) return [];
   if (topLevel(file.path) !== 'simulation' || isTestOrTool(file.path)) return [];
-  if (/^simulation\/(main|campaign|worker|play\/main)\.ts$/.test(file.path)) return [];
+  if (file.path === 'simulation/play/main.ts') return [];
   return search(
     file,
     blankComments(blankStrings(file.text)),

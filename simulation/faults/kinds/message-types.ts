@@ -4,7 +4,7 @@
  */
 import type { Fate } from '../../network/server.ts';
 import { CLUSTER, type ClusterNode } from '../../nodes/node.ts';
-import { getMessageType } from '../../oracles/protocol-events.ts';
+import { getMessageType } from '../../nodes/protocol-events.ts';
 import type { Fault, FaultContext } from './context.ts';
 
 /**

@@ -3,9 +3,9 @@ import { decodeQuorumMessage } from '#actors/coord/paxos/model/messages.ts';
 import { decodePeerMessage, isPeerMessage } from '#actors/coord/peers/peer-messages.ts';
 import type { Applied } from '#actors/coord/znodes/model/contract.ts';
 import { decode } from '#protocol/core/codec.ts';
-import { CLUSTER, type ClusterNode } from '../nodes/node.ts';
+import type { LogOracle } from '../oracles/log-oracle.ts';
 import type { World } from '../world/world.ts';
-import type { LogOracle } from './log-oracle.ts';
+import { CLUSTER, type ClusterNode } from './node.ts';
 
 /** By the first byte of a message between coords. */
 const quorumTypes: string[] = [];

@@ -6,11 +6,11 @@ import { randomInt } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { describeViolations, type Job, type Outcome, runCampaign } from './campaign/campaign.ts';
-import { formatCommand, Tally } from './campaign/tally.ts';
-import type { ProfileName } from './faults/profile.ts';
-import { profileNames, profiles } from './faults/profiles.ts';
-import type { RunResult } from './run.ts';
+import type { ProfileName } from '../faults/profile.ts';
+import { profileNames, profiles } from '../faults/profiles.ts';
+import type { RunResult } from '../run.ts';
+import { describeViolations, type Job, type Outcome, runCampaign } from './campaign.ts';
+import { formatCommand, Tally } from './tally.ts';
 
 const HELP = `npm run simulate -- [options]
 
@@ -83,7 +83,7 @@ function describe(result: RunResult): string {
 
 async function runOne(job: Job): Promise<void> {
   // In a campaign only the workers need the actors, which take seconds to load.
-  const { run } = await import('./run.ts');
+  const { run } = await import('../run.ts');
   print(`seed ${job.seed}, profile ${job.profile}`);
   const startedMs = performance.now();
   const result = run({ ...job, ...(!values.quiet && { print }) });
