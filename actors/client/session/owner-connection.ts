@@ -16,6 +16,7 @@ import type { Outcome } from '../request-multiplexer.ts';
 import { createServiceSelector, type ServerSelector } from '../server-selector.ts';
 import { parseOpenReply, toError, undecodableReply } from './decode.ts';
 import { SessionExtension } from './extension.ts';
+import { InterimPinger } from './lease.ts';
 import type { Attachment, OwnerConnectionDeps } from './owner-contract.ts';
 import { backoffMs, isSessionGone, isTransient } from './request-queue.ts';
 import { computeTiming } from './timing.ts';
@@ -41,13 +42,12 @@ export class OwnerConnection {
   private readonly deps: OwnerConnectionDeps;
   private readonly extension: SessionExtension | undefined;
   private readonly selector: ServerSelector;
+  private readonly interimPinger: InterimPinger;
   private lastReplyAtMs = 0;
   private pingSentAtMs = 0;
   private pingAtMs = 0;
   /** Send time of the first ping since the owner last replied. */
   private unansweredPingAtMs: number | undefined;
-  /** While attaching: when that began, or when a ping last got an answer of any kind. */
-  private silentSinceMs = 0;
   private attachAttempts = 0;
   private attachAtMs = 0;
   private unansweredAttaches = 0;
@@ -59,6 +59,7 @@ export class OwnerConnection {
   constructor(deps: OwnerConnectionDeps) {
     this.deps = deps;
     this.selector = createServiceSelector(deps.ports, 'mesozoo-sessions');
+    this.interimPinger = new InterimPinger(deps, this);
     const { timeoutMs, timing } = deps.options;
     this.timeoutMs = timeoutMs;
     this.timing = computeTiming(timeoutMs, undefined, timing);
@@ -96,7 +97,7 @@ export class OwnerConnection {
   startAttaching(): void {
     this.selector.checkAfter(this.timing.attachRetryMs);
     this.attachAttempts = 0;
-    this.silentSinceMs = this.nowMs();
+    this.interimPinger.restart();
     this.tryToAttach();
   }
 
@@ -108,7 +109,7 @@ export class OwnerConnection {
     else if (this.isAttaching()) this.startAttaching();
   }
 
-  private renewLease(atMs: number): void {
+  renewLease(atMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs, atMs);
   }
 
@@ -126,7 +127,7 @@ export class OwnerConnection {
     if (!this.deps.canSuspend() || this.attachment === undefined) return;
     this.deps.log.info('session suspended', { session: this.attachment.session, reason });
     this.attachment = { ...this.attachment, ownerSubject: undefined };
-    this.silentSinceMs = this.nowMs();
+    this.interimPinger.restart();
     this.deps.onLost();
     // If this client's own attach has moved the session, a further one would only move it again.
     if (reason === 'SESSION_MOVED' && this.unansweredAttaches > 0)
@@ -193,40 +194,9 @@ export class OwnerConnection {
       else if (nowMs - this.deps.oldestSentAtMs() > stuckMs + allowanceMs + latenessMs)
         this.handleOwnerLost('stuck');
       else if (this.shouldPing(nowMs)) this.ping();
-    } else if (nowMs - this.pingSentAtMs >= this.timing.pingIntervalMs / 2) this.pingAnyCoord();
-    if (this.isAttaching() && nowMs >= this.attachAtMs && !this.hearsNothing()) this.tryToAttach();
-  }
-
-  /**
-   * A client that can only send would keep its session alive for good, and so block its locks. It
-   * therefore stops naming the session after a timeout of silence, until anything answers.
-   */
-  private hearsNothing(): boolean {
-    const silentMs = this.nowMs() - this.silentSinceMs;
-    return this.attachment !== undefined && silentMs > this.timeoutMs + this.extensionMs;
-  }
-
-  /**
-   * Renews the lease while an attach waits for the disks. A coord confirms only an earlier ping that
-   * it has received itself, so these pings are more frequent than those to an owner.
-   */
-  private pingAnyCoord(): void {
-    const { ports, subjects } = this.deps;
-    if (this.attachment === undefined || !ports.transport.isConnected()) return;
-    const { session: sessionId, password } = this.attachment;
-    const sentAtMs = this.nowMs();
-    this.pingSentAtMs = sentAtMs;
-    // A client whose login is refused must not keep its locks either.
-    const shouldExpire = this.hearsNothing() || this.lastError?.code === 'AUTH_FAILED';
-    const [subject, payload] = shouldExpire
-      ? ['$SRV.PING.mesozoo-sessions', new Uint8Array(0)]
-      : [subjects.session('ping'), pack({ sessionId, password })];
-    this.deps.requests()?.request(subject, payload, this.timeoutMs, (outcome) => {
-      if (outcome.kind !== 'timeout') this.silentSinceMs = this.nowMs();
-      if (outcome.kind !== 'reply' || sessionId !== this.session) return;
-      const { confirmedAgoMs: agoMs } = outcome.value;
-      if (typeof agoMs === 'number') this.renewLease(sentAtMs - agoMs);
-    });
+    } else this.interimPinger.tick();
+    if (this.isAttaching() && nowMs >= this.attachAtMs && !this.interimPinger.hearsNothing)
+      this.tryToAttach();
   }
 
   private isAttaching(): boolean {
