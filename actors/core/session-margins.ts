@@ -39,10 +39,11 @@ export function localReplyWindowMs(timeoutMs: number, reportIntervalMs: number):
 
 /**
  * ZooKeeper's clients keep no margin, so the leader adds one: the report interval in
- * `localReplyWindowMs`, plus the transit time of the last reply.
+ * `localReplyWindowMs`, and 0.3 s for the transit of the last bytes and the client's reaction.
+ * The Java client sleeps for 0.1 s before it reports a disconnection.
  */
-export function expiryGraceMs(reportIntervalMs: number, heartbeatMs: number): number {
-  return reportIntervalMs + 2 * heartbeatMs;
+export function expiryGraceMs(reportIntervalMs: number): number {
+  return reportIntervalMs + 300;
 }
 
 /**

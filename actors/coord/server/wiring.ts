@@ -284,7 +284,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   const inbox = new Inbox(messageBytesMax);
   const expiry: SessionExpiry = new SessionExpiry(
     timing.housekeepingMs * 2 + timing.electionTimeoutMs,
-    expiryGraceMs(timing.housekeepingMs, timing.heartbeatMs),
+    expiryGraceMs(timing.housekeepingMs),
     (session, step) => extensionProbe.send(session, step),
   );
   const extensionProbe = new ExtensionProbe(ports.transport, subjects, (session, step) =>

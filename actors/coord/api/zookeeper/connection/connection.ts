@@ -153,6 +153,8 @@ export class ClientConnection implements TcpHandlers {
    */
   private holdOutput(nowMs: number): void {
     this.markDirty();
+    // While reading is paused, a client that has received everything cannot be heard.
+    if (this.isPaused && this.options.tcp.waitingBytes === 0) this.touchSession();
     if (!this.hasUnsentReply) return;
     this.replyHeldSinceMs ??= nowMs;
     this.touchSession();
