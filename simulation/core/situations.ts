@@ -41,6 +41,14 @@ const situations = {
   'a launch waits for an eviction': /^log launch waits for evicted/,
   'a deployment is rolled back': /^chart deployment \S+ > rolledBack/,
 
+  // Tasks
+  'a requeued task is held': /^chart task active.requeueing > waiting.held/,
+  'a task is killed while it is requeued': /^chart task active.requeueing > active.killing/,
+  'a kill waits for an unreachable agent': /^chart task active.unreachable > active.killing/,
+  'a task is killed between two attempts': /^chart task waiting.retrying > killed/,
+  'a task is lost for good': /^chart task \S+ > lost/,
+  'a user reads an archived task': 'reported',
+
   // Agents
   'an agent rejects a deposed master': /^log rejecting message with stale epoch/,
   'an agent finds its journal torn': /^log truncated torn tail/,

@@ -36,6 +36,10 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
     /^actors\/(master\/(frameworks|offers)|framework\/sdk)\//,
     ({ framework }) => Boolean(framework),
   ],
+  [
+    /^actors\/(framework\/tasks|master\/(agents|launches|bundled|persistence)|agent\/(attempts|checkpoint|status-updates))\//,
+    ({ taskClients, services, day }) => taskClients > 0 && !services && !day,
+  ],
   [/^actors\/agent\/(services|volumes)\//, hasServices],
 ];
 

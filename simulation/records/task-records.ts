@@ -59,6 +59,7 @@ export class TaskRecords {
   readonly schedules = new Set<string>();
   /** By session id: the earliest virtual time at which a session that holds leases may expire. */
   readonly sessionEndsMs = new Map<string, number>();
+  hasDrained = false;
   /** By task id. The calls about an element are filed under its array. */
   private readonly calls = new Map<string, Call[]>();
 
@@ -73,6 +74,7 @@ export class TaskRecords {
   }
 
   addCall(call: Call): void {
+    this.hasDrained ||= call.endpoint === 'cluster.drain';
     if (call.body.taskId === undefined) return;
     const submittedId = toSubmittedId(call.body.taskId);
     this.calls.set(submittedId, [...(this.calls.get(submittedId) ?? []), call]);

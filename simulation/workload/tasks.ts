@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { EpochChecker } from '../checkers/epoch-fencing.ts';
+import { AgentContact } from '../checkers/tasks/agent-contact.ts';
 import type { StoredTask } from '../checkers/tasks/stored-task.ts';
 import { TaskChecker } from '../checkers/tasks/task-checker.ts';
 import { toWallMs } from '../core/clock.ts';
@@ -91,11 +92,14 @@ export class TaskWorkload implements Workload {
     this.world = world;
     const { violations } = world;
     this.processes = new ProcessOracle(violations, AGENT);
+    this.isAlone = !(profile.framework || profile.services || profile.day);
     this.checker = new TaskChecker(
       violations,
       {
         records: this.records,
         processes: this.processes.byAttempt,
+        agents: new AgentContact(world),
+        isAlone: this.isAlone,
         nowMs: () => world.nowMs,
         latestWallMs: () => Math.max(...clockErrors.map((error) => toWallMs(world.nowMs, error))),
       },
@@ -125,7 +129,6 @@ export class TaskWorkload implements Workload {
     const numbers = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
     // A third of the runs ping their few agents like those of a large cluster (decision 97).
     const pings = world.random.fork('cluster size').pick([{}, {}, { idlePingsPerSecond: 1 }]);
-    this.isAlone = !(profile.framework || profile.services || profile.day);
     const retention = this.isAlone
       ? world.random
           .fork('retention')
@@ -186,7 +189,9 @@ export class TaskWorkload implements Workload {
   }
 
   check(): void {
-    if (this.isDone()) this.checker.endRun();
+    if (!this.isDone()) return;
+    this.checker.endRun();
+    this.world.situations.reach('a user reads an archived task', this.checker.archivedReads);
   }
 
   private findLiveTask(): StoredTask | undefined {

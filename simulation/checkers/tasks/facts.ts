@@ -7,6 +7,7 @@ import { type Dependency, normalizeDependencies } from '#protocol/tasks/task-req
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
 import type { TaskRecords } from '../../records/task-records.ts';
+import type { AgentContact } from './agent-contact.ts';
 import type { StoredTask } from './stored-task.ts';
 
 export interface TaskFacts {
@@ -14,6 +15,9 @@ export interface TaskFacts {
   readonly tasks: ReadonlyMap<string, StoredTask>;
   /** By attempt id. */
   readonly processes: ReadonlyMap<string, VirtualProcess>;
+  readonly agents: AgentContact;
+  /** No other workload sets guarantees, or drains or shuts down agents. */
+  readonly isAlone: boolean;
   readonly nowMs: () => number;
   /** The wall time of the master whose clock is furthest ahead. */
   readonly latestWallMs: () => number;

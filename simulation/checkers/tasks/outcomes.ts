@@ -20,7 +20,6 @@ const FREE_LOSSES = 5;
 const failures: readonly TaskReason[] = ['REASON_COMMAND_EXITED', 'REASON_COMMAND_SIGNALLED'];
 const losses: readonly TaskReason[] = [
   'REASON_AGENT_REMOVED',
-  'REASON_AGENT_REMOVED_BY_OPERATOR',
   'REASON_AGENT_RESTARTED',
   'REASON_ATTEMPT_UNKNOWN',
   'REASON_EXIT_UNKNOWN',
@@ -53,7 +52,7 @@ export function* validateOutcome(
   if (!isTrue) yield `${summary}, which nothing explains`;
   // The reason of a gang or of a requeued task may hide that an agent was removed.
   const mayBeAbandoned =
-    ranks.length > 1 || reason === 'REASON_REQUEUED' || reason?.startsWith('REASON_AGENT_REMOVED');
+    ranks.length > 1 || reason === 'REASON_REQUEUED' || reason === 'REASON_AGENT_REMOVED';
   if (!mayBeAbandoned && ranks.some((process) => process && process.end === undefined))
     yield `${summary}, whose process still runs`;
   const { exitCode } = task.node;
@@ -101,12 +100,12 @@ function isReasonTrue(
     case 'REASON_TASK_UNKNOWN':
     case 'REASON_INSUFFICIENT_RESOURCES':
       return ranks.includes(undefined);
-    // These depend on the agent and on other tasks.
     case 'REASON_AGENT_REMOVED':
-    case 'REASON_AGENT_REMOVED_BY_OPERATOR':
+      return facts.agents.hasRemoved;
     case 'REASON_AGENT_DRAINING':
+      return !facts.isAlone || facts.records.hasDrained || ranks.includes(undefined);
     case 'REASON_CONTAINER_PREEMPTED':
-      return true;
+      return !facts.isAlone || task.request.revocable === true;
     default:
       return false;
   }

@@ -73,14 +73,18 @@ function* validatePlacement({ request, node, changes, attempts }: StoredTask): G
 
 /** A process must belong to a committed attempt, and have the environment that was submitted. */
 export function* validateProcess(
-  { records }: TaskFacts,
+  { records, agents }: TaskFacts,
   task: StoredTask | undefined,
-  { sandbox, spec }: VirtualProcess,
+  { sandbox, spec, hostname }: VirtualProcess,
 ): Generator<string> {
-  if (!task?.attempts.some(({ rankIds }) => rankIds.includes(sandbox))) {
+  const attempt = task?.attempts.find(({ rankIds }) => rankIds.includes(sandbox));
+  if (task === undefined || attempt === undefined) {
     yield `has the process ${sandbox}, whose attempt is not committed`;
     return;
   }
+  // The rest of a series starts without the master.
+  if (!attempt.isPrefetched && agents.mustRegister(hostname))
+    yield `starts ${sandbox} on ${hostname}, which has lost its master and not registered again`;
   const submitted = records.byKey.get(spec.env[taskEnvironment.key]!)?.request;
   const expected = { ...submitted?.sealedEnv, ...(task.array && { MESOZOO_INDEX: task.index }) };
   for (const [name, value] of Object.entries(expected))

@@ -10,6 +10,7 @@ export interface StoredAttempt {
   /** The attempt id of each process: of a gang's ranks, or else the attempt's own. */
   readonly rankIds: readonly string[];
   readonly isRevocable: boolean;
+  readonly isPrefetched: boolean;
   /** The first entry of the task's history after the attempt. */
   outcome?: HistoryEntry | undefined;
 }
@@ -93,6 +94,7 @@ export class StoredTask {
       attemptId: attempt.attemptId,
       rankIds: (attempt.ranks ?? [attempt]).map(({ attemptId }) => attemptId),
       isRevocable: attempt.revocable === true,
+      isPrefetched: attempt.series !== undefined,
     };
     if (started !== undefined) this.attempts.push(started);
     return { ended: previous, started };

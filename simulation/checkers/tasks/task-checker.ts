@@ -25,6 +25,8 @@ const SUBMISSION_REFUSALS = [
 
 export class TaskChecker implements TaskRecordListener, ReplyListener {
   readonly tasks = new Map<string, StoredTask>();
+  /** The number of replies about tasks that had left the tree. */
+  archivedReads = 0;
   private readonly violations: Violations;
   private readonly facts: TaskFacts;
   /** Task ids by what only one task may have: a number, a key, or a schedule's due time. */
@@ -115,6 +117,7 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
     const task = this.tasks.get(body.taskId ?? '');
     if (task !== undefined)
       this.report('task-command-durable', task.id, validateEffect(facts, task, call));
+    if (task?.isArchived) this.archivedReads++;
     if (endpoint === 'task.list')
       this.report(
         'task-reply-true',

@@ -145,7 +145,7 @@ export class TaskClient implements Actor {
     const { random, tasksMax, mix, burstSize = 1 } = this.options;
     const known = this.ownTasks.filter((record) => record.taskId !== undefined);
     const context = { random, known, wallMs: this.ports.clock.wallMs(), session: this.session };
-    const action = random.weighted(mix as Record<Action, number>);
+    const action = random.weighted(mix as Record<Action, number>)!;
     if (action === 'submit')
       for (let count = 0; count < burstSize && this.ownTasks.length < tasksMax; count++)
         this.submitNew(context);
