@@ -48,10 +48,14 @@ export class PlacesChecker {
     if (service !== database.name || stopReason === undefined || this.retired.has(taskId!)) return;
     this.retired.add(taskId!);
     const process = oracle.listProcesses(service).find((one) => getTaskId(one) === taskId);
-    const successor = /to version (\d+)/.exec(stopReason.message)?.[1];
-    if (process === undefined || successor === undefined || !isServing(process)) return;
+    const isReplaced = stopReason.cause === 'update' || stopReason.cause === 'rollback';
+    if (process === undefined || !isReplaced || !isServing(process)) return;
     if (!oracle.getTask(process).seen.has('available')) return;
-    const needed = oracle.getVersion(service, Number(successor)).request.resources.cpus!;
+    const { deployments, stableVersion } = oracle.getService(service)!;
+    const { version, cause } = deployments.at(-1)!;
+    const hasFailed = stopReason.cause === 'rollback' && cause !== 'rollback';
+    const successor = hasFailed ? (stableVersion ?? version) : version;
+    const needed = oracle.getVersion(service, successor).request.resources.cpus!;
     const cpus = this.countFreeCpus(process.hostname) + getCpus(process);
     if (cpus < needed)
       violations.report(

@@ -6,21 +6,21 @@ import { getTaskId, type ServiceOracle } from '../../oracles/service-oracle.ts';
 export class PreemptionChecker {
   private readonly violations: Violations;
   private readonly oracle: ServiceOracle;
-  private readonly smallRole: string;
+  private readonly hasLargeTask: () => boolean;
   private readonly preempted = new Set<string>();
 
-  /** Batch work and free resources always suffice for the tasks of `smallRole`, on any agent. */
-  constructor(violations: Violations, oracle: ServiceOracle, smallRole: string) {
+  /** Batch work and free resources always suffice for the other tasks, on any agent. */
+  constructor(violations: Violations, oracle: ServiceOracle, hasLargeTask: () => boolean) {
     this.violations = violations;
     this.oracle = oracle;
-    this.smallRole = smallRole;
+    this.hasLargeTask = hasLargeTask;
   }
 
   /** Call for each write of an instance's record. */
   onInstanceChanged({ service, taskId, stopReason }: Instance): void {
     const { violations, oracle, preempted } = this;
     if (stopReason?.cause !== 'preemption' || preempted.has(taskId!)) return;
-    if (stopReason.message.includes(`of the role ${this.smallRole},`))
+    if (!this.hasLargeTask())
       violations.report(
         'batch-preempted-first',
         `${taskId} stops, although batch work has enough room: ${stopReason.message}`,

@@ -3,14 +3,15 @@ import { RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
 import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import type { Actor, Ports } from '#actors/ports/actor.ts';
 import { encode } from '#protocol/core/codec.ts';
+import type { ErrorCode } from '#protocol/core/errors.ts';
 import { CLUSTER } from '../../nodes/node.ts';
 import { retryableCodes } from '../operator-client.ts';
 
 export interface Command {
   readonly endpoint: string;
   readonly request: object;
-  /** Matches the messages of the errors that the command may get. Any other one stops the client. */
-  readonly refusals?: RegExp;
+  /** The errors that the command may get. Any other one stops the client. */
+  readonly refusals?: readonly ErrorCode[];
   readonly onAcknowledged?: () => void;
 }
 
@@ -52,7 +53,7 @@ export class CommandClient implements Actor {
     this.requests!.request(`${CLUSTER}.${endpoint}`, payload, REPLY_TIMEOUT_MS, (outcome) => {
       if (outcome.kind === 'reply') queue.shift()!.onAcknowledged?.();
       else if (outcome.kind === 'error' && !retryableCodes.has(outcome.error.code)) {
-        if (!refusals?.test(outcome.error.message)) throw outcome.error;
+        if (!refusals?.includes(outcome.error.code)) throw outcome.error;
         queue.shift();
       }
       this.poll(queue);

@@ -164,7 +164,11 @@ export class LendingWorkload implements Workload {
       resources: { cpus: 1, mem: 1024 },
       update: { minReadySeconds: 0.2, maxSurge: 1 },
     };
-    this.queue.push({ endpoint: 'service.apply', request, refusals: /cannot|deployment/ });
+    this.queue.push({
+      endpoint: 'service.apply',
+      request,
+      refusals: ['BAD_REQUEST', 'NO_CAPACITY'],
+    });
   }
 
   private sample(): void {

@@ -4,6 +4,7 @@
  * has a `beforeDeploy`, which may fail.
  */
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import { BeforeDeployChecker } from '../../checkers/services/before-deploy.ts';
 import { PreemptionChecker } from '../../checkers/services/preemption.ts';
 import type { SeededRandom } from '../../core/random.ts';
@@ -14,6 +15,7 @@ import { type ClusterNode, makeClientNode } from '../../nodes/node.ts';
 import type { LogOracle } from '../../oracles/log-oracle.ts';
 import { ProcessOracle } from '../../oracles/process-oracle.ts';
 import { isServing, ServiceOracle } from '../../oracles/service-oracle.ts';
+import { TaskOracle } from '../../oracles/task-oracle.ts';
 import { serviceEnvironment } from '../../records/service-records.ts';
 import { taskEnvironment } from '../../records/task-records.ts';
 import type { World } from '../../world/world.ts';
@@ -41,7 +43,13 @@ export class PreemptionWorkload implements Workload {
     this.world = world;
     this.random = world.random.fork('preemption');
     this.oracle = new ServiceOracle(processes);
-    const preemption = new PreemptionChecker(violations, this.oracle, 'small');
+    const largeTasks = new Set<string>();
+    const tasks = new TaskOracle(violations, AGENT, {
+      onCreated: (taskId, { request }) => request?.queue === 'large' && largeTasks.add(taskId),
+      onState: (taskId, { state }) => isFinal(state) && largeTasks.delete(taskId),
+    });
+    logOracle.onSlot((slot) => tasks.slot(slot));
+    const preemption = new PreemptionChecker(violations, this.oracle, () => largeTasks.size > 0);
     const beforeDeploy = new BeforeDeployChecker(violations);
     const masters = Array.from({ length: profile.masters }, (_, index) =>
       makeMasterNode(world, index + 1, logOracle),

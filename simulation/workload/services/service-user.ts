@@ -77,22 +77,19 @@ export class ServiceUser {
     } else if (action === 'stop') this.send(action, {}, { state: 'stopped' });
     else if (action === 'remove') this.remove();
     else
-      this.send(
-        action,
-        { idempotencyKey: `${++this.serial}` },
-        { state: 'active' },
-        /no earlier good/,
-      );
+      this.send(action, { idempotencyKey: `${++this.serial}` }, { state: 'active' }, [
+        'BAD_REQUEST',
+      ]);
   }
 
   promote(): void {
-    this.send('promote', {}, {}, /canaries/);
+    this.send('promote', {}, {}, ['NO_VERSION']);
   }
 
   /** A retry may find the service removed already. */
   remove(): void {
     this.record.state = 'removed';
-    this.send('remove', {}, {}, /there is no service/);
+    this.send('remove', {}, {}, ['NO_SERVICE']);
   }
 
   /** With `isFinal`, the deployment must succeed. */
@@ -132,7 +129,7 @@ export class ServiceUser {
       shutdown: { delaySeconds: random.pick([0, 0.2]), timeoutSeconds: 3600 },
     };
     const effect = { count: count ?? record.count, ...(isFinal && { finalRelease: release }) };
-    this.send('apply', spec, { ...effect, state: 'active' }, /is being removed/);
+    this.send('apply', spec, { ...effect, state: 'active' }, ['BAD_REQUEST']);
   }
 
   private setConfig(key: 'env' | 'file'): void {
@@ -148,7 +145,7 @@ export class ServiceUser {
     verb: string,
     fields: object,
     effect: Partial<ServiceRecord>,
-    refusals?: RegExp,
+    refusals?: Command['refusals'],
   ): void {
     this.queue.push({
       endpoint: `service.${verb}`,

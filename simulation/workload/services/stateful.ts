@@ -21,8 +21,14 @@ const NAMES = Object.keys(COUNTS) as Name[];
 /** It outlasts SIGTERM, so that an old process and its successor would overlap. */
 const GOOD = "trap '' TERM; sleep 0.1; listen; sleep 86400";
 /** Refusals that depend on the state of the agents, or that a repeated request gets. */
-const REFUSALS =
-  /cannot grow|is being removed|no earlier good|there is no (service|volume)|is away/;
+const REFUSALS = [
+  'BAD_REQUEST',
+  'NO_SERVICE',
+  'NO_VERSION',
+  'NO_VOLUME',
+  'NO_SPACE_FOR_VOLUME',
+  'VOLUME_IN_USE',
+] as const;
 
 export class StatefulWorkload implements Workload {
   readonly node: ClusterNode;
@@ -156,7 +162,7 @@ export class StatefulWorkload implements Workload {
     if (this.goneHosts.size > 0 || process.actor === undefined) return;
     const request = { agentId: process.actor.agentId };
     this.goneHosts.add(name);
-    this.queue.push({ endpoint: 'cluster.gone', request, refusals: /is unknown/ });
+    this.queue.push({ endpoint: 'cluster.gone', request });
   }
 
   private acceptLosses(): void {
