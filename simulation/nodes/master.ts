@@ -20,6 +20,11 @@ export function isLeadingMaster({ process }: ClusterNode): boolean {
   return isRunning && actor instanceof MasterActor && actor.state().startsWith('elected');
 }
 
+/** Returns the same policy at each call. */
+export function drawPolicy(world: World) {
+  return world.random.fork('policy').pick(policyNames);
+}
+
 export function makeMasterNode(
   world: World,
   number: number,
@@ -52,7 +57,7 @@ export function makeMasterNode(
           port: 5040 + 10 * number,
           version: 'simulated',
           digest: SYSTEM_DIGEST,
-          policy: world.random.fork('policy').pick(policyNames),
+          policy: drawPolicy(world),
           bundled: bundledTasks(
             { ...ports, history },
             {

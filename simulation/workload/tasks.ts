@@ -15,7 +15,7 @@ import type { SeededRandom } from '../core/random.ts';
 import type { LoadCycle } from '../faults/load-cycle.ts';
 import type { Profile } from '../faults/profile.ts';
 import { type AgentNode, makeAgentNode } from '../nodes/agent.ts';
-import { makeMasterNode } from '../nodes/master.ts';
+import { drawPolicy, makeMasterNode } from '../nodes/master.ts';
 import { CLUSTER, type ClusterNode, drawClockError, makeClientNode } from '../nodes/node.ts';
 import { LaunchOracle } from '../oracles/launch-oracle.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
@@ -100,6 +100,7 @@ export class TaskWorkload implements Workload {
         processes: this.processes.byAttempt,
         agents: new AgentContact(world),
         isAlone: this.isAlone,
+        policy: drawPolicy(world),
         nowMs: () => world.nowMs,
         latestWallMs: () => Math.max(...clockErrors.map((error) => toWallMs(world.nowMs, error))),
       },

@@ -16,8 +16,10 @@ export interface TaskFacts {
   /** By attempt id. */
   readonly processes: ReadonlyMap<string, VirtualProcess>;
   readonly agents: AgentContact;
-  /** No other workload sets guarantees, or drains or shuts down agents. */
+  /** No other workload changes the policy, or drains or shuts down agents. */
   readonly isAlone: boolean;
+  /** The initial scheduling policy. */
+  readonly policy: string;
   readonly nowMs: () => number;
   /** The wall time of the master whose clock is furthest ahead. */
   readonly latestWallMs: () => number;

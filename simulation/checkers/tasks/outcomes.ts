@@ -90,7 +90,7 @@ function isReasonTrue(
     case 'REASON_TASK_KILLED_DURING_LAUNCH':
     case 'REASON_DEADLINE_REACHED':
     case 'REASON_LEASE_ENDED':
-      return mayBeKilled(facts, task);
+      return task.node.chart.killRequested === true || facts.records.mayBeReopened(task.id);
     case 'REASON_REQUEUED':
       return wasCalled('task.requeue');
     case 'REASON_AGENT_RESTARTED':
@@ -105,7 +105,7 @@ function isReasonTrue(
     case 'REASON_AGENT_DRAINING':
       return !facts.isAlone || facts.records.hasDrained || ranks.includes(undefined);
     case 'REASON_CONTAINER_PREEMPTED':
-      return !facts.isAlone || task.request.revocable === true;
+      return !facts.isAlone || facts.policy === 'capacity' || task.request.revocable === true;
     default:
       return false;
   }
@@ -133,9 +133,16 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   const allowed = request.retry.attempts;
   if (task.isActive && usedMin >= allowed)
     yield `starts again after ${usedMin} of ${allowed} attempts`;
-  const hasGivenUp = task.hasEnded && node.state !== 'TASK_FINISHED' && node.state !== 'TASK_ERROR';
-  if (hasGivenUp && usedMax < allowed && !mayBeKilled(facts, task))
+  const hasGivenUp =
+    task.hasEnded &&
+    node.state !== 'TASK_FINISHED' &&
+    attempts.at(-1)!.outcome?.state === node.state;
+  if (hasGivenUp && usedMax < allowed && !node.chart.killRequested)
     yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
+}
+
+export function* validateKill(facts: TaskFacts, task: StoredTask): Generator<string> {
+  if (!mayBeKilled(facts, task)) yield 'is being killed without a reason';
 }
 
 /** Yields the contradictions in a final state that is not the outcome of an attempt. */

@@ -20,6 +20,7 @@ function submit(fields: Partial<SubmitInput> = {}) {
     processes,
     agents: new AgentContact(world),
     isAlone: true,
+    policy: 'drf',
     nowMs,
     latestWallMs: nowMs,
   };

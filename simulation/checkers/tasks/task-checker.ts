@@ -9,7 +9,13 @@ import type { TaskRecordListener } from '../../oracles/task-oracle.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
 import type { Call, ReplyListener } from '../../records/task-records.ts';
 import type { TaskFacts } from './facts.ts';
-import { validateOutcome, validateProgress, validateResult, validateRetries } from './outcomes.ts';
+import {
+  validateKill,
+  validateOutcome,
+  validateProgress,
+  validateResult,
+  validateRetries,
+} from './outcomes.ts';
 import { type Report, validateEffect, validatePage, validateReport } from './replies.ts';
 import { validateDependencies, validateProcess, validateStart } from './starts.ts';
 import { StoredTask } from './stored-task.ts';
@@ -86,6 +92,10 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
       if (started)
         this.checkWithOthers(task, () =>
           this.report('task-start-allowed', task.id, validateDependencies(facts, task)),
+        );
+      if (task.node.chart.killRequested)
+        this.checkWithOthers(task, () =>
+          this.report('attempt-outcome-true', task.id, validateKill(facts, task)),
         );
       if (started ?? ended) this.report('task-retries', task.id, validateRetries(facts, task));
       if (task.hasEnded && !hadEnded && task.attempts.at(-1)?.outcome?.state !== task.node.state)

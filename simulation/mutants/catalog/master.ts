@@ -215,4 +215,26 @@ export const masterMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'orphan-takes-allocated-ports',
+    description: 'A late registration allocates the ports of an ended attempt a second time.',
+    edits: [
+      {
+        file: 'actors/master/agents/registration.ts',
+        find: '{ ...resources, ports }',
+        replace: 'resources',
+      },
+    ],
+  },
+  {
+    name: 'array-stored-ahead-of-elements',
+    description: 'A stored array can count elements that only the next commit creates.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/store/task-store.ts',
+        find: 'arrays.get(task) ?? ',
+        replace: '',
+      },
+    ],
+  },
 ];
