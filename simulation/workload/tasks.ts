@@ -13,7 +13,7 @@ import { TaskChecker } from '../checkers/tasks/task-checker.ts';
 import { toWallMs } from '../core/clock.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { LoadCycle } from '../faults/load-cycle.ts';
-import type { Profile } from '../faults/profile.ts';
+import { type Profile, toleratesDelays } from '../faults/profile.ts';
 import { type AgentNode, makeAgentNode } from '../nodes/agent.ts';
 import { drawPolicy, makeMasterNode } from '../nodes/master.ts';
 import { CLUSTER, type ClusterNode, drawClockError, makeClientNode } from '../nodes/node.ts';
@@ -28,7 +28,7 @@ import { Cleanup } from './task-users/cleanup.ts';
 import { drawRequestMix } from './task-users/commands.ts';
 import { drawFeatureMix } from './task-users/submissions.ts';
 import { TaskClient } from './task-users/task-client.ts';
-import { toBurstRequest, varyRequest } from './varied-request.ts';
+import { toBurstRequest, varyRequest } from './task-users/varied-request.ts';
 import type { Workload } from './workload.ts';
 
 export const AGENT: Resources = {
@@ -139,6 +139,11 @@ export class TaskWorkload implements Workload {
     const masters = numbers(profile.masters).map((number) =>
       makeMasterNode(world, number, logOracle, { ...pings, ...profile.masterTiming }, retention),
     );
+    // Slow commits collect many changes, and messages to agents cross their reports.
+    if (toleratesDelays(profile) && !profile.services && !profile.day) {
+      const delayUs = world.random.fork('distance').pick([0, 10_000, 40_000]);
+      for (const { name } of masters) world.server.delay(name, delayUs);
+    }
     const clockErrors = masters.map(({ name }) => drawClockError(world, name));
     this.shutdown = new SimulatedShutdown(profile.agents);
     const agents = numbers(profile.agents).map(
@@ -152,8 +157,12 @@ export class TaskWorkload implements Workload {
             this.processes.started(process);
             this.checker.onProcessStarted(process);
             epochs.started(process);
+            world.events.emit(process.hostname, 'task process started');
           },
-          onEnd: (process) => this.processes.ended(process),
+          onEnd: (process) => {
+            this.processes.ended(process);
+            world.events.emit(process.hostname, `task process ${process.end!.kind}`);
+          },
         }),
     );
     this.agents = agents;

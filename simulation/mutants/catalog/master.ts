@@ -232,7 +232,7 @@ export const masterMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/tasks/store/task-store.ts',
-        find: 'arrays.get(task) ?? ',
+        find: 'arrays.set(task, encode(task, kind))',
         replace: '',
       },
     ],

@@ -78,12 +78,12 @@ export class ServiceUser {
     else if (action === 'remove') this.remove();
     else
       this.send(action, { idempotencyKey: `${++this.serial}` }, { state: 'active' }, [
-        'BAD_REQUEST',
+        'NO_VERSION',
       ]);
   }
 
   promote(): void {
-    this.send('promote', {}, {}, ['NO_VERSION']);
+    this.send('promote', {}, {}, ['BAD_REQUEST']);
   }
 
   /** A retry may find the service removed already. */

@@ -2,7 +2,7 @@
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { type TaskRecord, taskEnvironment } from '../../records/task-records.ts';
-import { withDuration, withSize } from '../varied-request.ts';
+import { withDuration, withSize } from './varied-request.ts';
 
 /** Outlasts every run, so a run completes only if the kill, limit or lease of such a task works. */
 export const ENDLESS_COMMAND = 'sleep 100000';

@@ -24,7 +24,6 @@ import {
   type TaskRecords,
   taskEnvironment,
 } from '../../records/task-records.ts';
-import { retryableCodes } from '../operator-client.ts';
 import { type Action, commands, type RequestMix } from './commands.ts';
 import {
   addFeatures,
@@ -61,6 +60,16 @@ interface CallHandlers {
 }
 
 const REPLY_TIMEOUT_MS = 3000;
+/** A leader reports NO_HISTORY until it has copied what it lacks from another master. */
+const transientCodes: ReadonlySet<string> = new Set([
+  'TIMEOUT',
+  'UNAVAILABLE',
+  'NOT_LEADER',
+  'TOO_MANY_REQUESTS',
+  'CONNECTION_LOST',
+  'INTERNAL',
+  'NO_HISTORY',
+]);
 const SESSION_TIMEOUT_MS = 4000;
 const BULK_ACTIONS: readonly Action[] = ['kill', 'hold', 'release', 'change'];
 
@@ -246,7 +255,7 @@ export class TaskClient implements Actor {
         call.acknowledgedMs = nowMs();
         listener?.onReply(call, outcome.value);
         handlers.onReply?.(outcome.value);
-      } else if (outcome.kind === 'error' && !isTransient(outcome.error.code)) {
+      } else if (outcome.kind === 'error' && !transientCodes.has(outcome.error.code)) {
         this.openCalls--;
         listener?.onRefusal(call, outcome.error.code);
         handlers.onRefusal?.(outcome.error.code);
@@ -255,9 +264,4 @@ export class TaskClient implements Actor {
       else this.openCalls--;
     });
   }
-}
-
-/** A leader reports NO_HISTORY until it has copied what it lacks from another master. */
-function isTransient(code: string): boolean {
-  return retryableCodes.has(code) || code === 'NO_HISTORY';
 }

@@ -4,8 +4,8 @@
  */
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
-import type { SeededRandom } from '../core/random.ts';
-import { taskEnvironment } from '../records/task-records.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import { taskEnvironment } from '../../records/task-records.ts';
 
 /** Anti-affinity constraints by task name; all tasks of one name use the same constraint. */
 const antiAffinity: Readonly<Record<string, readonly Constraint[]>> = {
