@@ -137,6 +137,7 @@ export class AttemptController implements LaunchListener {
   ): TaskStatus[] {
     const { clock, metrics, lifecycle, taskStore } = this.deps;
     const atMs = clock.wallMs();
+    taskStore.writeReleaseFirst(task);
     recordEarlierAttempt(task);
     task.attempts += 1;
     const attemptId = buildAttemptId(task, task.attempts);

@@ -63,3 +63,19 @@ test('an array does not count the elements that are created while its batch wait
   array.next = 1;
   expect([...batch].flat().at(-1)).toMatchObject({ data: Uint8Array.of(0) });
 });
+
+test('tasks that exchange their resources release them before either is launched again', () => {
+  const taskStore = new TaskStore();
+  for (const id of ['one', 'other']) {
+    const task = createTask(id, 'queued');
+    task.history.push({ state: 'TASK_RUNNING', atMs: 0, attemptId: `${id}.1` });
+    taskStore.addRecovered(task);
+    taskStore.changed(task, 'TASK_RUNNING');
+    taskStore.writeReleaseFirst(task);
+    task.chart = createTask(id, 'staging').chart;
+    taskStore.writeLast(task);
+  }
+  const writes = [...taskStore.takeChanges([], ({ chart }) => Buffer.from(chart.value))].flat();
+  const phases = ['queued', 'queued', 'staging', 'staging'];
+  expect(writes).toMatchObject(phases.map((phase) => ({ data: Buffer.from(phase) })));
+});

@@ -45,6 +45,8 @@ export class TaskStore {
   private readonly endedTasks = new Set<Task>();
   /** Unwritten changes, in the order in which the tasks first changed. */
   private dirty: Changes = new Map();
+  /** Copies of tasks as they were between two attempts, which are written before `dirty`. */
+  private readonly released: Task[] = [];
   private lastNumber = 0;
   /** Called for each task that is added or changed. */
   readonly changeListeners: ((task: Task) => void)[] = [];
@@ -172,6 +174,16 @@ export class TaskStore {
     this.dirty.set(task.id, change);
   }
 
+  /**
+   * Call before a launch. If the end of the previous attempt may be unwritten, it gets a write of its
+   * own, because `writeLast` would put it behind launches that use its resources.
+   */
+  writeReleaseFirst(task: Task): void {
+    if (this.dirty.get(task.id)?.kind !== 'updated' || !task.hasStateZnode) return;
+    if (task.history.some(({ attemptId }) => attemptId !== undefined))
+      this.released.push({ ...task, history: [...task.history] });
+  }
+
   /** Removes an ended task. The caller must delete its znodes after the pending changes. */
   remove(task: Task): void {
     assert(task.chart.isFinal, `task ${task.id} is removed before it has ended`);
@@ -199,7 +211,11 @@ export class TaskStore {
     const arrays = new Map<Task, WriteGroup>();
     for (const { task, kind } of changes.values())
       if (kind !== 'removed' && task.array !== undefined) arrays.set(task, encode(task, kind));
-    return orderChanges(changes, (task, kind) => arrays.get(task) ?? encode(task, kind));
+    return orderChanges(
+      this.released.splice(0),
+      changes,
+      (task, kind) => arrays.get(task) ?? encode(task, kind),
+    );
   }
 
   /** Counts as a search does: an array by its elements, including those not yet created. */
@@ -267,12 +283,14 @@ function* visitUpTo(
  * names other tasks goes last, because a new leader takes a missing dependency as satisfied.
  */
 function* orderChanges(
+  released: readonly Task[],
   changes: Changes,
   encode: (task: Task, kind: Change) => WriteGroup,
 ): Generator<WriteGroup> {
   // An array that is submitted again must not adopt the orphans of its first submission.
   for (const { task, kind } of changes.values())
     if (kind === 'removed') yield buildDeleteWrites(task.id, task.hasStateZnode);
+  for (const task of released) yield encode(task, 'updated');
   const arrays: WriteGroup[] = [];
   const dependents: { order: number; group: WriteGroup }[] = [];
   for (const change of changes.values()) {
