@@ -20,6 +20,7 @@ export type CheckerName =
   | 'watch-before-reply'
   | 'watch-events'
   | 'fencing-token'
+  | 'counter-and-queue'
   | 'no-overcommit'
   | 'one-final-state'
   | 'no-second-live-attempt'

@@ -29,6 +29,7 @@ const areas: readonly (readonly [directory: RegExp, name: string, ProfileFilter]
 /** Directories whose code only some workloads of their area use much. */
 const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   [/^actors\/coord\/api\/zookeeper\//, ({ zookeeperClients }) => Boolean(zookeeperClients)],
+  [/^actors\/client\/recipes\//, ({ locks }) => Boolean(locks)],
   [/^actors\/master\/submissions\//, ({ publishes }) => Boolean(publishes)],
   [/^actors\/master\/operators\//, ({ day }) => Boolean(day)],
   [/^actors\/master\/scheduling\//, hasContention],

@@ -7,6 +7,7 @@ import { CLUSTER } from '../../nodes/node.ts';
 import type { Reply, Request } from '../../records/znode-history.ts';
 import type { SessionOptions } from './api-session.ts';
 import { create, write } from './requests.ts';
+import type { SharedValues } from './shared-values.ts';
 import { ZookeeperSession } from './zookeeper-session.ts';
 
 export const LOCK_PATH = '/lock';
@@ -16,6 +17,8 @@ const SEQUENCE_DIGITS = 10;
 
 export interface LockClientOptions extends SessionOptions {
   readonly readEveryMs: number | undefined;
+  /** Other recipes that our client uses in the same session. */
+  readonly values: SharedValues | undefined;
   readonly acquired: (token: number) => void;
   readonly isIssuing: () => boolean;
   readonly shouldContend: () => boolean;
@@ -107,7 +110,9 @@ export class RecipeLockClient extends LockClient {
   }
 
   protected connect(): void {
+    const { ports, values, isIssuing } = this.options;
     this.client.open();
+    values?.use({ client: this.client, ...ports }, isIssuing);
     this.contend();
   }
 

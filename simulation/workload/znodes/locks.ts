@@ -23,6 +23,7 @@ import {
   RecipeLockClient,
   ZookeeperLockClient,
 } from './lock-clients.ts';
+import { SharedValues } from './shared-values.ts';
 import { hasGateway } from './znodes.ts';
 
 interface Recipe {
@@ -54,6 +55,7 @@ export class LocksWorkload implements Workload {
   readonly nodes: readonly ClusterNode<LockClient>[];
   private readonly context: ClientContext;
   private readonly recipe: Recipe;
+  private readonly values: SharedValues | undefined;
   private readonly readers = new Set<string>();
   /** The latest fencing token of each client. */
   private readonly tokens = new Map<string, number>();
@@ -66,6 +68,9 @@ export class LocksWorkload implements Workload {
     const random = context.world.random.fork('locks');
     this.context = context;
     this.recipe = random.pick(recipes);
+    // Minutes of writes would make the runs with long sessions slow.
+    if (profile.faultPhaseMs[1] <= 30_000 && random.chance(0.3))
+      this.values = new SharedValues(context);
     const zookeeperShare = hasGateway(profile) ? random.pick([0, 0.5, 0.8]) : 0;
     this.nodes = Array.from({ length: clients }, (_, index) =>
       this.addClient(
@@ -94,7 +99,7 @@ export class LocksWorkload implements Workload {
   }
 
   check(): void {
-    // Everything is checked at each acquisition.
+    this.values?.check();
   }
 
   private addClient(
@@ -116,6 +121,7 @@ export class LocksWorkload implements Workload {
         timeoutMs: prefersZookeeper ? Math.min(timeoutMs, 40_000) : timeoutMs,
         readEveryMs: random.chance(0.5) ? random.between(20, 1000) : undefined,
         random: random.fork(run),
+        values: this.values,
         acquired: (token: number) => this.checkAcquisition(name, token),
         isIssuing: () => this.isIssuing,
         shouldContend: () => !this.finished.has(name),
