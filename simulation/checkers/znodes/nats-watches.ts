@@ -30,6 +30,8 @@ export class NatsWatchChecker {
   private readonly reads: ReadChecker;
   /** By the kind of the read and its path. */
   private readonly watches = new Map<string, Watch>();
+  /** Watches that may get a second event: the client finds a lost deletion once for each watch. */
+  private readonly spare = new Set<Watch>();
   private hasEnded = false;
 
   constructor(session: SessionHistory, tree: TreeOracle, violations: Violations) {
@@ -53,6 +55,7 @@ export class NatsWatchChecker {
     for (const [key, watch] of this.watches) {
       if (!fires(event, watch)) continue;
       this.watches.delete(key);
+      if (hasCause && type === 'deleted') this.spare.add(watch);
       // The client does not know the zxid of a deletion whose event was lost.
       const versions = this.tree.listVersions(
         path,
@@ -63,6 +66,7 @@ export class NatsWatchChecker {
       // One multi may create and delete the znode.
       hasCause ||= watch.node === undefined && versions.length > 1;
     }
+    hasCause ||= [...this.spare].some((watch) => fires(event, watch) && this.spare.delete(watch));
     if (!hasCause)
       this.violations.report(
         'watch-events',
