@@ -4,7 +4,6 @@
  */
 import type { Identity, TreeEvent, WriteOperation } from '#protocol/znodes/operations.ts';
 import type { StatBody } from '#protocol/znodes/znode-api.ts';
-import type { LogOracle } from '../oracles/log-oracle.ts';
 
 export type Api = 'nats' | 'zookeeper';
 export type WatchKind = 'data' | 'exist' | 'child' | 'persistent' | 'recursive';
@@ -90,11 +89,11 @@ export type Observation = Required<Call> | WatchEvent | 'disconnected';
 
 export class History {
   readonly sessions: SessionHistory[] = [];
-  readonly log: Pick<LogOracle, 'lastSlot'>;
+  readonly log: { readonly lastSlot: number };
   /** The highest zxid that any client has seen. */
   zxid = 0;
 
-  constructor(log: Pick<LogOracle, 'lastSlot'>) {
+  constructor(log: { readonly lastSlot: number }) {
     this.log = log;
   }
 
