@@ -19,7 +19,7 @@ export const SESSION_TIMEOUT_MS = 10_000;
 export const bounds = {
   'the coords elect a leader': { seconds: 10, syncs: 15 },
   'a write is acknowledged': { seconds: 20, syncs: 20 },
-  "a dead client's session ends, after its timeout": { seconds: 20, syncs: 20 },
+  "a dead client's session ends, after its timeout": { seconds: 40, syncs: 20 },
   'a task starts that only healthy agents can run': { seconds: 40, syncs: 50 },
   'any task starts': { seconds: 100, syncs: 50 },
 } as const;

@@ -53,6 +53,18 @@ function world(count: number, timeoutMs: (index: number) => number = () => 2000,
 }
 
 describe('session expiry', () => {
+  it('happens under a leader that keeps pausing, but only to a silent session', () => {
+    const { run, expiry } = world(2);
+    const due = Array.from({ length: 12 }, (_, round) => round * 1500).flatMap((fromMs) => {
+      const expired = run(fromMs, fromMs + 200);
+      // A report tells of activity during the pause.
+      expiry.touch(idOf(1), fromMs - 500);
+      return expired;
+    });
+    expect(due[0]).toEqual([idOf(0), 7700]);
+    expect(due.map(([id]) => id)).not.toContain(idOf(1));
+  });
+
   it('happens soon after the timeout of a silent session, and never before', () => {
     const { run } = world(40, (index) => 2000 + index * 137);
     const due = run(0, 8000);

@@ -23,6 +23,11 @@ const BUCKET_MS = 25;
 const PROBE_LEAD_MS = 400;
 /** Most sessions examined in one call; all of them can time out together. */
 const CHECKS_MAX = 1000;
+/**
+ * This many pauses restart the timeout of a session that stays silent. Without a limit, a leader
+ * that keeps pausing would never expire one.
+ */
+const PAUSES_MAX = 3;
 
 type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
 
@@ -32,6 +37,8 @@ interface TrackedSession {
   /** The steps of extension granted since `lastSeenMs`, and the most that the client may want. */
   steps: number;
   stepsMax: number;
+  /** The pauses of this process since the session's last activity. */
+  pauses: number;
 }
 
 export class SessionExpiry {
@@ -81,10 +88,9 @@ export class SessionExpiry {
   /** Records activity of a session. */
   touch(session: SessionId, lastSeenMs: number): void {
     const tracked = this.tracked.get(session);
-    if (tracked === undefined || lastSeenMs <= tracked.lastSeenMs) return;
-    tracked.lastSeenMs = lastSeenMs;
-    tracked.steps = 0;
-    tracked.stepsMax = sessionExtension.stepsMax;
+    if (tracked === undefined) return;
+    tracked.pauses = 0;
+    if (lastSeenMs > tracked.lastSeenMs) restartTimeout(tracked, lastSeenMs);
   }
 
   onExtensionDeclined(session: SessionId, step: number): void {
@@ -109,7 +115,7 @@ export class SessionExpiry {
 
   /** Returns and forgets the timed-out sessions. If very many are due, later calls return the rest. */
   collectExpired(state: KnownSessions, nowMs: number): SessionView[] {
-    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.reset(nowMs);
+    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.resumeAfterPause(nowMs);
     this.checkedMs = nowMs;
     if (this.needsFullScan) this.trackAll(state, nowMs);
     const expired: SessionView[] = [];
@@ -145,6 +151,16 @@ export class SessionExpiry {
         if (this.computeExpiryMs(tracked, session) <= atMs) return true;
       }
     return false;
+  }
+
+  private resumeAfterPause(nowMs: number): void {
+    const sessions = [...this.tracked];
+    this.reset(nowMs);
+    for (const [id, tracked] of sessions) {
+      if (++tracked.pauses <= PAUSES_MAX) restartTimeout(tracked, nowMs);
+      this.tracked.set(id, tracked);
+      this.schedule(id, tracked, nowMs);
+    }
   }
 
   private computeExpiryMs(
@@ -186,6 +202,7 @@ export class SessionExpiry {
     const tracked: TrackedSession = {
       lastSeenMs,
       bucket: -1,
+      pauses: 0,
       steps: 0,
       stepsMax: sessionExtension.stepsMax,
     };
@@ -199,6 +216,12 @@ export class SessionExpiry {
     if (bucket === undefined) this.buckets.set(tracked.bucket, [session]);
     else bucket.push(session);
   }
+}
+
+function restartTimeout(tracked: TrackedSession, fromMs: number): void {
+  tracked.lastSeenMs = fromMs;
+  tracked.steps = 0;
+  tracked.stepsMax = sessionExtension.stepsMax;
 }
 
 function toBucket(atMs: number): number {
