@@ -52,7 +52,6 @@ const situations = {
   // Agents
   'an agent rejects a deposed master': /^log rejecting message with stale epoch/,
   'an agent finds its journal torn': /^log truncated torn tail/,
-  'an agent does not know an attempt': /^log attempt unknown to its agent/,
 } as const satisfies Record<string, RegExp | 'reported'>;
 
 export type Situation = keyof typeof situations;

@@ -54,15 +54,19 @@ const coordTiming: Choices<CoordTiming> = {
 const masterTiming: Choices<MasterTiming> = {
   sessionTimeoutMs: [2000, 4000],
   tickMs: [100],
-  // At least twice `pingIntervalMs`.
-  pingTimeoutMs: [2000, 4000],
-  agentRemoveTimeoutMs: [1000, 4000],
-  removalIntervalMs: [1000],
-  agentReregisterTimeoutMs: [3000, 6000],
   resendMs: [300, 1000],
   standbyScanMs: [700, 20_000],
   sliceWorkMax: [1, 4],
   multiOperationsMax: [2, 5],
+};
+
+/** Drawn together, because a fault must outlast two of them before a master gives up an attempt. */
+const agentLossTiming: Choices<MasterTiming> = {
+  // At least twice `pingIntervalMs`.
+  pingTimeoutMs: [2000, 2000, 3000],
+  agentRemoveTimeoutMs: [500, 1500, 4000],
+  removalIntervalMs: [1000],
+  agentReregisterTimeoutMs: [3000, 6000],
 };
 
 const agentTiming: Choices<AgentTiming> = {
@@ -94,6 +98,7 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
     coordTiming: draw(random.fork('coord'), coordTiming, timingChance),
     masterTiming: {
       ...draw(random.fork('master'), masterTiming, timingChance),
+      ...draw(random, agentLossTiming, timingChance > 0 ? 1 : 0),
       ...profile.masterTiming,
     },
     agentTiming: draw(random.fork('agent'), agentTiming, timingChance),
