@@ -9,7 +9,7 @@ export function scheduleFinalization(world: World, afterMs: number): void {
   const auth = [{ scheme: 'digest', auth: SYSTEM_DIGEST }];
   // The znode's version makes a repeated request harmless.
   const request = { path: treePaths.root, data: LATEST_CLUSTER_VERSION, version: 0, auth };
-  const queue: Command[] = [{ endpoint: 'znode.set', request, refusals: /version/ }];
+  const queue: Command[] = [{ endpoint: 'znode.set', request, refusals: ['BAD_VERSION'] }];
   const operator = makeClientNode(world, 'upgrader', (ports) => new CommandClient(ports, [queue]));
   world.scheduler.after(afterMs * 1000, () => operator.process.start());
 }
