@@ -39,7 +39,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   ],
   [
     /^actors\/(framework\/tasks|master\/(agents|launches|bundled|persistence)|agent\/(attempts|checkpoint|status-updates))\//,
-    ({ taskClients, services, day }) => taskClients > 0 && !services && !day,
+    ({ taskClients, services, lending }) => (taskClients > 0 && !services) || Boolean(lending),
   ],
   [/^actors\/agent\/(services|volumes)\//, hasServices],
 ];

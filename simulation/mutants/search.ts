@@ -1,4 +1,5 @@
 /** Searches for a seed that fails with a mutant and passes without it. */
+import { SeededRandom } from '../core/random.ts';
 import type { Mutant } from './core/mutant.ts';
 import { weighProfiles } from './profile-mix.ts';
 import { ENDLESS_LOOP, type Failure, SeedRunner, type Trial } from './seed-runner.ts';
@@ -20,6 +21,7 @@ export interface SearchResult {
   readonly unrelated: readonly FailedTrial[];
 }
 
+const TYPICAL_SEED_CPU_SECONDS = 2;
 const SEED_CPU_SECONDS_MAX = 30;
 /** An aborted seed is a find only if it took this many times as long as without the mutant. */
 const ENDLESS_FACTOR = 4;
@@ -33,16 +35,23 @@ export async function search(
   mutated: Runner = new SeedRunner(mutant),
   original: Runner = new SeedRunner(),
 ): Promise<SearchResult> {
-  // No two profiles get the same seed, from which they would draw the same timings and limits.
-  const shares = [...weighProfiles(mutant)]
-    .map(([profile, weight], index) => ({ profile, weight, seed: from + index, cpuSeconds: 0 }))
-    .sort((a, b) => b.weight - a.weight);
+  const random = new SeededRandom(from);
+  const shares = [...weighProfiles(mutant)].map(([profile, weight], index) => ({
+    profile,
+    weight,
+    // No two profiles get the same seed, from which they would draw the same timings and limits.
+    seed: from + index,
+    // The budget may not reach every profile, and a fixed order would always omit the same ones.
+    cpuSeconds: random.between(0, TYPICAL_SEED_CPU_SECONDS),
+  }));
   const unrelated: FailedTrial[] = [];
   let cpuSeconds = 0;
   let seeds = 0;
   try {
     while (cpuSeconds < budgetCpuSeconds) {
-      const share = shares.reduce((a, b) => (getFinishTime(b) < getFinishTime(a) ? b : a));
+      const share = shares.reduce((a, b) =>
+        b.cpuSeconds / b.weight < a.cpuSeconds / a.weight ? b : a,
+      );
       const trial = { profile: share.profile, seed: share.seed };
       const limitSeconds = Math.min(SEED_CPU_SECONDS_MAX, budgetCpuSeconds - cpuSeconds);
       const outcome = await mutated.run(trial, limitSeconds);
@@ -67,9 +76,4 @@ export async function search(
     mutated.stop();
     original.stop();
   }
-}
-
-/** Weighted fair queueing: the lowest value runs next. The next seed is assumed to take a second. */
-function getFinishTime({ cpuSeconds, weight }: { cpuSeconds: number; weight: number }): number {
-  return (cpuSeconds + 1) / weight;
 }

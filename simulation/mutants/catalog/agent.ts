@@ -16,6 +16,7 @@ export const agentMutants: readonly Mutant[] = [
   {
     name: 'agent-stays-without-route',
     description: 'The agent stays on a NATS server that has no route to the leading master.',
+    fix: '74994830',
     edits: [
       {
         file: 'actors/agent/master/presence.ts',

@@ -140,6 +140,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: 'opening-not-numbered',
     description: 'A late copy of an opening creates an ended session again.',
+    fix: 'b98cb8ca',
     edits: [
       {
         file: 'actors/coord/sessions/member-session.ts',
@@ -151,6 +152,7 @@ export const leaseMutants: readonly Mutant[] = [
   {
     name: 'election-ignores-slow-disks',
     description: 'A candidate abandons its ballot after one election timeout.',
+    fix: 'db3cd68b',
     edits: [
       {
         file: 'actors/coord/paxos/roles/role.ts',

@@ -218,6 +218,7 @@ export const masterMutants: readonly Mutant[] = [
   {
     name: 'orphan-takes-allocated-ports',
     description: 'A late registration allocates the ports of an ended attempt a second time.',
+    fix: 'e3e44778',
     edits: [
       {
         file: 'actors/master/agents/registration.ts',
@@ -229,6 +230,7 @@ export const masterMutants: readonly Mutant[] = [
   {
     name: 'array-stored-ahead-of-elements',
     description: 'A stored array can count elements that only the next commit creates.',
+    fix: '664a549c',
     edits: [
       {
         file: 'actors/framework/tasks/store/task-store.ts',
