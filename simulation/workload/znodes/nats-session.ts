@@ -5,6 +5,7 @@ import { toError } from '#actors/client/session/decode.ts';
 import { SessionClient } from '#actors/client/session/session-client.ts';
 import { toModelData } from '#actors/coord/znodes/testing/naive-tree.ts';
 import { decode, pack } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import type { WriteOperation } from '#protocol/znodes/operations.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
@@ -99,6 +100,17 @@ export class NatsSession implements ApiSession {
             ? { ok: true, value: outcome.value }
             : { ok: false, error: toError(outcome) },
         ),
+    );
+  }
+
+  /** Opens another session and never uses it, like a program that crashes at its start. */
+  openAbandoned(): void {
+    const request = pack({ timeoutMs: limits.sessionTimeoutMinMs });
+    this.sessionless.request(
+      subjects.session('open'),
+      request,
+      SESSIONLESS_DEADLINE_MS,
+      () => undefined,
     );
   }
 

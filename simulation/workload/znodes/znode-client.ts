@@ -25,6 +25,8 @@ export interface Load {
   /** The longest pause between two bursts of pipelined requests, and the longest burst. */
   readonly thinkMsMax: number;
   readonly burstMax: number;
+  /** Whether NATS clients also open a stream of sessions that soon expire. */
+  readonly abandonsSessions: boolean;
 }
 
 export interface ZnodeClientOptions extends SessionOptions, Load {
@@ -65,6 +67,7 @@ export class ZnodeClient implements Actor {
     };
     this.session.start();
     this.issueLater();
+    if (this.options.abandonsSessions) this.abandonSessions();
   }
 
   endTurn(): void {
@@ -98,6 +101,13 @@ export class ZnodeClient implements Actor {
       .listSubtree(SUBTREE, Infinity)
       .map(({ path, node }) => `${path} ${node.mzxid}`);
     return String(cached.sort()) !== String(actual.sort());
+  }
+
+  private abandonSessions(): void {
+    const { ports, random, isIssuing } = this.options;
+    if (!(this.session instanceof NatsSession) || !isIssuing()) return;
+    this.session.openAbandoned();
+    ports.clock.after(random.between(0, 200), () => this.abandonSessions());
   }
 
   private startCache(): void {

@@ -172,5 +172,6 @@ function drawLoad(random: SeededRandom): Load {
     paths: PATHS.slice(0, random.integer(1, PATHS.length)),
     thinkMsMax: random.pick([30, 60, 100, 200, 600, 3000]) * Math.sqrt(burstMax),
     burstMax,
+    abandonsSessions: random.chance(0.25),
   };
 }
