@@ -10,6 +10,7 @@ import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import { toMesos } from '#protocol/resources/mesos-resources.ts';
 import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { allocatedStates } from './task-oracle.ts';
 
 /** Id of the bundled framework that runs submitted tasks. */
 export const TASKS = 'tasks';
@@ -28,6 +29,13 @@ export class LaunchChanges {
   private readonly owners = new Map<string, string>();
   /** The attempts that each task's state znode has launch records for. */
   private readonly inTasks = new Map<string, readonly string[]>();
+  /** The ids of each task's active attempt, or of its active ranks. */
+  private readonly activeIds = new Map<string, readonly string[]>();
+
+  /** A leader ignores a launch znode of release 1.0 unless its task still has that attempt. */
+  isOutdated(attemptId: string): boolean {
+    return this.activeIds.get(attemptId.split('.', 1)[0]!)?.includes(attemptId) === false;
+  }
 
   *find(operation: ZnodeOperation): Generator<LaunchChange> {
     if (operation.kind !== 'create' && operation.kind !== 'set' && operation.kind !== 'delete')
@@ -53,8 +61,13 @@ export class LaunchChanges {
   private *findInState(
     taskId: string,
     path: string,
-    { attempt, launches = [] }: TaskStateNode,
+    { state, attempt, launches = [] }: TaskStateNode,
   ): Generator<LaunchChange> {
+    const ranks = attempt?.ranks ?? (attempt ? [{ ...attempt, state }] : []);
+    this.activeIds.set(
+      taskId,
+      ranks.filter((rank) => allocatedStates.has(rank.state)).map(({ attemptId }) => attemptId),
+    );
     const changes = launches.flatMap((record, rank) => {
       if (record === null) return [];
       const { attemptId, agentId, resources } = attempt!.ranks?.[rank] ?? attempt!;
