@@ -53,7 +53,9 @@ export class LaunchDispatcher {
 
   /** Sends a kill once the kill request is committed. */
   kill(launch: Launch): void {
+    launch.isKillUncommitted = true;
     this.deps.writes.afterCommit(() => {
+      launch.isKillUncommitted = undefined;
       if (launch.chart.value === 'killing') this.sendKill(launch);
     });
   }
@@ -143,7 +145,7 @@ export class LaunchDispatcher {
     // A launch could otherwise evict an attempt whose promotion the agent has missed.
     if (atOnce) for (const launch of agent.attempts.values()) this.sendPromotion(launch);
     for (const launch of agent.attempts.values()) {
-      if (!launch.isCommitted) continue;
+      if (!launch.isCommitted || launch.isKillUncommitted) continue;
       if (!atOnce && (launch.dispatchedAtMs ?? before) > before) continue;
       if (launch.chart.value === 'killing') this.sendKill(launch);
       else if (launch.updateNumber === 0) this.sendLaunch(launch);

@@ -129,6 +129,8 @@ export interface Launch {
   confirmedRevision?: number;
   /** The framework will run the task again after the kill. */
   isRequeued?: boolean | undefined;
+  /** A successor would not know of the kill yet, and would take the attempt's end for a failure. */
+  isKillUncommitted?: true | undefined;
   /** Monotonic time of the last launch, kill or amend message. */
   dispatchedAtMs?: number;
   /** Monotonic time at which the oldest pending status was last sent. */
