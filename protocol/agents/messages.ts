@@ -158,6 +158,8 @@ const masterMessages = {
    * up.
    */
   registered: {
+    /** Counts the registrations with this leader, from 1. Absent up to release 1.1. */
+    serial: optional(numberIn(1, Number.MAX_SAFE_INTEGER)),
     pingIntervalMs: milliseconds,
     pingTimeoutMs: numberIn(1, 86_400_000),
     abandon: list(attemptId),
@@ -398,7 +400,13 @@ const agentMessages = {
    * `epoch` is that of the leader that the agent detected. A master with another epoch ignores the
    * message.
    */
-  register: { epoch, info: agentInfo, attempts: list(attemptReport) },
+  register: {
+    epoch,
+    info: agentInfo,
+    attempts: list(attemptReport),
+    /** The `serial` of this leader's last `registered`, or 0. Absent up to release 1.1. */
+    afterSerial: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
+  },
   /**
    * The agent has checkpointed the epoch and rejects older ones, so the master may launch tasks on
    * it.

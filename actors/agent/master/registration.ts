@@ -107,6 +107,7 @@ export class Registration {
   private silentSinceMs = 0;
   private pingTimeoutMs = 10_000;
   private pingTimer: Timer | undefined;
+  private lastReply: { readonly epoch: Epoch; readonly serial: number } | undefined;
 
   constructor(deps: RegistrationDeps) {
     this.deps = deps;
@@ -240,6 +241,7 @@ export class Registration {
   registered(message: MasterMessages['registered']): void {
     const { epoch, pingTimeoutMs, abandon } = message;
     this.pingTimeoutMs = pingTimeoutMs;
+    this.lastReply = { epoch, serial: message.serial ?? 0 };
     if (message.isRejected && !this.isRejected) this.deps.log.warn(REJECTED_MESSAGE);
     this.isRejected = message.isRejected === true;
     this.hasUsers = message.hasUsers === true;
@@ -328,14 +330,15 @@ export class Registration {
     const info = { ...this.deps.info, protocolVersion: versions.agentProtocol };
     const attempts = this.deps.reports();
     const { epoch } = leader;
+    const afterSerial = this.lastReply?.epoch === epoch ? this.lastReply.serial : 0;
     try {
-      this.send(leader.masterId, { type: 'register', info, epoch, attempts });
+      this.send(leader.masterId, { type: 'register', info, epoch, afterSerial, attempts });
       this.sentAllUpdates = true;
     } catch (error) {
       if (!(error instanceof MesozooError) || error.code !== 'PAYLOAD_TOO_LARGE') throw error;
       // The master needs the states now. The updates are sent separately after the registration.
       const brief = attempts.map((attempt) => ({ ...attempt, unacknowledged: [] }));
-      this.send(leader.masterId, { type: 'register', info, epoch, attempts: brief });
+      this.send(leader.masterId, { type: 'register', info, epoch, afterSerial, attempts: brief });
       this.sentAllUpdates = false;
     }
   }

@@ -107,12 +107,19 @@ export class AgentInbox {
     else this.handleFromKnown(message);
   }
 
-  private register({ agentId, epoch, info, attempts }: AgentMessages['register']): void {
+  private register({
+    agentId,
+    epoch,
+    info,
+    attempts,
+    afterSerial,
+  }: AgentMessages['register']): void {
     // A leader without a quorum sends no pings, so its agents register again. A reply would make
     // them report that they are ready.
     if (!this.deps.leader.isReachable() && this.deps.agents.isActive(agentId)) return;
     // A registration for another epoch is ignored; the agent retries.
-    if (epoch === this.deps.epoch) this.deps.registration.register(agentId, info, attempts);
+    if (epoch === this.deps.epoch)
+      this.deps.registration.register(agentId, info, attempts, afterSerial);
   }
 
   /**

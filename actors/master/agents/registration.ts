@@ -9,7 +9,8 @@
  *   before starting it, and remembers a finished one until its last update is acknowledged, after
  *   which the launch is no longer active.
  * - Active and started, but not reported: the agent has lost its checkpoint, or the report is
- *   stale. The agent is asked to register again, and an attempt that is missing twice is lost.
+ *   stale. The agent is asked to register again, and the attempt is lost if it is also missing
+ *   from a report that the agent has made after the reply to the first.
  *
  * An agent that is marked as gone gets a normal reply, so that it abandons all its attempts and
  * retries rarely, but it is not added to the registry.
@@ -68,12 +69,20 @@ const AGENTS_LOGGED_MAX = 1000;
 
 export class RegistrationHandler {
   private readonly deps: RegistrationHandlerDeps;
+  /** The number of the latest registration of any agent. */
+  private serial = 0;
 
   constructor(deps: RegistrationHandlerDeps) {
     this.deps = deps;
   }
 
-  register(agentId: AgentId, info: AgentInfo, attempts: readonly AttemptReport[]): void {
+  /** Every report of an agent that sends no `afterSerial` counts as current. */
+  register(
+    agentId: AgentId,
+    info: AgentInfo,
+    attempts: readonly AttemptReport[],
+    afterSerial = this.serial,
+  ): void {
     const { agents, ledger, offers, clock, log } = this.deps;
     const agent = agents.getOrCreate(agentId);
     const { hostname, version } = info;
@@ -93,6 +102,7 @@ export class RegistrationHandler {
     agents.recordLendable(agent);
     agent.registeredAtMs = clock.wallMs();
     agent.registrationCount += 1;
+    this.serial += 1;
     agent.lastSeenAtMs = clock.monotonicMs();
     agent.reportRequestedAtMs = agent.lastSeenAtMs;
     // Delays the first ping, which saves a new leader from pinging thousands of agents at once.
@@ -102,7 +112,7 @@ export class RegistrationHandler {
     agents.releaseOrphans(agent);
     this.deps.eventBus.onAgentRegistered(agent);
     const abandon = this.reconcileReported(agent, attempts);
-    this.reconcileMissing(agent, attempts);
+    this.reconcileMissing(agent, attempts, afterSerial);
     this.scheduleReportRequest(agent);
     this.confirm(agentId, abandon);
   }
@@ -193,20 +203,25 @@ export class RegistrationHandler {
     });
   }
 
-  private reconcileMissing(agent: Agent, attempts: readonly AttemptReport[]): void {
+  private reconcileMissing(
+    agent: Agent,
+    attempts: readonly AttemptReport[],
+    afterSerial: number,
+  ): void {
     const reported = new Set(attempts.map((report) => report.attemptId));
-    const missing = new Set<AttemptId>();
+    const missing = new Map<AttemptId, number>();
     const atMs = this.deps.clock.wallMs();
     for (const [attemptId, launch] of [...agent.attempts]) {
       if (reported.has(attemptId)) continue;
+      const sinceSerial = agent.missing.get(attemptId) ?? this.serial;
       if (launch.updateNumber === 0) {
         if (launch.chart.value === 'unreachable')
           this.deps.launchLifecycle.send(launch, 'ATTEMPT_STAGING', {
             atMs,
             reason: 'REASON_AGENT_REREGISTERED',
           });
-      } else if (agent.missing.has(attemptId)) this.markLost(agent, launch, atMs);
-      else missing.add(attemptId);
+      } else if (afterSerial >= sinceSerial) this.markLost(agent, launch, atMs);
+      else missing.set(attemptId, sinceSerial);
     }
     agent.missing = missing;
   }
@@ -246,6 +261,7 @@ export class RegistrationHandler {
 
   private confirm(agentId: AgentId, abandon: readonly AttemptId[], isRejected = false): void {
     const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
+    const { serial } = this;
     // The state that makes these attempts orphans must be committed before the agent kills them.
     this.deps.writes.afterCommit(() =>
       this.deps.messenger.send(agentId, {
@@ -253,7 +269,7 @@ export class RegistrationHandler {
         pingIntervalMs,
         pingTimeoutMs,
         abandon,
-        ...(isRejected && { isRejected }),
+        ...(isRejected ? { isRejected } : { serial }),
         hasUsers: !this.deps.users.isEmpty,
         clusterVersion: this.deps.clusterVersion.current,
       }),

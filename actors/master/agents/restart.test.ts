@@ -75,3 +75,14 @@ test('a late report of an ended attempt does not free the port that its successo
   cluster.run(3_000);
   expect(launch('third').resources.ports).not.toEqual(ports);
 });
+
+test('late reports from before a launch do not lose its attempt, but a current one does', () => {
+  const { agent, stateAfter } = started();
+  expect(stateAfter(50)).toBe('TASK_RUNNING');
+  agent.attempts.clear();
+  agent.register(0);
+  agent.register(0);
+  expect(stateAfter(50)).toBe('TASK_RUNNING');
+  agent.register(3);
+  expect(stateAfter(50)).not.toBe('TASK_RUNNING');
+});

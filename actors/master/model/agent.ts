@@ -70,8 +70,8 @@ export interface Agent {
   readonly orphans: Map<AttemptId, Allocation>;
   /** Consecutive requests for a new report, for exponential backoff. */
   reportRequests: number;
-  /** Started attempts that were missing from its last report. */
-  missing: ReadonlySet<AttemptId>;
+  /** Started attempts that were missing from its last report, with the serial of the first such. */
+  missing: ReadonlyMap<AttemptId, number>;
 }
 
 /** Whether the agent is registered, or completing its registration, and answers pings. */

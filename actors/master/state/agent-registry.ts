@@ -90,7 +90,7 @@ export class AgentRegistry {
         orphans: new Map(),
         reportRequests: 0,
 
-        missing: new Set(),
+        missing: new Map(),
       };
       this.agents.set(id, agent);
       this.inspected?.added(agent);

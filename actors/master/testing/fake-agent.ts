@@ -134,9 +134,10 @@ export class FakeAgent {
     );
   }
 
-  register(): void {
+  register(afterSerial?: number): void {
     this.send({
       type: 'register',
+      afterSerial,
       epoch: this.leaderEpoch,
       info: {
         hostname: `${this.agentId}.host`,
