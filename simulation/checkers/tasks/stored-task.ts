@@ -83,13 +83,22 @@ export class StoredTask {
     const previous = this.isActive ? this.attempts.at(-1) : undefined;
     this.versions.push({ atMs: nowMs, node });
     const attempt = this.isActive ? node.attempt : undefined;
-    if (attempt?.attemptId === previous?.attemptId) return {};
-    if (previous !== undefined) {
-      const last = node.history.findLastIndex(
-        ({ attemptId, state }) => attemptId === previous.attemptId && allocatedStates.has(state),
-      );
-      previous.outcome = node.history[last + 1];
+    // An attempt can be lost with its agent while its first write still waits to be sent.
+    for (const { attemptId, state } of node.history) {
+      if (attemptId === undefined || attemptId === attempt?.attemptId) continue;
+      if (state !== 'TASK_STAGING' || this.attempts.some((known) => known.attemptId === attemptId))
+        continue;
+      const outcome = findOutcome(node, attemptId);
+      this.attempts.push({
+        attemptId,
+        rankIds: [],
+        isRevocable: false,
+        isPrefetched: false,
+        outcome,
+      });
     }
+    if (attempt?.attemptId === previous?.attemptId) return {};
+    if (previous !== undefined) previous.outcome = findOutcome(node, previous.attemptId);
     const started = attempt && {
       attemptId: attempt.attemptId,
       rankIds: (attempt.ranks ?? [attempt]).map(({ attemptId }) => attemptId),
@@ -99,4 +108,11 @@ export class StoredTask {
     if (started !== undefined) this.attempts.push(started);
     return { ended: previous, started };
   }
+}
+
+function findOutcome({ history }: TaskStateNode, attemptId: string): HistoryEntry | undefined {
+  const last = history.findLastIndex(
+    (entry) => entry.attemptId === attemptId && allocatedStates.has(entry.state),
+  );
+  return history[last + 1];
 }
