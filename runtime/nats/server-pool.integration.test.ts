@@ -25,9 +25,13 @@ test('a client follows the leader to a server that was down at first, and back',
         callback: (_, message) => message.respond(JSON.stringify({ url })),
       }),
     );
+    await leader.flush();
     const options = { retryTimeoutMs: 50_000, deadlineMs: 20_000 };
     expect(await client.request('mz.task.kill', {}, options)).toEqual({ url });
     expect(kills!.getReceived()).toBe(1);
+    // A request is not lost in the midst of a switch either.
+    client.ports.transport.servers!.switchTo(new URL(url).host);
+    expect(await client.request('mz.task.kill', {}, options)).toEqual({ url });
     await leader.drain();
   }
 });

@@ -33,6 +33,8 @@ export async function ignoreNatsErrors(operation: () => Promise<void>): Promise<
     if (!(error instanceof NatsError)) throw error;
   }
 }
+/** The longest time that a message waits for a switch of servers. */
+const HOLD_MS_MAX = 2000;
 
 export class NatsTransport implements Transport {
   readonly inbox: string;
@@ -47,6 +49,8 @@ export class NatsTransport implements Transport {
   private readonly violations: PermissionViolations | undefined;
   /** The package forgets these, but the next login may be allowed to have them. */
   private readonly rejectedSubscriptions = new Set<() => void>();
+  /** What was published during a switch of servers. */
+  private held: { readonly sends: (() => void)[]; readonly timer: NodeJS.Timeout } | undefined;
   private authRejectionCount = 0;
   private connected = true;
   private isCloseExpected = false;
@@ -63,7 +67,9 @@ export class NatsTransport implements Transport {
     this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
     // Coords and masters stay: their elections find a leader that has the routes it needs.
     const mayMove = options.role === 'client' || options.role === 'agent';
-    this.servers = mayMove ? createServerPool(connection, options.log) : undefined;
+    this.servers = mayMove
+      ? createServerPool(connection, options.log, () => this.holdMessages())
+      : undefined;
     this.services = new ServiceRegistry({
       subscribe: (subject, handler) => this.subscribe(subject, handler),
       publish: (subject, payload) => this.publish(subject, payload),
@@ -82,6 +88,11 @@ export class NatsTransport implements Transport {
         'PAYLOAD_TOO_LARGE',
         `the message for ${subject} has ${payload.length} bytes; the server's limit is ${this.maxPayloadBytes}`,
       );
+    if (this.held !== undefined) {
+      const copy = Uint8Array.from(payload);
+      this.held.sends.push(() => this.publish(subject, copy, options));
+      return;
+    }
     this.services.onPublish(subject, options?.error?.code);
     // Drop messages while disconnected, as the network could. The package would buffer them without
     // limit.
@@ -168,6 +179,18 @@ export class NatsTransport implements Transport {
     this.connectionHandlers.push(handler);
   }
 
+  /** A request that our own switch dropped would time out, and could not safely be repeated. */
+  private holdMessages(): void {
+    this.held ??= { sends: [], timer: setTimeout(() => this.releaseMessages(), HOLD_MS_MAX) };
+  }
+
+  private releaseMessages(): void {
+    const { held } = this;
+    this.held = undefined;
+    clearTimeout(held?.timer);
+    for (const send of held?.sends ?? []) send();
+  }
+
   private publishWith(subject: string, payload: Uint8Array, options: PublishOptions): void {
     const { reply, error } = options;
     if (error === undefined) {
@@ -201,6 +224,7 @@ export class NatsTransport implements Transport {
 
   expectClose(): void {
     this.isCloseExpected = true;
+    this.releaseMessages();
   }
 
   private async watchClose(): Promise<void> {
@@ -224,6 +248,7 @@ export class NatsTransport implements Transport {
       this.authRejectionCount = 0;
       for (const reopen of this.rejectedSubscriptions) reopen();
       this.rejectedSubscriptions.clear();
+      this.releaseMessages();
     }
     this.log.info(connected ? 'NATS connected' : 'NATS disconnected');
     for (const handler of this.connectionHandlers) handler(connected);
