@@ -2,8 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import type { SessionState } from '#machines/quorum/session.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { GOOD_DISK } from '#simulation/world/disk.ts';
 import { SimulatedProcess } from '#simulation/world/process.ts';
-import { CLUSTER, Cluster } from '../coord/testing/cluster.ts';
+import { CLUSTER, Cluster, SYSTEM_DIGEST } from '../coord/testing/cluster.ts';
 import type { HostedPorts } from '../core/host.ts';
 import type { Actor } from '../ports/actor.ts';
 import type { CoordClientOptions, Leader, Result } from './contract.ts';
@@ -95,6 +96,18 @@ describe('a session against three real coords', () => {
     other.client.request('get', { path: '/a/e' }, note('get'));
     cluster.until('it is answered', () => answers.length === 7);
     expect(answers.slice(5)).toEqual(['sync ok', 'get NO_NODE']);
+  });
+
+  test('does not report the refusal of its own copy of a slow reconfig', () => {
+    const { cluster, open } = setUp();
+    const { client } = open('operator', { digest: SYSTEM_DIGEST });
+    const { answers, note } = notes();
+    cluster.run(1000);
+    for (const { disk } of cluster.members)
+      disk.settings = { ...GOOD_DISK, syncUs: [1.2e6, 1.3e6] };
+    client.request('reconfig', { leaving: String(cluster.follower().id) }, note('reconfig'));
+    cluster.until('it is answered', () => answers.length === 1);
+    expect(answers).toEqual(['reconfig ok']);
   });
 
   test('continues after the tree rejects a write that the client cannot validate', () => {

@@ -1,7 +1,7 @@
 /**
  * The read queue of a session. A read is sent once all earlier writes are answered, which gives
  * read-your-writes consistency. Unanswered reads are resent, also to a new owner, until their
- * deadline.
+ * deadline. `reconfig` has no write number and so waits here too, but it is sent only once.
  */
 
 import Denque from 'denque';
@@ -55,8 +55,8 @@ export class ReadQueue {
   }
 
   get oldestSentAtMs(): number | undefined {
-    const [oldest] = this.inFlight;
-    return oldest?.sentAtMs;
+    for (const read of this.inFlight) if (!mayTakeEffect(read)) return read.sentAtMs;
+    return undefined;
   }
 
   /**
@@ -155,13 +155,14 @@ export class ReadQueue {
     this.inFlight.clear();
     for (const read of all) {
       read.call?.end();
-      read.settle({ ok: false, error: error() }, []);
+      const failure = mayTakeEffect(read) ? new MesozooError('CONNECTION_LOST') : error();
+      read.settle({ ok: false, error: failure }, []);
     }
   }
 
   private send(read: Read): void {
     const subject = this.session.subject(read.name);
-    if (subject === undefined) return;
+    if (subject === undefined || mayTakeEffect(read)) return;
     const nowMs = this.session.nowMs();
     read.payload ??= this.session.encode(read.name, read.request);
     if (read.call === undefined) {
@@ -192,7 +193,7 @@ export class ReadQueue {
       return;
     }
     this.session.onReply(outcome.value);
-    if (isTransient(error)) {
+    if (isTransient(error) && !mayTakeEffect(read)) {
       read.lastError = error;
       read.retryAtMs = this.session.nowMs() + backoffMs(RETRY_MIN_MS, read.attempts);
       return;
@@ -206,4 +207,9 @@ export class ReadQueue {
     read.settle(result, read.overtakenBy);
     this.pump();
   }
+}
+
+/** A copy of a sent `reconfig` could be refused because of the original, or undo a later change. */
+function mayTakeEffect({ name, payload }: Read): boolean {
+  return name === 'reconfig' && payload !== undefined;
 }
