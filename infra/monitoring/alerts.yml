@@ -73,7 +73,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A master cannot write the task history, or the leader lacks a part.
+          summary: The leading master warns of an incomplete task history, a skipped record or a missing route.
           runbook: docs/guides/monitoring.md#mesozoohistoryincomplete
       - alert: MesozooAgentUnreachable
         # The master removes an unreachable agent within a minute, so "for" would hide it.
