@@ -2,9 +2,10 @@
 
 import { FIRST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { checkAgentRoutes } from './checkers/agent-routes.ts';
+import { checkAgentProtocol } from './checkers/agents/protocol.ts';
 import type { FaultTargets } from './faults/kinds/context.ts';
 import { LoadCycle } from './faults/load-cycle.ts';
-import type { Profile } from './faults/profile.ts';
+import { type Profile, toleratesDelays } from './faults/profile.ts';
 import { LivenessPhase } from './liveness/phase.ts';
 import { type CoordNode, makeCoordNode } from './nodes/coord.ts';
 import { placeOnHosts } from './nodes/hosts.ts';
@@ -78,6 +79,7 @@ export class Cluster {
     this.addWorkloadsWithOwnMasters();
     for (const node of this.nodes) this.znodes.context.leases.observe(node);
     checkAgentRoutes(world, this.nodes);
+    checkAgentProtocol(world, this.nodes);
   }
 
   private makeCoords(members: number): CoordNode[] {
@@ -123,6 +125,7 @@ export class Cluster {
           processes,
           agents: agents.map(({ name }) => name),
           agentTotal: AGENT,
+          hasFaultyCalls: toleratesDelays(profile) && profile.day === undefined,
           borrows: profile.frameworkBorrows === true,
         }),
       );

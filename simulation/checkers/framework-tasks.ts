@@ -47,17 +47,17 @@ export function checkFrameworkTasks(
   }
 }
 
-/** A framework with a single instance must never be told that another instance has taken over. */
+/** Only another instance ends a subscription, and the SDK must report that as a takeover. */
 export function checkDismissals(
   { id, dismissals }: FrameworkRecords,
-  instances: number,
   violations: Violations,
 ): void {
-  if (instances === 1 && dismissals.length > 0)
-    violations.report(
-      'no-spurious-failover',
-      `the only instance of ${id} was dismissed: ${dismissals.join(', ')}`,
-    );
+  for (const { state, message, hasSuccessor } of dismissals)
+    if (state !== 'dismissed' || !hasSuccessor)
+      violations.report(
+        'no-spurious-failover',
+        `an instance of ${id} is ${state} ${hasSuccessor ? 'by' : 'without'} a successor: ${message}`,
+      );
 }
 
 /**

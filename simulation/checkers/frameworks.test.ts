@@ -276,12 +276,15 @@ describe('the statuses that a framework received', () => {
 });
 
 test.each([
-  ['nobody', 1, [], []],
-  ['another instance', 2, ['Framework failed over'], []],
-  ['an instance that does not exist', 1, ['Framework failed over'], ['no-spurious-failover']],
-] as const)('a subscription ended by %s', (_, instances, dismissals, expected) => {
+  ['a later instance', ['own', 'other'], 'dismissed', []],
+  ['an earlier instance', ['other', 'own'], 'dismissed', ['no-spurious-failover']],
+  ['its own instance', ['own', 'own'], 'dismissed', ['no-spurious-failover']],
+  ['a rejection', ['own', 'other'], 'rejected', ['no-spurious-failover']],
+] as const)('a subscription ended by %s', (_, subscribes, state, expected) => {
   const history = new History();
-  history.records.dismissals.push(...dismissals);
-  checkDismissals(history.records, instances, history.violations);
+  history.records.instances.set('framework1a', 'own');
+  history.records.subscribes.push(...subscribes);
+  history.records.recordDismissal('framework1a', state, 'Framework failed over');
+  checkDismissals(history.records, history.violations);
   expect(history.found()).toEqual(expected);
 });

@@ -33,6 +33,10 @@ export type CheckerName =
   | 'task-retries'
   | 'task-result-true'
   | 'epoch-fencing'
+  /** An agent starts, stops and reports only what is durable on its disk. */
+  | 'agent-checkpoints'
+  /** A registered agent answers kills, and keeps its presence current. */
+  | 'agent-reports'
   /** An agent leaves a NATS server without a route to the leader before its tasks are unreachable. */
   | 'agent-finds-leader'
   /** A task request that a master retains, or that is repeated with a key, gets its outcome. */
@@ -45,7 +49,7 @@ export type CheckerName =
    */
   | 'launch-retained'
   | 'statuses-in-order'
-  /** A framework receives "failed over" only if another instance exists. */
+  /** A subscription ends only because another instance has subscribed, and is never rejected. */
   | 'no-spurious-failover'
   | 'mutual-exclusion'
   /** The tasks and the allocation of a role stay within its quota and those of its ancestors. */

@@ -143,8 +143,10 @@ export class FaultInjector {
   }
 }
 
-/** A profile whose checkers allow partitions or restarts of NATS also allows these partial forms. */
-function deriveEveryMs({ everyMs }: Profile, kind: FaultKind): number | undefined {
+/** A profile whose checkers allow a fault also allows these other forms of it. */
+function deriveEveryMs({ everyMs, agents }: Profile, kind: FaultKind): number | undefined {
+  if (kind === 'pauseInSync') return agents > 0 ? everyMs.pause : undefined;
+  if (kind === 'failDisk') return agents > 0 ? everyMs.crashInTurn : undefined;
   if (kind === 'stopNatsServer') return everyMs.restartNats;
   if (kind !== 'cutRoute' || everyMs.partition === undefined) return undefined;
   return Math.max(everyMs.partition, ROUTE_CUT_EVERY_MS);

@@ -35,6 +35,7 @@ export const faultKinds = [
   'stopAgent',
   'busyHost',
   'pauseServer',
+  'pauseInSync',
   'pauseAllCoords',
   'isolateNode',
   'cutOneWay',

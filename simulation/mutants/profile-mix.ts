@@ -1,5 +1,5 @@
 /**
- * Chooses the profiles that search for a mutant. The choice depends only on the directories that it
+ * Chooses the profiles that search for a mutant. The choice depends only on the paths that it
  * edits and on what each profile runs, so a mutant cannot point the search at its bug.
  */
 import type { Profile, ProfileName } from '../faults/profile.ts';
@@ -26,7 +26,7 @@ const areas: readonly (readonly [directory: RegExp, name: string, ProfileFilter]
   [/^/, 'shared', () => true],
 ];
 
-/** Directories whose code only some workloads of their area use much. */
+/** Paths whose code only some workloads of their area use much. */
 const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   [/^actors\/coord\/api\/zookeeper\//, ({ zookeeperClients }) => Boolean(zookeeperClients)],
   [/^actors\/client\/recipes\//, ({ locks }) => Boolean(locks)],
@@ -42,10 +42,23 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
     ({ taskClients, services, lending }) => (taskClients > 0 && !services) || Boolean(lending),
   ],
   [/^actors\/agent\/(services|volumes)\//, hasServices],
+  // These features are spread over several directories, in files that are named after them.
+  [/^actors\/master\/.*framework/, ({ framework }) => Boolean(framework)],
+  [/backfill/, ({ backfill }) => Boolean(backfill)],
+  [/preempt/, ({ preemption }) => Boolean(preemption)],
+  [/revoc|lend/, ({ lending }) => Boolean(lending)],
+  [/instance/, hasServices],
+  [/volume|singleton/, ({ services }) => services === 'stateful'],
+  [/shutdown/, ({ services }) => services === 'shutdown'],
 ];
 
 /** A specialty's profiles together get this multiple of the cpu time that its whole area gets. */
 const SPECIALTY_WEIGHT = 3;
+
+/** A budget allows about 25 seeds with masters, and a replicated quorum doubles their cost. */
+function weighByCost({ masters, coords }: Profile): number {
+  return masters > 0 && !coords.includes(1) ? 0.3 : 1;
+}
 
 const findArea = (file: string) => areas.find(([directory]) => directory.test(file))!;
 
@@ -58,8 +71,12 @@ export function getArea({ edits }: Mutant): string {
 export function weighProfiles({ edits }: Mutant): Map<ProfileName, number> {
   const weights = new Map<ProfileName, number>();
   const share = (weight: number, chosen: readonly Profile[]) => {
-    for (const { name } of chosen)
-      weights.set(name, (weights.get(name) ?? 0) + weight / chosen.length);
+    const total = chosen.reduce((sum, profile) => sum + weighByCost(profile), 0);
+    for (const profile of chosen)
+      weights.set(
+        profile.name,
+        (weights.get(profile.name) ?? 0) + (weight * weighByCost(profile)) / total,
+      );
   };
   for (const { file } of edits) {
     const [, , isInArea] = findArea(file);

@@ -74,6 +74,10 @@ export class HostProcesses {
   onSignal: ((process: VirtualProcess) => void) | undefined;
   /** Called for each SIGKILL from the agent. */
   onKill: ((process: VirtualProcess) => void) | undefined;
+  /** Sees each request of the agent before it takes effect. */
+  observer:
+    | { onLaunch(sandbox: string): void; onSignal(sandbox: string, signal: string): void }
+    | undefined;
   private readonly options: HostProcessesOptions;
   private readonly sandboxes = new Map<string, Sandbox>();
   private readonly live = new Map<number, Running>();
@@ -131,6 +135,7 @@ export class HostProcesses {
       ...(this.options.cpus !== undefined && { lending }),
       launch: (spec, started) => {
         if (!lifetime.mayCall()) return;
+        this.observer?.onLaunch(spec.sandbox);
         // The fork may happen even if the agent dies before it gets the result.
         scheduler.after(random.between(100, 5000), () => {
           if (!lifetime.isAlive && random.chance(0.5)) return;
@@ -153,6 +158,7 @@ export class HostProcesses {
         if (!lifetime.mayCall()) return;
         const process = this.live.get(identity.pid);
         if (process === undefined || !isSame(process.identity, identity)) return;
+        this.observer?.onSignal(process.sandbox, signal);
         if (signal === 'SIGSTOP' || signal === 'SIGCONT') {
           this.setStopped(process, signal === 'SIGSTOP');
           return;

@@ -26,6 +26,15 @@ export interface FrameworkTask {
   isSettled: boolean;
 }
 
+/** The end of an instance's subscription, other than by a teardown. */
+export interface Dismissal {
+  /** The final state of the subscription statechart. */
+  readonly state: string;
+  readonly message: string;
+  /** Whether a master has received another instance's SUBSCRIBE after one of this instance. */
+  readonly hasSuccessor: boolean;
+}
+
 export class FrameworkRecords {
   readonly id: string;
   readonly tasks = new Map<string, FrameworkTask>();
@@ -35,8 +44,11 @@ export class FrameworkRecords {
   tornDownFromMs: number | undefined;
   /** The master rejected the framework's id after the teardown. */
   isRefused = false;
-  /** Error messages with which the master ended a subscription. */
-  readonly dismissals: string[] = [];
+  readonly dismissals: Dismissal[] = [];
+  /** The instance of each SUBSCRIBE that a master has received, in order. */
+  readonly subscribes: string[] = [];
+  /** By process name: its latest instance, which is identified by its inbox. */
+  readonly instances = new Map<string, string>();
   /** Hosts that were offered in full during the recovery phase. */
   readonly offeredWhole = new Set<string>();
   private readonly nowMs: () => number;
@@ -59,6 +71,13 @@ export class FrameworkRecords {
       acknowledgedAtMs: new Map(),
       isSettled: false,
     });
+  }
+
+  recordDismissal(name: string, state: string, message: string): void {
+    const own = this.instances.get(name)!;
+    const hasSuccessor =
+      this.subscribes.findLastIndex((instance) => instance !== own) > this.subscribes.indexOf(own);
+    this.dismissals.push({ state, message, hasSuccessor });
   }
 
   recordTeardown(): void {

@@ -47,6 +47,9 @@ const SETTLE_MS = 18_000;
 const SKEW = { chance: 0.3, msMax: 10 };
 /** Almost what the contract allows; the network adds its own latency. */
 const LONG_DELAY = { chance: 0.5, msMax: limits.requestDelayMs - 100 };
+const ROLE_CHANGE = /^chart retention /;
+/** The latency of a master that has just started, so that the leader overtakes its reads. */
+const SLOW_START = { latenciesUs: [0, 10_000, 20_000], durationMs: 1_000 };
 const TASK_PATH = new RegExp(`^${treePaths.tasks}/../([^/]+)$`);
 const subjects = createSubjects(CLUSTER);
 
@@ -160,7 +163,8 @@ export class PublishWorkload implements Workload {
         this.records.get(subject.slice(inbox.length + 1))!.answers.add(taskId ?? error!.code);
     });
     const slowestMs = random.pick([200, 600]);
-    const publish = (count: number) => {
+    let count = 0;
+    const publish = () => {
       const form = random.weighted({
         equal: 2,
         burst: 4,
@@ -174,13 +178,21 @@ export class PublishWorkload implements Workload {
       const isSlow = !isInvalid && kind !== 'asked' && random.chance(0.4);
       let name = `${isSlow ? 'slow' : ''}${isInvalid ? 'bad' : ''}${form}`;
       if (form === 'burst') name += Math.floor(this.world.nowMs / BURSTS.durationMs) % BURSTS.names;
-      else if (form !== 'equal') name += `${number}x${count}`;
+      else if (form !== 'equal') name += `${number}x${count++}`;
       const record = this.getRecord(name, kind, isInvalid);
       const copies = form === 'unique' || form === 'asked' ? 1 : random.pick([1, 1, 2, 4]);
       for (let sent = 0; sent < copies; sent++) this.send(connection, record);
-      this.later(random.between(0, slowestMs), () => publish(count + 1));
     };
-    publish(0);
+    const publishRegularly = () => {
+      publish();
+      this.later(random.between(0, slowestMs), publishRegularly);
+    };
+    publishRegularly();
+    // A master changes its role within milliseconds, in which a regular request rarely falls.
+    this.world.events.listen((_, event) => {
+      if (ROLE_CHANGE.test(event))
+        for (const withinMs of [5, 50, 150]) this.later(random.between(0, withinMs), publish);
+    });
   }
 
   private send(connection: SimulatedConnection, record: PublishRecord): void {
@@ -240,7 +252,7 @@ export class PublishWorkload implements Workload {
   private harm({ process }: Master, how: string, then: () => void): void {
     const { random } = this;
     const restart = () => {
-      this.later(random.pick([20, 500, 3000]), () => process.start());
+      this.later(random.pick([20, 500, 3000]), () => this.startSlowly(process));
       then();
     };
     this.world.trace.record('faults', how, process.name);
@@ -264,6 +276,13 @@ export class PublishWorkload implements Workload {
         this.later(1000, then);
       });
     }
+  }
+
+  private startSlowly(process: Master['process']): void {
+    const { server, scheduler } = this.world;
+    server.delay(process.name, this.random.pick(SLOW_START.latenciesUs));
+    scheduler.after(SLOW_START.durationMs * 1000, () => server.delay(process.name, 0));
+    process.start();
   }
 
   private isHealthy(): boolean {

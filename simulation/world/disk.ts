@@ -171,6 +171,18 @@ export class SimulatedDisk {
     return file.content.slice(Math.min(offset, file.length), end);
   }
 
+  get isBusy(): boolean {
+    return this.queue.length > 0;
+  }
+
+  /** Returns what a power loss would leave for certain of a file that is never overwritten. */
+  readDurable(name: string): Uint8Array {
+    const file = this.stored.get(name);
+    if (file === undefined) return new Uint8Array();
+    const { from = 0, to = 0 } = file.cacheOnly ?? {};
+    return file.content.slice(0, file.synced).fill(0, from, to);
+  }
+
   truncate(name: string, bytes: number, rewriteFrom = bytes): void {
     const file = this.stored.get(name);
     if (file === undefined || bytes > file.length)
@@ -286,15 +298,16 @@ export class SimulatedDisk {
 
   private writeWithoutSync(operation: Operation & { kind: 'write' }): void {
     const from = operation.at ?? this.stored.get(operation.name)?.length ?? 0;
-    const to = from + this.writePrefix(operation);
+    // A full disk ends the write early, whereas EIO comes from the sync after the whole write.
+    const to = from + this.writePrefix(operation, this.broken?.code === 'DISK_FAILED');
     const file = this.stored.get(operation.name);
     if (file !== undefined && to > from) file.cacheOnly = { from, to };
   }
 
   /** Writes a random, possibly empty prefix of the data and returns its length. */
-  private writePrefix(operation: Operation & { kind: 'write' }): number {
+  private writePrefix(operation: Operation & { kind: 'write' }, isWhole = false): number {
     const bytes = Buffer.concat(operation.pieces);
-    const written = this.random.below(bytes.length + 1);
+    const written = isWhole ? bytes.length : this.random.below(bytes.length + 1);
     if (written > 0) this.put(operation, [bytes.subarray(0, written)]);
     return written;
   }

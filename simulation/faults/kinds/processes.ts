@@ -22,6 +22,7 @@ export function createProcessFaults(context: FaultContext) {
     stopAgent: (target) => stop(context, context.pick(context.all('agent'), target)),
     pause: (target) => pause(context, context.pick(nodes, target), drawPauseMs()),
     pauseServer: (target) => pause(context, context.pick(servers, target), drawPauseMs()),
+    pauseInSync: createPauseInSync(context),
     pauseAllCoords: () => {
       const forMs = random.between(300, random.pick([1500, 1500, 5000]));
       for (const node of coords) pause(context, node, forMs);
@@ -29,6 +30,25 @@ export function createProcessFaults(context: FaultContext) {
     slowLeader: () => slowLeader(context),
     busyHost: () => makeHostBusy(context),
   } satisfies Record<string, Fault>;
+}
+
+/**
+ * Pauses the next agent that waits for a sync, as a host does whose disk stalls. The agent is then
+ * between a decision and its effect, whereas a pause at a random time finds it idle.
+ */
+function createPauseInSync(context: FaultContext): Fault {
+  const agents = context.all('agent');
+  let isArmed = false;
+  context.world.events.listen((name, event) => {
+    if (!isArmed || !context.isActive || event !== 'disk synced') return;
+    const agent = agents.find((node) => node.name === name);
+    isArmed = agent === undefined;
+    // A sync ends outside the agent's turns, so the pause can begin at once.
+    pause(context, agent, context.random.between(1500, 6000));
+  });
+  return () => {
+    isArmed = true;
+  };
 }
 
 function crash(context: FaultContext, node: ClusterNode | undefined, kind: CrashKind): void {

@@ -82,6 +82,13 @@ export class FrameworkClient implements Actor {
     this.issuing = false;
   }
 
+  /** Subscribes again if another instance has taken over. */
+  contend(): void {
+    this.ports.clock.after(0, () => {
+      if (this.issuing && this.isDismissed()) this.open();
+    });
+  }
+
   /** Disconnects and leaves the framework to the other instance. */
   leave(): void {
     this.stopIssuing();
@@ -149,7 +156,7 @@ export class FrameworkClient implements Actor {
     this.offers.clear();
     const { records } = this.options;
     if (this.state === 'tornDown' && records.tornDownFromMs !== undefined) records.isRefused = true;
-    else records.dismissals.push(message);
+    else records.recordDismissal(this.options.name, this.state, message);
   }
 
   /** Whether another instance has taken over. */

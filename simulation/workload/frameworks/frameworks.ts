@@ -2,14 +2,18 @@
  * Workload of an external framework, with one or two instances under one id, and the checks of its
  * tasks.
  */
+
+import { decode } from '#protocol/core/codec.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { checkDismissals, checkFrameworkTasks } from '../../checkers/framework-tasks.ts';
+import type { Message } from '../../network/server.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
 import type { LaunchOracle } from '../../oracles/launch-oracle.ts';
 import type { ProcessOracle } from '../../oracles/process-oracle.ts';
 import { FrameworkRecords } from '../../records/framework-records.ts';
 import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
+import { CALL_SUBJECT, injectCallFaults } from './faulty-calls.ts';
 import { FrameworkClient } from './framework-client.ts';
 
 /** Interval at which the framework reconciles in the recovery phase. */
@@ -26,6 +30,8 @@ export interface FrameworkWorkloadOptions {
   readonly agents: readonly string[];
   /** The framework launches on revocable cpus whenever it is offered enough. */
   readonly borrows: boolean;
+  /** Calls are duplicated, or arrive after the framework has reconnected. */
+  readonly hasFaultyCalls: boolean;
 }
 
 export class FrameworkWorkload implements Workload {
@@ -53,9 +59,11 @@ export class FrameworkWorkload implements Workload {
       ],
     };
     this.tearsDown = common.tearsDown;
-    this.nodes = Array.from({ length: random.pick([1, 2]) }, (_, index) =>
+    this.nodes = Array.from({ length: random.pick([1, 2, 2]) }, (_, index) =>
       this.makeInstance(`framework1${'ab'[index]}`, common),
     );
+    this.observeSubscribes();
+    if (options.hasFaultyCalls) injectCallFaults(world, this.nodes, () => !this.stopped);
   }
 
   stopIssuing(): void {
@@ -88,7 +96,26 @@ export class FrameworkWorkload implements Workload {
   check(): void {
     const { launches, processes, world } = this.options;
     checkFrameworkTasks(this.records, launches, processes, world.violations);
-    checkDismissals(this.records, this.nodes.length, world.violations);
+    checkDismissals(this.records, world.violations);
+  }
+
+  private observeSubscribes(): void {
+    const { world } = this.options;
+    const random = world.random.fork('framework contention');
+    const { onSent, onDelivered } = world.server;
+    world.server.onSent = (from, message) => {
+      onSent?.(from, message);
+      const instance = readSubscriber(message);
+      if (instance === undefined) return;
+      this.records.instances.set(from, instance);
+      // Instances that react to the same failure subscribe at the same time.
+      if (random.chance(0.5)) for (const { process } of this.nodes) process.actor?.contend();
+    };
+    world.server.onDelivered = (to, message, queue) => {
+      onDelivered?.(to, message, queue);
+      const instance = readSubscriber(message);
+      if (instance !== undefined) this.records.subscribes.push(instance);
+    };
   }
 
   private listIncomplete(): readonly string[] {
@@ -154,4 +181,11 @@ export class FrameworkWorkload implements Workload {
       return client;
     });
   }
+}
+
+/** Returns the inbox of a SUBSCRIBE without the number of the attempt. */
+function readSubscriber({ subject, payload }: Message): string | undefined {
+  if (subject !== CALL_SUBJECT) return undefined;
+  const { type, events } = decode(payload).value;
+  return type === 'SUBSCRIBE' ? String(events).replace(/\.\d+$/, '') : undefined;
 }

@@ -1,0 +1,121 @@
+/**
+ * Checks that an agent acts only on what a power loss would leave on its disk. Such a fault rarely
+ * falls between an action and its sync, so the checker reads the disk at each action instead.
+ */
+import { readFrames } from '#actors/agent/checkpoint/frames.ts';
+import { decodeRecord, type JournalRecord } from '#actors/agent/checkpoint/records.ts';
+import type { AgentMessage, MasterMessage, StatusUpdate } from '#protocol/agents/messages.ts';
+import { decode } from '#protocol/core/codec.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import type { AgentNode } from '../../nodes/agent.ts';
+import type { World } from '../../world/world.ts';
+
+const JOURNAL_FILE = 'attempts.journal';
+const IDENTITY_FILE = 'agent';
+
+export class CheckpointChecker {
+  private readonly world: World;
+  private readonly agent: AgentNode;
+  private readonly random: SeededRandom;
+  /** The part of the journal that `durable` describes. */
+  private parsed: Uint8Array = new Uint8Array();
+  /** The results of `describeRecord`. */
+  private readonly durable = new Set<string>();
+  /** The attempts that a user has signalled, which needs no record. */
+  private readonly signalled = new Set<string>();
+  private checkedRun = 0;
+
+  constructor(world: World, agent: AgentNode) {
+    this.world = world;
+    this.agent = agent;
+    this.random = world.random.fork(`torn writes ${agent.name}`);
+    agent.process.onTurnEnd(() => this.checkRecovery());
+    agent.taskProcesses.observer = {
+      onLaunch: (attemptId) => this.expectDurable(`launch ${attemptId}`, 'starts a process'),
+      onSignal: (attemptId, signal) => {
+        const isStop = signal === 'SIGKILL' || signal === 'SIGTERM';
+        if (isStop && !this.signalled.has(attemptId))
+          this.expectDurable(`stopping ${attemptId}`, `sends ${signal}`);
+      },
+    };
+  }
+
+  onReceived(message: MasterMessage): void {
+    if (message.type === 'signal') this.signalled.add(message.attemptId);
+  }
+
+  onSent(message: AgentMessage): void {
+    for (const update of listUpdates(message))
+      this.expectDurable(describeRecord({ kind: 'update', update }), 'reports a status');
+    if (message.type !== 'epochAccepted') return;
+    const [identity] = readFrames(this.agent.disk!.readDurable(IDENTITY_FILE)).payloads;
+    if (identity === undefined || Number(decode(identity).value.epoch) < message.epoch)
+      this.report(`accepts epoch ${message.epoch} before it is durable`);
+  }
+
+  private checkRecovery(): void {
+    const { process, disk } = this.agent;
+    if (this.checkedRun === process.runs) return;
+    this.checkedRun = process.runs;
+    const durable = disk!.readDurable(JOURNAL_FILE);
+    if (durable.length > 0 && Buffer.compare(durable, disk!.read(JOURNAL_FILE)) !== 0)
+      this.report('has recovered from records that are only in the page cache');
+  }
+
+  private expectDurable(record: string, action: string): void {
+    this.readJournal();
+    if (!this.durable.has(record)) this.report(`${action} without the durable record "${record}"`);
+  }
+
+  private readJournal(): void {
+    const content = this.agent.disk!.readDurable(JOURNAL_FILE);
+    const isCompacted = Buffer.compare(this.parsed, content.subarray(0, this.parsed.length)) !== 0;
+    if (isCompacted) this.durable.clear();
+    const added = content.subarray(isCompacted ? 0 : this.parsed.length);
+    this.parsed = content;
+    const { payloads } = readFrames(added);
+    for (const record of payloads.flatMap((payload) => decodeRecord(payload) ?? []))
+      this.durable.add(describeRecord(record));
+    if (payloads.length > 0) this.checkTornWrite(added, payloads);
+  }
+
+  /** A power loss during this write must have left some of its first records, and no other. */
+  private checkTornWrite(written: Uint8Array, payloads: readonly Uint8Array[]): void {
+    const { random } = this;
+    // Log-uniform, so that the short header is torn as often as the payload.
+    const intactBytes = Math.floor(written.length ** random.next());
+    const torn = written.slice(0, random.integer(intactBytes, written.length));
+    torn.fill(random.pick([0, random.below(256)]), intactBytes);
+    const isPrefix = readFrames(torn).payloads.every(
+      (payload, index) =>
+        index < payloads.length && Buffer.compare(payload, payloads[index]!) === 0,
+    );
+    if (!isPrefix)
+      this.report(`would read a false record from a write that is torn at byte ${intactBytes}`);
+  }
+
+  private report(finding: string): void {
+    this.world.violations.report('agent-checkpoints', `${this.agent.name} ${finding}`);
+  }
+}
+
+function listUpdates(message: AgentMessage): readonly StatusUpdate[] {
+  if (message.type === 'status') return [message.update];
+  if (message.type !== 'register') return [];
+  return message.attempts.flatMap(({ unacknowledged }) => unacknowledged);
+}
+
+function describeRecord(record: JournalRecord): string {
+  switch (record.kind) {
+    case 'launch':
+      return `launch ${record.task.attemptId}`;
+    case 'similar':
+      return `launch ${record.attemptId}`;
+    case 'update':
+      return `update ${record.update.attemptId} ${record.update.number} ${record.update.state}`;
+    case 'forgotten':
+      return record.kind;
+    default:
+      return `${record.kind} ${record.attemptId}`;
+  }
+}

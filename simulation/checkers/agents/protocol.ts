@@ -1,0 +1,40 @@
+/** Shows the messages between masters and agents to the checkers of each agent. */
+import { splitAgentMessage, splitMasterMessage } from '#protocol/agents/batches.ts';
+import type { AgentMessage, MasterMessage } from '#protocol/agents/messages.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import type { AgentNode } from '../../nodes/agent.ts';
+import { CLUSTER, type ClusterNode } from '../../nodes/node.ts';
+import type { World } from '../../world/world.ts';
+import { CheckpointChecker } from './checkpoints.ts';
+import { ReportChecker } from './reports.ts';
+
+const TO_AGENTS = createSubjects(CLUSTER).toAgent('' as never);
+const TO_MASTERS = createSubjects(CLUSTER).toMaster('' as never);
+
+/** Must be called after the workloads have set their own hooks of the network. */
+export function checkAgentProtocol(world: World, nodes: readonly ClusterNode[]): void {
+  const agents = nodes.filter((node): node is AgentNode => node.kind === 'agent');
+  if (agents.length === 0) return;
+  const checkers = new Map(
+    agents.map((agent) => [
+      agent.name,
+      [new CheckpointChecker(world, agent), new ReportChecker(world, agent)],
+    ]),
+  );
+  const { onSent, onDelivered } = world.server;
+  world.server.onSent = (from, sent) => {
+    onSent?.(from, sent);
+    if (!sent.subject.startsWith(TO_MASTERS)) return;
+    for (const message of splitAgentMessage(decode(sent.payload).value as unknown as AgentMessage))
+      for (const checker of checkers.get(from) ?? []) checker.onSent(message);
+  };
+  world.server.onDelivered = (to, sent, queue) => {
+    onDelivered?.(to, sent, queue);
+    if (!sent.subject.startsWith(TO_AGENTS)) return;
+    for (const message of splitMasterMessage(
+      decode(sent.payload).value as unknown as MasterMessage,
+    ))
+      for (const checker of checkers.get(to) ?? []) checker.onReceived(message);
+  };
+}
