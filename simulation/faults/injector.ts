@@ -72,7 +72,7 @@ export class FaultInjector {
     const hasTriggers = everyMs.size > 0 && random.chance(TRIGGERS_CHANCE);
     if (hasTriggers) this.startTriggers(everyMs);
     // A cluster that is always down reaches no rare state, so triggers replace some random faults.
-    const stretch = hasTriggers ? random.pick([1, 2, 4]) : 1;
+    const stretch = hasTriggers && !profile.target ? random.pick([1, 2, 4]) : 1;
     for (const [kind, meanMs] of everyMs) this.injectAtRandom(kind, meanMs * stretch);
     this.supervise();
   }
@@ -100,8 +100,8 @@ export class FaultInjector {
 
   private startTriggers(everyMs: ReadonlyMap<FaultKind, number>): void {
     const { profile } = this.options;
-    // A master's failover takes several times as long as a coord's.
-    const failoverMs = profile.masters === 0 ? 2500 : 6000;
+    // A master's failover takes several times as long as a coord's, or an agent's restart.
+    const failoverMs = profile.masters === 0 || profile.target ? 2500 : 6000;
     new Triggers(this.context, {
       kinds: [...everyMs.keys()],
       calmMs: Math.max(failoverMs, Math.min(...Object.values(profile.everyMs))),
@@ -119,9 +119,14 @@ export class FaultInjector {
     scheduleNext();
   }
 
-  private inject(kind: FaultKind, target?: ClusterNode): void {
-    const { world, loadCycle } = this.options;
+  private inject(kind: FaultKind, preferred?: ClusterNode): void {
+    const { world, loadCycle, profile } = this.options;
     if (loadCycle.quietForMs > 0) return;
+    const { context } = this;
+    const target = profile.target
+      ? context.pick(context.all(profile.target), preferred)
+      : preferred;
+    if (profile.target && target === undefined) return;
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     world.trace.record('faults', kind, target?.name);
     this.faults[kind](target);

@@ -53,6 +53,8 @@ export interface Profile {
   /** Number of additional, non-voting coords. */
   readonly observers?: number;
   readonly masters: number;
+  /** Faults that strike one node strike only this kind. */
+  readonly target?: 'agent';
   readonly masterTiming?: Partial<MasterTiming>;
   readonly agents: number;
   readonly znodeClients: number;
@@ -117,6 +119,7 @@ export type ProfileName =
   | 'sessions'
   | 'cluster'
   | 'failover'
+  | 'agents'
   | 'routes'
   | 'power'
   | 'wipes'

@@ -1,4 +1,5 @@
 /** All profiles by name. */
+import { agentProfiles } from './agent-profiles.ts';
 import { clusterProfiles } from './cluster-profiles.ts';
 import { lendingProfiles } from './lending-profiles.ts';
 import { livenessProfiles } from './liveness-profiles.ts';
@@ -11,6 +12,7 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = {
   ...clusterProfiles,
   ...lendingProfiles,
   ...routeProfiles,
+  ...agentProfiles,
   ...livenessProfiles,
 };
 

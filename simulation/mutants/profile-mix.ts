@@ -42,6 +42,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
     ({ taskClients, services, lending }) => (taskClients > 0 && !services) || Boolean(lending),
   ],
   [/^actors\/agent\/(services|volumes)\//, hasServices],
+  [/^(actors|machines)\/agent\/|^actors\/master\/agents\//, ({ target }) => target === 'agent'],
   // These features are spread over several directories, in files that are named after them.
   [/^actors\/master\/.*framework/, ({ framework }) => Boolean(framework)],
   [/backfill/, ({ backfill }) => Boolean(backfill)],

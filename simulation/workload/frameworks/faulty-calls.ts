@@ -8,6 +8,8 @@ import { CLUSTER, type ClusterNode } from '../../nodes/node.ts';
 import type { World } from '../../world/world.ts';
 
 export const CALL_SUBJECT = createSubjects(CLUSTER).frameworkCall();
+/** Of the first call after a stall, whose cause may last. */
+const STALL_AGAIN_CHANCE = 0.5;
 
 export function injectCallFaults(
   world: World,
@@ -16,17 +18,20 @@ export function injectCallFaults(
 ): void {
   const random = world.random.fork('framework calls');
   const repeatChance = random.pick([0, 0.2, 0.5]);
-  const firstStallChance = random.pick([0, 0.3, 0.6]);
+  const firstStallChance = random.pick([0, 0.1, 0.3]);
   /** By type of call. Each stall makes the next less likely, so rare types get their share. */
   const stallChances = new Map<unknown, number>();
+  const reconnected = new Set<string>();
   const { intercept } = world.server;
   world.server.intercept = (message) => {
     const usual = intercept?.(message) ?? 'deliver';
     if (message.subject !== CALL_SUBJECT || !isActive()) return usual;
     const { type } = decode(message.payload).value;
-    const stallChance = stallChances.get(type) ?? firstStallChance;
+    const usualChance = stallChances.get(type) ?? firstStallChance;
+    const stallChance = reconnected.delete(message.from) ? STALL_AGAIN_CHANCE : usualChance;
     if (!random.chance(stallChance)) return random.chance(repeatChance) ? 'repeat' : usual;
-    stallChances.set(type, stallChance / 30);
+    stallChances.set(type, usualChance / 30);
+    reconnected.add(message.from);
     world.trace.record('faults', 'stalled call', `${type} of ${message.from}`);
     instances.find(({ name }) => name === message.from)?.process.breakConnections('clean');
     return { delayMs: random.between(100, 3000) };

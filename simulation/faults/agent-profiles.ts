@@ -1,0 +1,33 @@
+/** A failover stops all work for seconds. Without one, agents can fail far more often under load. */
+import { lateNetwork, roughNetwork } from './networks.ts';
+import type { Profile } from './profile.ts';
+
+export const agentProfiles = {
+  agents: {
+    name: 'agents',
+    description: 'busy agents under all kinds of faults, beside a master that stays',
+    coords: [1],
+    masters: 1,
+    agents: 5,
+    znodeClients: 0,
+    taskClients: 3,
+    target: 'agent',
+    masterTiming: { pingTimeoutMs: 2000, agentRemoveTimeoutMs: 1000, removalIntervalMs: 1000 },
+    faultPhaseMs: [10_000, 14_000],
+    recoveryMs: 120_000,
+    everyMs: {
+      crashProcess: 5000,
+      crashMachine: 5000,
+      crashInTurn: 3000,
+      stopAgent: 700,
+      pause: 8000,
+      pauseInSync: 2000,
+      isolateNode: 4000,
+      cutConnection: 700,
+      slowDisk: 3000,
+      failDisk: 2000,
+    },
+    kindChance: 0.6,
+    network: (random) => (random.chance(0.4) ? lateNetwork(4000)() : roughNetwork(random)),
+  },
+} satisfies Record<string, Profile>;
