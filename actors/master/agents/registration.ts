@@ -250,12 +250,15 @@ export class RegistrationHandler {
       agent.reportRequests = 0;
       return;
     }
-    const delayMs = timing.pingIntervalMs * 2 ** Math.min(agent.reportRequests++, 5);
+    const delayMs = timing.pingIntervalMs * 2 ** Math.min(agent.reportRequests, 5);
     const { registrationCount } = agent;
     clock.after(delayMs, () => {
       if (this.deps.leader.ended || agents.get(agent.id) !== agent) return;
-      if (agent.registrationCount === registrationCount && isOpen())
-        messenger.send(agent.id, { type: 'registerAgain' });
+      if (agent.registrationCount !== registrationCount || !isOpen()) return;
+      messenger.send(agent.id, { type: 'registerAgain' });
+      agent.reportRequests += 1;
+      // The request may be lost.
+      this.scheduleReportRequest(agent);
     });
   }
 

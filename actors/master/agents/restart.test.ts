@@ -86,3 +86,15 @@ test('late reports from before a launch do not lose its attempt, but a current o
   agent.register(3);
   expect(stateAfter(50)).not.toBe('TASK_RUNNING');
 });
+
+test('the master asks for a current report again if its request is lost', () => {
+  const { agent, stateAfter } = started();
+  expect(stateAfter(50)).toBe('TASK_RUNNING');
+  agent.attempts.clear();
+  agent.register(0);
+  expect(stateAfter(50)).toBe('TASK_RUNNING');
+  agent.silent = true;
+  expect(stateAfter(1_500)).toBe('TASK_RUNNING');
+  agent.silent = false;
+  expect(stateAfter(2_000)).not.toBe('TASK_RUNNING');
+});
