@@ -100,7 +100,7 @@ export class FaultInjector {
 
   private startTriggers(everyMs: ReadonlyMap<FaultKind, number>): void {
     const { profile } = this.options;
-    // A master's failover takes several times as long as a coord's, or an agent's restart.
+    // A master's failover takes several times as long as a coord's, or as a restart.
     const failoverMs = profile.masters === 0 || profile.target ? 2500 : 6000;
     new Triggers(this.context, {
       kinds: [...everyMs.keys()],

@@ -53,8 +53,8 @@ export interface Profile {
   /** Number of additional, non-voting coords. */
   readonly observers?: number;
   readonly masters: number;
-  /** Faults that strike one node strike only this kind. */
-  readonly target?: 'agent';
+  /** Faults that strike one node aim at a node of this kind. */
+  readonly target?: 'agent' | 'client';
   readonly masterTiming?: Partial<MasterTiming>;
   readonly agents: number;
   readonly znodeClients: number;
@@ -120,6 +120,7 @@ export type ProfileName =
   | 'cluster'
   | 'failover'
   | 'agents'
+  | 'schedulers'
   | 'routes'
   | 'power'
   | 'wipes'

@@ -44,7 +44,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   [/^actors\/agent\/(services|volumes)\//, hasServices],
   [/^(actors|machines)\/agent\/|^actors\/master\/agents\//, ({ target }) => target === 'agent'],
   // These features are spread over several directories, in files that are named after them.
-  [/^actors\/master\/.*framework/, ({ framework }) => Boolean(framework)],
+  [/^actors\/master\/.*framework|\/sdk\//, ({ target }) => target === 'client'],
   [/backfill/, ({ backfill }) => Boolean(backfill)],
   [/preempt/, ({ preemption }) => Boolean(preemption)],
   [/revoc|lend/, ({ lending }) => Boolean(lending)],

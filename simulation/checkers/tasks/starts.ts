@@ -40,6 +40,19 @@ export function* validateStart(facts: TaskFacts, task: StoredTask): Generator<st
       )
         yield `is a singleton, but starts beside ${other.id}`;
   yield* validatePlacement(task);
+  yield* validateUniqueHost(facts, task);
+}
+
+function* validateUniqueHost({ tasks, processes }: TaskFacts, task: StoredTask): Generator<string> {
+  const { name, constraints } = task.request;
+  if (!constraints.some(({ attribute, unique }) => attribute === 'hostname' && unique)) return;
+  for (const other of tasks.values()) {
+    if (other === task || !other.isActive || other.request.name !== name) continue;
+    // The end of the other task may be in the next multi of this commit, so its process decides.
+    const process = processes.get(other.node.attempt?.attemptId ?? '');
+    if (process && process.end === undefined && process.hostname === task.node.attempt!.hostname)
+      yield `starts beside ${other.id}, although its hostname must be unique`;
+  }
 }
 
 export function* validateDependencies(facts: TaskFacts, task: StoredTask): Generator<string> {

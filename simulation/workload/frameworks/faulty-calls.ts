@@ -18,7 +18,7 @@ export function injectCallFaults(
 ): void {
   const random = world.random.fork('framework calls');
   const repeatChance = random.pick([0, 0.2, 0.5]);
-  const firstStallChance = random.pick([0, 0.1, 0.3]);
+  const firstStallChance = random.pick([0, 0.2, 0.5]);
   /** By type of call. Each stall makes the next less likely, so rare types get their share. */
   const stallChances = new Map<unknown, number>();
   const reconnected = new Set<string>();
@@ -34,6 +34,6 @@ export function injectCallFaults(
     reconnected.add(message.from);
     world.trace.record('faults', 'stalled call', `${type} of ${message.from}`);
     instances.find(({ name }) => name === message.from)?.process.breakConnections('clean');
-    return { delayMs: random.between(100, 3000) };
+    return { delayMs: random.between(500, 3000) };
   };
 }

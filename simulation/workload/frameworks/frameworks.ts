@@ -59,7 +59,7 @@ export class FrameworkWorkload implements Workload {
       ],
     };
     this.tearsDown = common.tearsDown;
-    this.nodes = Array.from({ length: random.pick([1, 2, 2]) }, (_, index) =>
+    this.nodes = Array.from({ length: random.pick([1, 2]) }, (_, index) =>
       this.makeInstance(`framework1${'ab'[index]}`, common),
     );
     this.observeSubscribes();

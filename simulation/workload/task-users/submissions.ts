@@ -115,6 +115,10 @@ const features = {
   singleton: ({ random }) => ({ name: random.pick(['backup', 'report']), singleton: true }),
   constraint: ({ random }, { gang }) =>
     !gang && { constraints: [{ attribute: 'hostname', not: `agent${random.integer(1, 2)}` }] },
+  antiAffinity: (_, { gang, array, singleton }) =>
+    !gang &&
+    !array &&
+    !singleton && { name: 'apart', constraints: [{ attribute: 'hostname', unique: true }] },
   revocable: (_, { gang }) => !gang && { revocable: true, requeue: true },
   priority: ({ random }) => ({ priority: random.integer(-2, 2) }),
   payload: (_, { idempotencyKey }) => ({ sealedEnv: { TOKEN: `of ${idempotencyKey}` } }),
