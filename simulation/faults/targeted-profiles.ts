@@ -41,7 +41,7 @@ export const targetedProfiles = {
     description: 'the instances of a framework crash and reconnect, beside a master that stays',
     coords: [1],
     masters: 1,
-    agents: 2,
+    agents: 3,
     znodeClients: 0,
     taskClients: 1,
     framework: true,

@@ -298,8 +298,8 @@ export class SimulatedDisk {
 
   private writeWithoutSync(operation: Operation & { kind: 'write' }): void {
     const from = operation.at ?? this.stored.get(operation.name)?.length ?? 0;
-    // A full disk ends the write early, whereas EIO comes from the sync after the whole write.
-    const to = from + this.writePrefix(operation, this.broken?.code === 'DISK_FAILED');
+    // Either the write itself fails, or the sync after it.
+    const to = from + this.writePrefix(operation, this.random.chance(0.5));
     const file = this.stored.get(operation.name);
     if (file !== undefined && to > from) file.cacheOnly = { from, to };
   }

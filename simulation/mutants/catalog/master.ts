@@ -228,6 +228,18 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'report-requested-once',
+    description: 'An ended orphan keeps its resources if one request for a report is lost.',
+    fix: '83582521',
+    edits: [
+      {
+        file: 'actors/master/agents/registration.ts',
+        find: '// The request may be lost.',
+        replace: 'return;',
+      },
+    ],
+  },
+  {
     name: 'array-stored-ahead-of-elements',
     description: 'A stored array can count elements that only the next commit creates.',
     fix: '664a549c',

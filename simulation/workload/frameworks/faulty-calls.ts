@@ -18,7 +18,7 @@ export function injectCallFaults(
 ): void {
   const random = world.random.fork('framework calls');
   const repeatChance = random.pick([0, 0.2, 0.5]);
-  const firstStallChance = random.pick([0, 0.2, 0.5]);
+  const firstStallChance = random.pick([0, 0.02, 0.3]);
   /** By type of call. Each stall makes the next less likely, so rare types get their share. */
   const stallChances = new Map<unknown, number>();
   const reconnected = new Set<string>();
