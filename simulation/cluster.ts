@@ -3,6 +3,12 @@
 import { FIRST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { checkAgentRoutes } from './checkers/agent-routes.ts';
 import { checkAgentProtocol } from './checkers/agents/protocol.ts';
+import { checkAttachments } from './checkers/quorum/attachments.ts';
+import { ConfirmationChecker } from './checkers/quorum/confirmations.ts';
+import { ConsensusChecker } from './checkers/quorum/consensus.ts';
+import { ReadinessChecker } from './checkers/quorum/readiness.ts';
+import { RecoveryChecker } from './checkers/quorum/recovery.ts';
+import { observeTraffic } from './checkers/quorum/traffic.ts';
 import type { FaultTargets } from './faults/kinds/context.ts';
 import { LoadCycle } from './faults/load-cycle.ts';
 import { type Profile, toleratesDelays } from './faults/profile.ts';
@@ -61,7 +67,7 @@ export class Cluster {
     this.logOracle = new LogOracle(world.violations);
     this.loadCycle = new LoadCycle(() => world.nowMs, profile.day);
     this.isUpgraded =
-      profile.upgrade ?? (profile.masters === 0 && world.random.fork('upgrade').chance(0.15));
+      profile.upgrade ?? (profile.masters === 0 && world.random.fork('upgrade').chance(0.25));
     const members = world.random.fork('run').pick(profile.coords);
     this.coords = this.makeCoords(members);
     placeOnHosts(world, Math.max(this.coords.length, profile.masters));
@@ -77,6 +83,7 @@ export class Cluster {
     this.znodes = this.addQuorumWorkloads();
     if (profile.taskClients > 0) this.addTaskWorkloads();
     this.addWorkloadsWithOwnMasters();
+    if (profile.masters === 0) this.addQuorumCheckers();
     for (const node of this.nodes) this.znodes.context.leases.observe(node);
     checkAgentRoutes(world, this.nodes);
     checkAgentProtocol(world, this.nodes);
@@ -109,6 +116,19 @@ export class Cluster {
       this.add(new ReconfigWorkload(znodes.context, members));
     if (profile.locks) this.add(new LocksWorkload(znodes.context, profile));
     return znodes;
+  }
+
+  private addQuorumCheckers(): void {
+    const { world, logOracle, coords } = this;
+    const confirmations = new ConfirmationChecker(world, this.znodes.context.leases);
+    logOracle.onSlot((slot) => confirmations.slot(slot));
+    checkAttachments(world, coords);
+    observeTraffic(world, coords, [
+      confirmations,
+      new ConsensusChecker(world.violations, this.targets.coords.length),
+      new RecoveryChecker(world, logOracle, coords),
+      new ReadinessChecker(world, coords),
+    ]);
   }
 
   /** Adds the task clients, and the workloads that share their masters and agents. */

@@ -5,7 +5,8 @@
 import { Lifetime } from '#simulation/core/lifetime.ts';
 import { SeededRandom } from '#simulation/core/random.ts';
 import { Scheduler } from '#simulation/core/scheduler.ts';
-import { type Operation, SimulatedDisk } from '#simulation/world/disk.ts';
+import { SimulatedDisk } from '#simulation/world/disk.ts';
+import type { Operation } from '#simulation/world/disk-operation.ts';
 import { createInMemoryAtomicFile } from '../core/in-memory-atomic-file.ts';
 import type { AtomicFileWriter, Clock, Storage } from '../ports/actor.ts';
 

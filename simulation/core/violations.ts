@@ -4,6 +4,10 @@ import type { Trace } from './trace.ts';
 export type CheckerName =
   | 'one-value-per-slot'
   | 'equal-trees'
+  | 'consensus-rules'
+  | 'ballot-fence'
+  | 'coord-recovery'
+  | 'isolation-noticed'
   | 'tree-model'
   | 'writes-match-log'
   | 'reads-match-tree'

@@ -149,9 +149,12 @@ export class FaultInjector {
 }
 
 /** A profile whose checkers allow a fault also allows these other forms of it. */
-function deriveEveryMs({ everyMs, agents }: Profile, kind: FaultKind): number | undefined {
+function deriveEveryMs({ everyMs, agents, masters }: Profile, kind: FaultKind): number | undefined {
   if (kind === 'pauseInSync') return agents > 0 ? everyMs.pause : undefined;
+  if (kind === 'failDisk' && masters === 0) return everyMs.crashMachine;
   if (kind === 'failDisk') return agents > 0 ? everyMs.crashInTurn : undefined;
+  if (kind === 'isolateEachLeader' && masters === 0 && everyMs.isolateLeader !== undefined)
+    return 2 * everyMs.isolateLeader;
   if (kind === 'stopNatsServer') return everyMs.restartNats;
   if (kind !== 'cutRoute' || everyMs.partition === undefined) return undefined;
   return Math.max(everyMs.partition, ROUTE_CUT_EVERY_MS);

@@ -3,6 +3,7 @@
  * within these ranges.
  */
 
+import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import type { MasterTiming } from '#actors/master/config/options.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { NetworkSettings } from '../network/settings.ts';
@@ -42,6 +43,9 @@ export const faultKinds = [
   'loseMessageTypes',
   'delayMessageTypes',
   'repeatMessageTypes',
+  'isolateEachLeader',
+  'cutFollower',
+  'crashLoop',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -52,6 +56,7 @@ export interface Profile {
   readonly coords: readonly number[];
   /** Number of additional, non-voting coords. */
   readonly observers?: number;
+  readonly coordLimits?: Partial<CoordLimits>;
   readonly masters: number;
   /** Faults that strike one node aim at a node of this kind. */
   readonly target?: 'agent' | 'client';
@@ -60,6 +65,8 @@ export interface Profile {
   readonly znodeClients: number;
   /** Number of clients that use ZooKeeper's protocol over TCP. */
   readonly zookeeperClients?: number;
+  /** Replaces the drawn load. `absent` clients are idle, and often away for about their timeout. */
+  readonly clientLoad?: 'absent' | 'busy';
   /** Probability that a client changes the voters during a run. */
   readonly reconfigChance?: number;
   readonly taskClients: number;
@@ -140,6 +147,8 @@ export type ProfileName =
   | 'zookeeper'
   | 'observers'
   | 'clients'
+  | 'expiries'
+  | 'snapshots'
   | 'locks'
   | 'long-sessions'
   | 'slow-disks'

@@ -46,7 +46,7 @@ const coordTiming: Choices<CoordTiming> = {
   reportLingerMs: [1, 40],
   shutdownTimeoutMs: [50],
   snapshotPauseMs: [20],
-  transferTimeoutMs: [300],
+  transferTimeoutMs: [10, 300],
   containerCheckIntervalMs: [200, 1000],
   groupCommitLingerMs: [1, 20],
 };
@@ -94,6 +94,7 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
       ...draw(random, testsQuorum ? storageLimits : cheapStorageLimits, 1),
       ...draw(random, batchingLimits, chance),
       ...draw(random, sliceLimits, profile.masters === 0 ? 0.5 : 0),
+      ...profile.coordLimits,
     },
     coordTiming: draw(random.fork('coord'), coordTiming, timingChance),
     masterTiming: {

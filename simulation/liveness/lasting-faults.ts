@@ -50,6 +50,12 @@ const processFaults: Readonly<Record<string, LastingFault>> = {
 /** A faulty coord may also take its disk or its host's NATS server with it. */
 const coordFaults: Readonly<Record<string, LastingFault>> = {
   ...processFaults,
+  'reaches only its clients': (context, node) =>
+    cutLinks(
+      context,
+      [node],
+      context.coords.filter((coord) => coord !== node),
+    ),
   'has a stalling disk': ({ random }, node) =>
     setDisks([node], { ...GOOD_DISK, syncUs: [2e6, random.pick([5e6, 40e6])] }),
   'has no NATS server': (context, node) =>

@@ -29,6 +29,8 @@ const areas: readonly (readonly [directory: RegExp, name: string, ProfileFilter]
 /** Paths whose code only some workloads of their area use much. */
 const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   [/^actors\/coord\/api\/zookeeper\//, ({ zookeeperClients }) => Boolean(zookeeperClients)],
+  [/^actors\/coord\/log\//, ({ everyMs }) => everyMs.crashMachine !== undefined],
+  [/^actors\/(client\/watches|coord\/api\/nats)\//, ({ clientLoad }) => clientLoad === 'busy'],
   [/^actors\/client\/recipes\//, ({ locks }) => Boolean(locks)],
   [/^actors\/master\/submissions\//, ({ publishes }) => Boolean(publishes)],
   [/^actors\/master\/operators\//, ({ day }) => Boolean(day)],
@@ -56,8 +58,10 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
 /** A specialty's profiles together get this multiple of the cpu time that its whole area gets. */
 const SPECIALTY_WEIGHT = 3;
 
-/** A budget allows about 25 seeds with masters, and a replicated quorum doubles their cost. */
-function weighByCost({ masters, coords }: Profile): number {
+function countShares({ masters, coords, clientLoad }: Profile): number {
+  // Most of the quorum's profiles draw the same loads, so the few with another one count for more.
+  if (clientLoad !== undefined) return 4;
+  // A budget allows about 25 seeds with masters, and a replicated quorum doubles their cost.
   return masters > 0 && !coords.includes(1) ? 0.3 : 1;
 }
 
@@ -72,11 +76,11 @@ export function getArea({ edits }: Mutant): string {
 export function weighProfiles({ edits }: Mutant): Map<ProfileName, number> {
   const weights = new Map<ProfileName, number>();
   const share = (weight: number, chosen: readonly Profile[]) => {
-    const total = chosen.reduce((sum, profile) => sum + weighByCost(profile), 0);
+    const total = chosen.reduce((sum, profile) => sum + countShares(profile), 0);
     for (const profile of chosen)
       weights.set(
         profile.name,
-        (weights.get(profile.name) ?? 0) + (weight * weighByCost(profile)) / total,
+        (weights.get(profile.name) ?? 0) + (weight * countShares(profile)) / total,
       );
   };
   for (const { file } of edits) {

@@ -11,6 +11,8 @@ import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
 import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
 
+export const CLUSTER_ID = 'simulated';
+
 export interface CoordNode extends ClusterNode<CoordActor> {
   readonly kind: 'coord';
   readonly disk: SimulatedDisk;
@@ -90,7 +92,7 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
           ...(options.hasGateway && { zookeeper: simulatedGateway }),
           observe: { applied: (slot) => logOracle.applied(name, slot) },
           ...(!node.wiped &&
-            !options.isObserver && { bootstrap: { clusterId: 'simulated', members } }),
+            !options.isObserver && { bootstrap: { clusterId: CLUSTER_ID, members } }),
         }),
     }),
   };

@@ -9,7 +9,7 @@ import { CLUSTER, type ClusterNode } from './node.ts';
 
 /** By the first byte of a message between coords. */
 const quorumTypes: string[] = [];
-const QUORUM_SUBJECT = new RegExp(`^${CLUSTER}\\.quorum\\.(all|member|bulk)`);
+export const QUORUM_SUBJECT = new RegExp(`^${CLUSTER}\\.quorum\\.(all|member|bulk)`);
 /** By payload, which the sender and all receivers share. */
 const decodedTypes = new WeakMap<Uint8Array, string>();
 

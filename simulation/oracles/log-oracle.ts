@@ -64,6 +64,12 @@ export class LogOracle {
     for (const listener of this.listeners) listener(slot, member);
   }
 
+  /** Whether a member has applied another value in the slot. */
+  contradicts(slot: number, value: AppliedSlot['value']): boolean {
+    const known = this.slots.get(slot);
+    return known !== undefined && known.value !== hashValue(value);
+  }
+
   private compare(member: string, slot: AppliedSlot, value: string, known: KnownSlot): void {
     if (known.value !== value)
       this.violations.report(

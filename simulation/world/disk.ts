@@ -10,7 +10,8 @@ import type { SaveCallback, Storage, StorageFailure } from '#actors/ports/actor.
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
-import type { Scheduler } from '../core/scheduler.ts';
+import { Scheduler } from '../core/scheduler.ts';
+import { checkName, listFileNames, type Operation } from './disk-operation.ts';
 
 interface File {
   content: Uint8Array;
@@ -25,19 +26,6 @@ interface File {
    */
   cacheOnly?: { readonly from: number; readonly to: number } | undefined;
 }
-
-export type Operation = { readonly saved: (failure?: StorageFailure) => void } & (
-  | {
-      readonly kind: 'write';
-      readonly name: string;
-      /** Undefined for an append. */
-      readonly at: number | undefined;
-      readonly pieces: readonly Uint8Array[];
-    }
-  | { readonly kind: 'replace'; readonly name: string; readonly content: Uint8Array }
-  | { readonly kind: 'remove'; readonly name: string }
-  | { readonly kind: 'rename'; readonly from: string; readonly to: string }
-);
 
 export interface DiskSettings {
   /** Duration of one sync, [low, high) in microseconds. */
@@ -64,6 +52,7 @@ export class SimulatedDisk {
   private readonly scheduler: Scheduler;
   private readonly random: SeededRandom;
   syncs = 0;
+  hasRotted = false;
   onSync: (() => void) | undefined;
 
   constructor(scheduler: Scheduler, random: SeededRandom) {
@@ -144,10 +133,23 @@ export class SimulatedDisk {
     if (kind === 'host') for (const file of this.stored.values()) this.loseUnsynced(file);
   }
 
+  /** Returns one state that a power loss could leave now. Writes to the copy never complete. */
+  copyAfterPowerLoss(random: SeededRandom): SimulatedDisk {
+    const copy = new SimulatedDisk(new Scheduler(), random);
+    for (const [name, file] of this.stored) {
+      const content = file.content.slice(0, file.length);
+      copy.stored.set(name, { ...file, content, replaced: [...file.replaced] });
+    }
+    copy.queue = this.broken === undefined ? this.queue : [];
+    copy.crash('host');
+    return copy;
+  }
+
   wipe(): void {
     this.queue = [];
     this.generation++;
     this.stored.clear();
+    this.hasRotted = false;
   }
 
   /** Flips one bit of synced data and returns its location, or undefined if the disk is empty. */
@@ -157,7 +159,12 @@ export class SimulatedDisk {
     const [name, file] = this.random.pick(candidates);
     const offset = this.random.below(file.synced);
     file.content[offset] = file.content[offset]! ^ (1 << this.random.below(8));
+    this.hasRotted = true;
     return { name, offset };
+  }
+
+  get queueLength(): number {
+    return this.queue.length;
   }
 
   get isEmpty(): boolean {
@@ -169,10 +176,6 @@ export class SimulatedDisk {
     if (file === undefined) throw new MesozooError('DISK_FAILED', `no such file: ${name}`);
     const end = length === undefined ? file.length : Math.min(file.length, offset + length);
     return file.content.slice(Math.min(offset, file.length), end);
-  }
-
-  get isBusy(): boolean {
-    return this.queue.length > 0;
   }
 
   /** Returns what a power loss would leave for certain of a file that is never overwritten. */
@@ -371,15 +374,6 @@ export class SimulatedDisk {
 
 function copyPieces(pieces: readonly Uint8Array[]): Uint8Array[] {
   return pieces.map((piece) => new Uint8Array(piece));
-}
-
-function listFileNames(operation: Operation): readonly string[] {
-  return operation.kind === 'rename' ? [operation.from, operation.to] : [operation.name];
-}
-
-function checkName(name: string): void {
-  const isName = name !== '' && !name.includes('/') && !name.startsWith('.');
-  assert(isName, `invalid file name: ${JSON.stringify(name)}`);
 }
 
 function byName(a: { readonly name: string }, b: { readonly name: string }): number {

@@ -71,7 +71,7 @@ export class ReportChecker {
     if (this.owed.size === 0) return;
     const { name, process, disk } = this.agent;
     if (!process.isRunning || process.actor?.state() !== 'registered') this.owed.clear();
-    if (disk!.isBusy) return;
+    if (disk!.queueLength > 0) return;
     for (const [topic, report] of this.owed) {
       report.leftMs -= POLL_MS;
       if (report.leftMs < 0)

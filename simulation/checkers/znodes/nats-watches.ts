@@ -47,6 +47,18 @@ export class NatsWatchChecker {
       else if ('request' in observation) this.checkReply(observation);
       else this.checkEvent(observation);
     }
+    if (this.session.endedBySlot !== undefined) this.checkHeldEvents();
+  }
+
+  /** When its session ends, the client still delivers the events that have reached it. */
+  private checkHeldEvents(): void {
+    for (const watch of this.watches.values())
+      for (const event of this.session.arrivedEvents)
+        if (fires(event, watch) && this.isDue(watch, event.zxid, Infinity))
+          this.violations.report(
+            'watch-events',
+            `${this.session.client} received the event ${format(event)}, but never delivered it`,
+          );
   }
 
   private checkEvent(event: WatchEvent): void {

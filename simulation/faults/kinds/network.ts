@@ -18,6 +18,8 @@ export function createNetworkFaults(
   return {
     partition: (target) => partition(context, target),
     isolateLeader: () => isolate(context, context.findLeader()),
+    isolateEachLeader: createLeaderChanges(context),
+    cutFollower: (target) => cutFollower(context, target),
     isolateNode: (target) => isolate(context, context.pick(nodes, target)),
     isolateHolder: (target) => isolateHolder(context, Math.max(...lockTimeoutsMs), target),
     cutOneWay: (target) => cutOneWay(context, context.pick(nodes, target)),
@@ -81,6 +83,55 @@ function isolate(context: FaultContext, isolated: ClusterNode | undefined): void
     (node) => node !== isolated && (node.kind === needed || random.chance(share)),
   );
   repairLater(context, cutLinks(context, [isolated], others));
+}
+
+/**
+ * Isolates several leaders in a row from the other coords. Each returns when its successor is cut
+ * off soon after the election, so the logs hold undecided proposals of several ballots.
+ */
+function createLeaderChanges(context: FaultContext): Fault {
+  const { world, coords, random } = context;
+  let remaining = 0;
+  let repair: (() => void) | undefined;
+  const moveCut = (leader: ClusterNode | undefined) => {
+    repair?.();
+    repair = undefined;
+    remaining = leader === undefined ? 0 : remaining - 1;
+    if (leader === undefined) return;
+    const own = cutLinks(
+      context,
+      [leader],
+      coords.filter((node) => node !== leader),
+      'both',
+    );
+    repair = own;
+    context.later(remaining > 0 ? 5000 : 1500, () => {
+      if (repair === own) moveCut(undefined);
+    });
+  };
+  world.events.listen((name, event) => {
+    if (remaining <= 0 || event !== 'chart coordinator preparing > leading') return;
+    const leader = coords.find((node) => node.name === name);
+    context.later(random.pick([1, 5, 50, 500]) * random.next(), () => moveCut(leader));
+  });
+  return () => {
+    if (repair !== undefined) return;
+    remaining = random.integer(2, 4);
+    moveCut(context.findLeader());
+  };
+}
+
+/** Makes a follower fall behind, mostly too briefly for an election or for its clients to leave. */
+function cutFollower(context: FaultContext, target: ClusterNode | undefined): void {
+  const { coords, random } = context;
+  const leader = context.findLeader();
+  const follower = context.pick(
+    coords.filter((node) => node !== leader),
+    target,
+  );
+  if (follower === undefined) return;
+  const others = coords.filter((node) => node !== follower);
+  context.later(random.between(50, 400), cutLinks(context, [follower], others, 'in'));
 }
 
 /** Cuts one direction between a node and some or all of the servers. */

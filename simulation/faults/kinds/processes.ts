@@ -15,6 +15,7 @@ export function createProcessFaults(context: FaultContext) {
     crashClient: (target) => crashOne(context.all('client'), 'process', target),
     crashMaster: (target) => crashOne(context.all('master'), 'process', target),
     crashInTurn: (target) => crashInTurn(context, context.pick(servers, target)),
+    crashLoop: (target) => crashLoop(context, context.pick(servers, target), random.integer(2, 5)),
     crashAllCoords: () => {
       for (const node of coords) crash(context, node, 'host');
     },
@@ -55,6 +56,14 @@ function crash(context: FaultContext, node: ClusterNode | undefined, kind: Crash
   if (node === undefined) return;
   node.process.crash(kind);
   context.restartLater(node);
+}
+
+/** Each run is so short that its first messages may arrive after those of the next run. */
+function crashLoop(context: FaultContext, node: ClusterNode | undefined, crashes: number): void {
+  if (node === undefined || crashes === 0) return;
+  node.process.crash('process');
+  context.later(10, () => node.process.start());
+  context.later(context.random.between(20, 400), () => crashLoop(context, node, crashes - 1));
 }
 
 /** Graceful shutdown, as by an operator. */

@@ -106,19 +106,6 @@ export const coordMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'repeated-attach-drops-watches',
-    description:
-      'A duplicated attach removes the watches of a session, and its client cannot tell.',
-    fix: '4680e83d',
-    edits: [
-      {
-        file: 'actors/coord/api/nats/session-table.ts',
-        find: 'session.eventNumber = previous.eventNumber + 1;',
-        replace: '',
-      },
-    ],
-  },
-  {
     name: 'watch-ignores-acl',
     description: 'A watch reports changes of a znode that its session may not read.',
     fix: '471e2bc6',

@@ -21,11 +21,11 @@ export class Absences {
   /** False once the clients' own faults have ended. */
   isActive = true;
 
-  constructor(world: World, coords: readonly string[]) {
+  constructor(world: World, coords: readonly string[], affectsAll = false) {
     this.world = world;
     this.coords = coords;
     this.random = world.random.fork('absences');
-    this.share = this.random.pick([0, 0.3, 0.6, 0.9]);
+    this.share = affectsAll ? 1 : this.random.pick([0, 0.3, 0.6, 0.9]);
     world.events.listen((node, event) => {
       if (event !== 'log session expired' || !coords.includes(node)) return;
       for (const end of this.awaitingExpiry) {

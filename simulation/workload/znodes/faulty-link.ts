@@ -9,6 +9,8 @@ export class FaultyLink {
   readonly transport: Transport;
   /** Sees each message that reaches the client. */
   onDelivered: ((delivery: Delivery) => void) | undefined;
+  /** Sees each message that the client sends. */
+  onSent: Transport['publish'] | undefined;
   private readonly options: SessionOptions;
   private readonly connectionHandlers: ((isConnected: boolean) => void)[] = [];
   private isDown = false;
@@ -31,6 +33,7 @@ export class FaultyLink {
         transport.onConnection(handler);
       },
       publish: (...message) => {
+        this.onSent?.(...message);
         if (this.isDown || losesRequest()) return;
         transport.publish(...message);
         if (repeatsRequest())

@@ -9,6 +9,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import type { WriteOperation } from '#protocol/znodes/operations.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
+import { OwnerPingChecker } from '../../checkers/znodes/owner-pings.ts';
 import { CLUSTER } from '../../nodes/node.ts';
 import type {
   NodeValue,
@@ -33,6 +34,8 @@ export class NatsSession implements ApiSession {
   private readonly link: FaultyLink;
   private readonly options: SessionOptions;
   private readonly sessionless: RequestMultiplexer;
+  /** Known once the client has shown its password by attaching again. */
+  private closeRequest: Uint8Array | undefined;
 
   constructor(options: SessionOptions) {
     const { ports, timeoutMs, digest, name } = options;
@@ -64,7 +67,16 @@ export class NatsSession implements ApiSession {
       this.history.observations.push(event);
       this.watcher?.(event);
     });
-    this.link.onDelivered = ({ subject, payload }) => {
+    const pings = new OwnerPingChecker(this.options.name, this.options.world.violations);
+    this.link.onSent = (subject, payload, options) => {
+      pings.sent(subject, options?.reply);
+      if (subject !== subjects.session('open')) return;
+      const { sessionId, password } = decode(payload).value;
+      this.closeRequest = sessionId === undefined ? undefined : pack({ sessionId, password });
+    };
+    this.link.onDelivered = (delivery) => {
+      const { subject, payload } = delivery;
+      pings.received(delivery);
       if (!EVENT_SUBJECT.test(subject)) return;
       const { event, path, zxid, sessionId } = decode(payload).value;
       if (sessionId === this.history.id)
@@ -109,6 +121,17 @@ export class NatsSession implements ApiSession {
     this.sessionless.request(
       subjects.session('open'),
       request,
+      SESSIONLESS_DEADLINE_MS,
+      () => undefined,
+    );
+  }
+
+  /** Ends the session as another program with its password would, whatever the client is doing. */
+  closeFromOutside(): void {
+    if (this.closeRequest === undefined) return;
+    this.sessionless.request(
+      subjects.session('close'),
+      this.closeRequest,
       SESSIONLESS_DEADLINE_MS,
       () => undefined,
     );

@@ -17,7 +17,7 @@ import {
 } from './requests.ts';
 import { ZookeeperSession } from './zookeeper-session.ts';
 
-export type Action = RequestKind | 'close' | 'disconnect';
+export type Action = RequestKind | 'close' | 'closeFromOutside' | 'disconnect';
 
 export interface Load {
   readonly weights: Readonly<Record<Action, number>>;
@@ -138,6 +138,7 @@ export class ZnodeClient implements Actor {
     for (let left = count; left > 0 && this.session.isReady; left--) {
       const action = random.weighted(weights) ?? 'set';
       if (action === 'close') this.close();
+      else if (action === 'closeFromOutside') this.closeFromOutside();
       // The delay lets the requests of the same burst get under way.
       else if (action === 'disconnect')
         ports.clock.after(random.between(0, 10), () => this.session.disconnect());
@@ -149,6 +150,12 @@ export class ZnodeClient implements Actor {
     this.cache?.stop();
     this.cache = undefined;
     this.session.close();
+  }
+
+  private closeFromOutside(): void {
+    const { session, options } = this;
+    if (session instanceof NatsSession)
+      options.ports.clock.after(options.random.between(0, 100), () => session.closeFromOutside());
   }
 
   private send(request: Request, done?: (reply: Reply) => void): void {

@@ -36,6 +36,7 @@ export class ZnodeWorkload implements Workload {
   private readonly awaitsCleanup: boolean;
   /** A few runs end with idle clients, which must keep their sessions. */
   private readonly endsIdle: boolean;
+  private readonly timeoutsMs: readonly number[];
   private settledMs = Infinity;
   private isIssuing = true;
 
@@ -45,7 +46,8 @@ export class ZnodeWorkload implements Workload {
     const [tree, leases] = [new TreeOracle(world), new LeaseChecker(world)];
     for (const checker of [new SessionOrderChecker(world.violations), leases, tree])
       logOracle.onSlot((slot) => checker.slot(slot));
-    const absences = new Absences(world, servers);
+    const areAbsent = profile.clientLoad === 'absent';
+    const absences = new Absences(world, servers, areAbsent);
     if (Object.keys(profile.everyMs).length === 0) absences.stop();
     this.context = { world, tree, leases, absences, servers, history: new History(logOracle) };
     this.awaitsCleanup = profile.masters === 0 && random.chance(0.25);
@@ -55,11 +57,12 @@ export class ZnodeWorkload implements Workload {
     // A ZooKeeper client keeps the quorum from quiescing, so many runs must have none.
     const zookeeperShare =
       hasGateway(profile) && zookeeperClients === 0 ? random.pick([0, 0.5]) : 0;
-    const load = drawLoad(random);
+    this.timeoutsMs = areAbsent ? [2000] : [2000, 2000, 2000, 4000, 10_000];
+    const load = drawLoad(random, profile);
     this.nodes = Array.from({ length: znodeClients + zookeeperClients }, (_, index) => {
       const api = index >= znodeClients || random.chance(zookeeperShare) ? 'zookeeper' : 'nats';
       const name = `${api === 'nats' ? 'client' : api}${index + 1}`;
-      const isIdle = index > 0 && random.chance(0.25);
+      const isIdle = areAbsent || (index > 0 && random.chance(0.25));
       return this.addClient(
         name,
         api,
@@ -116,7 +119,7 @@ export class ZnodeWorkload implements Workload {
     random: SeededRandom,
   ): ClusterNode<ZnodeClient> {
     const { world, absences } = this.context;
-    const timeoutMs = random.pick([2000, 2000, 2000, 4000, 10_000]);
+    const timeoutMs = random.pick(this.timeoutsMs);
     const node: ClusterNode<ZnodeClient> = makeClientNode(
       world,
       name,
@@ -162,16 +165,18 @@ export class ZnodeWorkload implements Workload {
 }
 
 /** Each run leaves out some kinds of requests and favours others (swarm testing). */
-function drawLoad(random: SeededRandom): Load {
-  const weights = { ...requestWeights, close: 0.2, disconnect: 1 };
+function drawLoad(random: SeededRandom, { clientLoad }: Profile): Load {
+  const weights = { ...requestWeights, close: 0.2, closeFromOutside: 0.4, disconnect: 1 };
   for (const action of Object.keys(weights) as (keyof typeof weights)[])
     weights[action] *= random.pick([0, 1, 1, 1, 4]);
   const burstMax = random.pick([1, 1, 4, 16]);
   return {
     weights,
     paths: PATHS.slice(0, random.integer(1, PATHS.length)),
-    thinkMsMax: random.pick([30, 60, 100, 200, 600, 3000]) * Math.sqrt(burstMax),
+    thinkMsMax:
+      random.pick(clientLoad === 'busy' ? [15, 30] : [30, 60, 100, 200, 600, 3000]) *
+      Math.sqrt(burstMax),
     burstMax,
-    abandonsSessions: random.chance(0.25),
+    abandonsSessions: clientLoad === undefined && random.chance(0.25),
   };
 }

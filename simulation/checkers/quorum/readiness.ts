@@ -1,0 +1,58 @@
+/** Checks that a coord which hears no peer stops being ready, so that its clients go elsewhere. */
+import { defaultTiming } from '#actors/coord/config/timing.ts';
+import { ALLOWANCE_TIMEOUTS_MAX } from '#actors/coord/paxos/model/contract.ts';
+import type { CoordNode } from '../../nodes/coord.ts';
+import type { World } from '../../world/world.ts';
+import type { CoordMessage, TrafficListener } from './traffic.ts';
+
+/** A longer time between two turns is a pause or quiescence, in which a coord's timeouts stop. */
+const TURN_GAP_MS_MAX = 50;
+/** The longest election timeout of a follower, as a multiple of the configured one. */
+const TIMEOUTS_MAX = { usual: 2, afterResigning: 8 };
+const CONTACTS: readonly CoordMessage['type'][] = [
+  'heartbeat',
+  'heartbeatAcknowledged',
+  'accept',
+  'accepted',
+  'commit',
+  'prepare',
+  'promise',
+];
+
+export class ReadinessChecker implements TrafficListener {
+  /** How long each coord has been ready since its last contact. */
+  private readonly silentMs = new Map<CoordNode, number>();
+  private readonly resigned = new Set<CoordNode>();
+
+  constructor(world: World, coords: readonly CoordNode[]) {
+    const { electionTimeoutMs } = { ...defaultTiming, ...world.tuning.coordTiming };
+    for (const node of coords) {
+      let lastTurnMs = 0;
+      node.process.onTurnEnd(() => {
+        const gapMs = world.nowMs - lastTurnMs;
+        lastTurnMs = world.nowMs;
+        if (gapMs > TURN_GAP_MS_MAX || !needsContact(node)) return;
+        const silentMs = (this.silentMs.get(node) ?? 0) + gapMs;
+        this.silentMs.set(node, silentMs);
+        const timeouts = TIMEOUTS_MAX[this.resigned.has(node) ? 'afterResigning' : 'usual'];
+        if (silentMs > (timeouts + ALLOWANCE_TIMEOUTS_MAX + 1) * electionTimeoutMs)
+          world.violations.report(
+            'isolation-noticed',
+            `${node.name} is still ready after ${Math.round(silentMs)} ms without contact to the quorum`,
+          );
+      });
+    }
+  }
+
+  sent(sender: CoordNode, { type }: CoordMessage): void {
+    if (type === 'leaving') this.resigned.add(sender);
+  }
+
+  received(receiver: CoordNode, { type }: CoordMessage): void {
+    if (CONTACTS.includes(type)) this.silentMs.set(receiver, 0);
+  }
+}
+
+function needsContact({ process: { actor } }: CoordNode): boolean {
+  return actor?.isReady() === true && actor.status()!.configuration.members.length > 1;
+}
