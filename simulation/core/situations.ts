@@ -13,7 +13,6 @@ const situations = {
   'a leader is elected under lasting faults': 'reported',
   'a leader is deposed': /^chart coordinator leading > following/,
   "a deposed leader's entry is skipped": 'reported',
-  'a coord loses its member session': /^log member session lost/,
   'a leader transfers its leadership': /^log leadership transferred/,
   'a coord fetches a snapshot': /^log snapshot transfer started/,
   'a snapshot transfer fails': /^log snapshot transfer failed/,

@@ -45,6 +45,7 @@ export const faultKinds = [
   'repeatMessageTypes',
   'isolateEachLeader',
   'cutFollower',
+  'stallTransfers',
   'crashLoop',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];

@@ -37,16 +37,21 @@ export function createMessageTypeFaults(context: FaultContext) {
     }
     return usual;
   };
-  const addFilter = (fate: Fate, target: ClusterNode | undefined) => {
-    const filter = { fate, matches: drawMatcher(context, target) };
+  const addFilter = (fate: Fate, matches: Filter['matches']) => {
+    const filter = { fate, matches };
     filters.add(filter);
     context.later(random.between(300, 5000), () => filters.delete(filter));
   };
   return {
-    loseMessageTypes: (target) => addFilter('lose', target),
-    repeatMessageTypes: (target) => addFilter('repeat', target),
+    loseMessageTypes: (target) => addFilter('lose', drawMatcher(context, target)),
+    // Snapshots use a connection of their own, which can fail alone.
+    stallTransfers: () => addFilter('lose', (_from, _to, type) => type === 'quorum.snapshotPiece'),
+    repeatMessageTypes: (target) => addFilter('repeat', drawMatcher(context, target)),
     delayMessageTypes: (target) =>
-      addFilter({ delayMs: random.between(100, random.pick([1000, 4000, 8000])) }, target),
+      addFilter(
+        { delayMs: random.between(100, random.pick([1000, 4000, 8000])) },
+        drawMatcher(context, target),
+      ),
   } satisfies Record<string, Fault>;
 }
 
