@@ -47,9 +47,10 @@ const SETTLE_MS = 18_000;
 const SKEW = { chance: 0.3, msMax: 10 };
 /** Almost what the contract allows; the network adds its own latency. */
 const LONG_DELAY = { chance: 0.5, msMax: limits.requestDelayMs - 100 };
+const FORM_WEIGHTS = { equal: 2, burst: 4, unique: 2, asked: 2, keyed: 1, repeated: 1 };
 const ROLE_CHANGE = /^chart retention /;
 /** The latency of a master that has just started, so that the leader overtakes its reads. */
-const SLOW_START = { latenciesUs: [0, 10_000, 20_000], durationMs: 1_000 };
+const SLOW_START = { latenciesUs: [0, 20_000, 20_000], durationMs: 1_000 };
 const TASK_PATH = new RegExp(`^${treePaths.tasks}/../([^/]+)$`);
 const subjects = createSubjects(CLUSTER);
 
@@ -85,6 +86,9 @@ export class PublishWorkload implements Workload {
     world.server.intercept = ({ subject, to, payload }) =>
       subject === subjects.task('submit') ? this.route(to, payload) : 'deliver';
     this.recordDeliveries();
+    world.events.listen((name, event) => {
+      if (event === 'process started') this.slowDownIfRestarted(name);
+    });
     this.whenHealthy(JOIN_MS, () => {
       for (let number = 1; number <= PUBLISHERS; number++) this.startPublisher(number);
       if (this.injectsFaults) this.injectFault();
@@ -164,15 +168,7 @@ export class PublishWorkload implements Workload {
     });
     const slowestMs = random.pick([200, 600]);
     let count = 0;
-    const publish = () => {
-      const form = random.weighted({
-        equal: 2,
-        burst: 4,
-        unique: 2,
-        asked: 2,
-        keyed: 1,
-        repeated: 1,
-      })!;
+    const publish = (form = random.weighted(FORM_WEIGHTS)!) => {
       const kind = form === 'equal' || form === 'burst' || form === 'unique' ? 'plain' : form;
       const isInvalid = (kind === 'plain' || kind === 'asked') && random.chance(0.15);
       const isSlow = !isInvalid && kind !== 'asked' && random.chance(0.4);
@@ -189,9 +185,11 @@ export class PublishWorkload implements Workload {
     };
     publishRegularly();
     // A master changes its role within milliseconds, in which a regular request rarely falls.
+    // These requests are unique, because an equal one could make up for a loss or a repetition.
     this.world.events.listen((_, event) => {
       if (ROLE_CHANGE.test(event))
-        for (const withinMs of [5, 50, 150]) this.later(random.between(0, withinMs), publish);
+        for (const withinMs of [10, 100, 200, 300, 400])
+          this.later(random.between(0, withinMs), () => publish('unique'));
     });
   }
 
@@ -252,7 +250,7 @@ export class PublishWorkload implements Workload {
   private harm({ process }: Master, how: string, then: () => void): void {
     const { random } = this;
     const restart = () => {
-      this.later(random.pick([20, 500, 3000]), () => this.startSlowly(process));
+      this.later(random.pick([20, 500, 3000]), () => process.start());
       then();
     };
     this.world.trace.record('faults', how, process.name);
@@ -278,11 +276,12 @@ export class PublishWorkload implements Workload {
     }
   }
 
-  private startSlowly(process: Master['process']): void {
+  private slowDownIfRestarted(name: string): void {
+    const process = this.nodes.find((node) => node.name === name)?.process;
+    if (process === undefined || process.runs === 1) return;
     const { server, scheduler } = this.world;
     server.delay(process.name, this.random.pick(SLOW_START.latenciesUs));
     scheduler.after(SLOW_START.durationMs * 1000, () => server.delay(process.name, 0));
-    process.start();
   }
 
   private isHealthy(): boolean {
