@@ -1,6 +1,7 @@
 /** All mutants. simulation/README.md says how to add one. */
 
 import { agentMutants } from './catalog/agent.ts';
+import { blindMutants } from './catalog/blind.ts';
 import { clientMutants } from './catalog/client.ts';
 import { coordMutants } from './catalog/coord.ts';
 import { leaseMutants } from './catalog/leases.ts';
@@ -19,6 +20,7 @@ export const mutants: readonly Mutant[] = [
   ...schedulingMutants,
   ...agentMutants,
   ...serviceMutants,
+  ...blindMutants,
 ];
 
 export function getMutant(name: string): Mutant {

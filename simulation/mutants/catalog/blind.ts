@@ -1,0 +1,136 @@
+/** Bugs whose author saw the product and its guides, but neither the simulator nor the tests. */
+import type { Mutant } from '../core/mutant.ts';
+
+export const blindMutants: readonly Mutant[] = [
+  {
+    name: 'moved-session-stays-expiring',
+    description:
+      'The leader keeps a session marked as expiring after a move has voided the proposed expiry.',
+    edits: [
+      {
+        file: 'actors/coord/server/applier.ts',
+        find: 'leases?.onIncarnationEnded(ended.session);',
+        replace: "if (ended.reason !== 'moved') leases?.onIncarnationEnded(ended.session);",
+      },
+    ],
+  },
+  {
+    name: 'read-joins-request-in-flight',
+    description:
+      'A linearizable read shares a read index request that was sent before the read arrived.',
+    edits: [
+      {
+        file: 'actors/coord/replication/read-index.ts',
+        find: '    this.unsent.push(callback);',
+        replace:
+          '    const latest = this.inFlight.get(this.nextId);\n    (latest?.callbacks ?? this.unsent).push(callback);',
+      },
+    ],
+  },
+  {
+    name: 'rollback-unlists-ephemeral',
+    description:
+      "A rolled-back delete restores an ephemeral node without returning it to its session's list of ephemerals.",
+    edits: [
+      {
+        file: 'actors/coord/znodes/store/tree.ts',
+        find: 'if (this.removed.size > 0) this.removed.delete(number);',
+        replace: 'const isRestored = this.removed.size > 0 && this.removed.delete(number);',
+      },
+      {
+        file: 'actors/coord/znodes/store/tree.ts',
+        find: '    this.totalEphemeralCount += 1;',
+        replace: '    this.totalEphemeralCount += 1;\n    if (isRestored) return;',
+      },
+      {
+        file: 'actors/coord/znodes/store/tree.ts',
+        find: 'const owned = this.ephemerals.get(owner)!;',
+        replace: 'const owned = this.ephemerals.get(owner);\n    if (owned === undefined) return;',
+      },
+    ],
+  },
+  {
+    name: 'child-resync-compares-count',
+    description:
+      'The client detects a missed child event by comparing the number of children instead of pzxid.',
+    edits: [
+      {
+        file: 'actors/client/watches/watch-table.ts',
+        find: 'after.pzxid === before.pzxid',
+        replace: 'after.numChildren === before.numChildren',
+      },
+    ],
+  },
+  {
+    name: 'suspended-loser-keeps-node',
+    description:
+      'A contender that loses its lock deletes its znode only if the client is connected at that moment.',
+    edits: [
+      {
+        file: 'actors/client/recipes/contender.ts',
+        find: 'this.deps.client.session !== undefined)',
+        replace: "this.deps.client.state === 'connected')",
+      },
+    ],
+  },
+  {
+    name: 'kill-before-first-update-not-resent',
+    description: 'The master resends a kill only for a launch that has had a status update.',
+    edits: [
+      {
+        file: 'actors/master/launches/dispatcher.ts',
+        find: "if (launch.chart.value === 'killing') this.sendKill(launch);\n      else if (launch.updateNumber === 0) this.sendLaunch(launch);",
+        replace:
+          "if (launch.updateNumber === 0) this.sendLaunch(launch);\n      else if (launch.chart.value === 'killing') this.sendKill(launch);",
+      },
+    ],
+  },
+  {
+    name: 'returned-agent-leaves-launch-unreachable',
+    description:
+      "A reregistration restores an unreachable launch only if the agent's report has unacknowledged updates for it.",
+    edits: [
+      {
+        file: 'actors/master/agents/registration.ts',
+        find: '      this.markReachable(launch, report);',
+        replace:
+          '      if (report.unacknowledged.length === 0) continue;\n      this.markReachable(launch, report);',
+      },
+    ],
+  },
+  {
+    name: 'met-dependencies-counted-as-open',
+    description:
+      'A blocked task counts dependencies that are already met among those that it waits for.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/lifecycle/dependency-tracker.ts',
+        find: 'task.openDependencies = open.length;',
+        replace: 'task.openDependencies = conditions.length - never.length;',
+      },
+    ],
+  },
+  {
+    name: 'compaction-drops-update-number',
+    description: 'Journal compaction drops the last acknowledged update of a live attempt.',
+    edits: [
+      {
+        file: 'actors/agent/checkpoint/records.ts',
+        find: 'if (lastUpdate !== undefined && updates.length === 0)',
+        replace: 'if (lastUpdate !== undefined && updates.length === 0 && hasEnded(attempt))',
+      },
+    ],
+  },
+  {
+    name: 'recovered-stop-never-signals',
+    description:
+      "Recovery restores a live attempt's stop reason as not yet checkpointed, which suppresses its signals.",
+    edits: [
+      {
+        file: 'actors/agent/attempts/recovery.ts',
+        find: 'saved: true };\n  attempt.started = started;',
+        replace: 'saved: false };\n  attempt.started = started;',
+      },
+    ],
+  },
+];
