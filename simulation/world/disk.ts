@@ -108,6 +108,13 @@ export class SimulatedDisk {
     return storage;
   }
 
+  /** Completes what a stopped process has queued: its writes cannot overlap with the next run. */
+  finishQueued(): void {
+    if (this.queue.length === 0) return;
+    this.generation++;
+    this.finish(this.queue.length);
+  }
+
   // ── Faults ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**

@@ -122,3 +122,11 @@ test('an exception of the actor is a violation that names it', () => {
   expect(world.violations.found[0]).toMatchObject({ checker: 'actor-crash' });
   expect(world.violations.found[0]!.text).toContain('told to fail');
 });
+
+test('the writes of a stopped process are complete when it starts again', () => {
+  const { disk, process } = makeWorld(1);
+  process.start();
+  process.stop();
+  process.start();
+  expect([...disk.read('log')]).toEqual([1]);
+});

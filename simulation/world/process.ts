@@ -203,6 +203,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
 
   private makePorts(lifetime: Lifetime): HostedPorts {
     const { world, disk, processes, proxy, volumes, inboxPrefix } = this.options;
+    disk?.finishQueued();
     const connect = (kind: string) => {
       const connection = new PooledConnection(world.server, lifetime, {
         node: this.name,
