@@ -58,7 +58,9 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
 /** A specialty's profiles together get this multiple of the cpu time that its whole area gets. */
 const SPECIALTY_WEIGHT = 3;
 
-function countShares({ masters, coords, clientLoad }: Profile): number {
+function countShares({ masters, coords, clientLoad, liveness }: Profile): number {
+  // No other profile of the quorum can find a lack of progress under a lasting fault.
+  if (liveness && masters === 0) return 6;
   // Most of the quorum's profiles draw the same loads, so the few with another one count for more.
   if (clientLoad !== undefined) return 4;
   // A budget allows about 25 seeds with masters, and a replicated quorum doubles their cost.
