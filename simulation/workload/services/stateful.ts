@@ -23,6 +23,7 @@ const GOOD = "trap '' TERM; sleep 0.1; listen; sleep 86400";
 /** Refusals that depend on the state of the agents, or that a repeated request gets. */
 const REFUSALS = [
   'BAD_REQUEST',
+  'NO_CAPACITY',
   'NO_SERVICE',
   'NO_VERSION',
   'NO_VOLUME',
