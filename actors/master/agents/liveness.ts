@@ -299,7 +299,6 @@ export class LivenessMonitor {
       const reason = isByOperator ? 'REASON_AGENT_REMOVED_BY_OPERATOR' : 'REASON_AGENT_REMOVED';
       launchLifecycle.send(launch, 'ATTEMPT_LOST', { atMs, reason, message });
     }
-    agents.releaseOrphans(agent);
     this.deps.eventBus.onAgentLost(agent, 'removed');
     agents.send(agent, maintenance.isGone(agent.id) ? 'MARKED_GONE' : 'REMOVED');
     for (const framework of frameworkStore.all())

@@ -98,3 +98,25 @@ test('the master asks for a current report again if its request is lost', () => 
   agent.silent = false;
   expect(stateAfter(2_000)).not.toBe('TASK_RUNNING');
 });
+
+test('an agent that leaves with an orphan offers its resources again when it returns', () => {
+  const { cluster, agent, id } = started();
+  const launch = (name: string) => {
+    const taskId = cluster.submit({ name, resources: { cpus: 0.1, mem: 1, ports: 1 } });
+    cluster.run(500);
+    return cluster.get(taskId).attempt!;
+  };
+  const { attemptId, resources } = launch('orphan');
+  const orphanId = attemptId as AttemptId;
+  const staleReport = { ...agent.attempts.get(orphanId)!, unacknowledged: [] };
+  agent.finish(orphanId);
+  agent.finish(cluster.attempt(id));
+  cluster.run(500);
+  agent.attempts.set(orphanId, staleReport);
+  agent.register();
+  agent.send({ type: 'leaving', epoch: agent.epoch });
+  agent.attempts.clear();
+  agent.register();
+  cluster.run(3_000);
+  expect(launch('next').resources.ports).toEqual(resources.ports);
+});

@@ -106,6 +106,7 @@ export class AgentRegistry {
     this.inspected?.changed(agent, event);
     for (const action of actions)
       if (action === 'unregister') {
+        this.releaseOrphans(agent);
         this.usage.subtract(agent.recordUsage);
         this.ledger.loans.setEstimate(agent.id, undefined);
         this.agents.delete(agent.id);
