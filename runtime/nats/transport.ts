@@ -33,6 +33,7 @@ export async function ignoreNatsErrors(operation: () => Promise<void>): Promise<
     if (!(error instanceof NatsError)) throw error;
   }
 }
+
 /** The longest time that a message waits for a switch of servers. */
 const HOLD_MS_MAX = 2000;
 

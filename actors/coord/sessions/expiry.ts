@@ -1,6 +1,6 @@
 /**
- * The leader's timers of sessions. Only its monotonic clock counts. A new leader, or one that was
- * paused, gives every session a full timeout.
+ * The leader's timers of sessions. Only its monotonic clock counts. A new leader gives every session
+ * a full timeout. So does a leader that was paused, up to `PAUSES_MAX` times for a silent session.
  *
  * As in ZooKeeper's `ExpiryQueue`, each session is in the time bucket of its next check, so only
  * sessions that may have expired are examined.
