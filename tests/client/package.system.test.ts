@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
+import { installPackage } from '../support/npm.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 /** The host's own Node may be older than ours. */
@@ -28,7 +29,7 @@ beforeAll(async () => {
   const { digest } = (await buildArchives(archives)).package;
   copyFileSync(join(archives, digest), join(project, 'mesozoo.tgz'));
   copyFileSync(join(import.meta.dirname, 'program.mts.txt'), join(project, 'program.mts'));
-  await run('npm', 'install', '--prefix', '.', '--no-audit', '--omit=optional', './mesozoo.tgz');
+  await installPackage(project, join(project, 'mesozoo.tgz'));
 }, 600_000);
 afterAll(async () => {
   await cluster?.stop();

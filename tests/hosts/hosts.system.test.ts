@@ -22,6 +22,7 @@ import type { AssessedStatus } from '#cli/core/cluster-status.ts';
 import type { HostReplies } from '#protocol/cluster/host-api.ts';
 import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { isLong } from '../long-form.ts';
+import { installGlobalPackage } from '../support/npm.ts';
 import { ensureLatestNats } from './latest-nats.ts';
 import { findLibfaketime, natsPrograms } from './nats-programs.ts';
 import { type Host, Network } from './network.ts';
@@ -64,7 +65,7 @@ async function installWithNpm(host: Host, directory: string): Promise<void> {
     .join(':');
   const run = (program: string, ...args: string[]) =>
     promisify(execFile)(program, args, { cwd: directory, env: { ...process.env, PATH } });
-  await run('npm', 'install', '--global', '--no-audit', '--prefix', host.path('/usr/local'), file);
+  await installGlobalPackage(host.path('/usr/local'), file, { ...process.env, PATH });
   await run(host.path('/usr/local/bin/mesozoo'), '--version');
   const { stdout } = await run('node', '-p', 'process.execPath');
   symlinkSync(stdout.trim(), host.path('/usr/local/bin/node'));

@@ -1,0 +1,45 @@
+/** Installs packed packages with the real npm, as a user's project does. */
+import { type ExecFileException, execFile } from 'node:child_process';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+
+/** The main package takes 10 s of cpu time to unpack. */
+const ATTEMPT_MS = 150_000;
+
+/** Installs tarballs, given by absolute paths, into a project. It does not use the registry. */
+export function installPackage(directory: string, ...tarballs: string[]): Promise<void> {
+  const args = ['--prefix', directory, '--offline', '--omit=optional', ...tarballs];
+  return install(args, join(directory, 'node_modules'), process.env);
+}
+
+/** Like `npm install --global`. It fetches the optional packages from the registry. */
+export function installGlobalPackage(
+  prefix: string,
+  tarball: string,
+  env: NodeJS.ProcessEnv,
+): Promise<void> {
+  const args = ['--global', '--prefix', prefix, '--prefer-offline', tarball];
+  return install(args, join(prefix, 'lib/node_modules'), env);
+}
+
+/**
+ * An install that hangs starts over once; one that fails does not. It takes SIGKILL, because npm
+ * answers SIGTERM by waiting for its current step.
+ */
+async function install(args: string[], modules: string, env: NodeJS.ProcessEnv): Promise<void> {
+  const attempt = () =>
+    promisify(execFile)('npm', ['install', '--no-audit', '--no-fund', ...args], {
+      env,
+      timeout: ATTEMPT_MS,
+      killSignal: 'SIGKILL',
+    });
+  try {
+    await attempt();
+  } catch (error) {
+    if (!(error as ExecFileException).killed) throw error;
+    console.warn(`npm install did not end within ${ATTEMPT_MS} ms, and starts over`);
+    rmSync(modules, { recursive: true, force: true });
+    await attempt();
+  }
+}
