@@ -545,6 +545,24 @@ describe('one-shot watches', () => {
     expect(order).toEqual(['dataChanged /a', 'written', 'read']);
   });
 
+  test('all end with one lost deletion, also if only some were set again before it', () => {
+    const { world, coord, client, events } = setUp();
+    coord.write('create', { path: '/a' });
+    client.request('children', { path: '/a', watch: true }, () => undefined);
+    client.request('exists', { path: '/a', watch: true }, () => undefined);
+    world.run(10);
+    coord.write('create', { path: '/other' });
+    world.intercept = ({ subject }) => (subject.endsWith('.children') ? 'lose' : 'deliver');
+    coord.kill(coord.findOwner(client.session!));
+    world.runUntil(() => client.state === 'suspended');
+    world.runUntil(() => client.state === 'connected');
+    world.run(10);
+    world.intercept = once(/^_INBOX\.client\.[0-9a-f]+$/, 'lose');
+    coord.write('delete', { path: '/a' });
+    world.run(5_000);
+    expect(events).toEqual(['deleted /a']);
+  });
+
   test('deliver a lost event before the reply that shows its change', () => {
     const { world, coord, client } = setUp();
     coord.write('create', { path: '/a' });

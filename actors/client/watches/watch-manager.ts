@@ -120,11 +120,10 @@ export class WatchManager {
   private compare(watch: Watch, result: Result<Record<string, unknown>>): void {
     const { kind, path } = watch;
     const missed = findMissedEvent(watch, result);
+    // The watch keeps its zxid. With that of the new read, it could outlive a lost deletion that
+    // another watch finds, because the client knows only a lower bound of that deletion's zxid.
+    if (missed === undefined) return;
     const found = toWatch(kind, path, result);
-    if (missed === undefined) {
-      if (found !== undefined) this.watches.set(found);
-      return;
-    }
     const zxid = Math.max(watch.zxid + 1, found?.zxid ?? this.zxidSeen);
     this.fire({ event: missed, path, zxid, sessionId: '' });
   }
