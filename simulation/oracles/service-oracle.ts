@@ -123,6 +123,11 @@ export function isRetired({ seen }: InstanceTaskHistory): boolean {
   return seen.has('draining') || seen.has('stopping');
 }
 
+/** A master encodes each record when it sends it, so only one of the two may show a brief absence. */
+export function wasUnreachable({ seen }: InstanceTaskHistory): boolean {
+  return seen.has('TASK_UNREACHABLE') || seen.has('unreachable');
+}
+
 export function isServing({ listenedMs, signalledMs, end }: VirtualProcess): boolean {
   return listenedMs !== undefined && signalledMs === undefined && end === undefined;
 }

@@ -11,6 +11,7 @@ import {
   isRetired,
   isServing,
   type ServiceOracle,
+  wasUnreachable,
 } from '../../oracles/service-oracle.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
 import type { ServiceRecord } from '../../records/service-records.ts';
@@ -69,7 +70,7 @@ export class BoundsChecker {
     if (live.length <= this.processesMax) return;
     // An unreachable instance is replaced, and may return afterwards.
     const replaceable = [...oracle.tasks.values()]
-      .filter(({ seen }) => seen.has('TASK_UNREACHABLE') || seen.has('TASK_LOST'))
+      .filter((task) => wasUnreachable(task) || task.seen.has('TASK_LOST'))
       .map(({ instanceId }) => instanceId);
     const counted = live.filter((one) => !replaceable.includes(oracle.getTask(one).instanceId));
     // Without a `maxSurge` in the file, the drains of up to `count` instances overlap.

@@ -11,6 +11,7 @@ import {
   isRetired,
   isServing,
   type ServiceOracle,
+  wasUnreachable,
 } from '../../oracles/service-oracle.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
 import type { World } from '../../world/world.ts';
@@ -83,7 +84,7 @@ export class DiscoveryChecker {
     const process = this.findProcess(taskId);
     if (process === undefined || !isServing(process)) return;
     const task = this.oracle.getTask(process);
-    if (!isRetired(task) && !hasEnded(task) && !task.seen.has('TASK_UNREACHABLE'))
+    if (!isRetired(task) && !hasEnded(task) && !wasUnreachable(task))
       this.world.violations.report(
         'discovery-accurate',
         `${place} drops ${taskId}, which serves and is not retired (${[...task.seen]})`,

@@ -25,6 +25,8 @@ export class OwnerPingChecker {
   }
 
   sent(subject: string, reply: string | undefined): void {
+    // Any coord can close the session, so a closing client needs no other owner.
+    if (subject.endsWith('.session.close')) this.refusals = 0;
     if (!OWNER_PING.test(subject)) return;
     if (subject !== this.lastPing?.subject) this.refusals = 0;
     this.lastPing = { subject, reply };

@@ -51,6 +51,7 @@ export class FrameworkClient implements Actor {
   private readonly offers = new Map<string, Offer>();
   private readonly requests = new Set<string>();
   private isSuppressed = false;
+  private suppressCount = 0;
   private issuing = true;
   private counter = 0;
 
@@ -114,7 +115,7 @@ export class FrameworkClient implements Actor {
    */
   private finishWork(scheduler: Scheduler): void {
     const { records, agentTotal } = this.options;
-    if (this.isSuppressed) scheduler.revive(this.onSuccess(() => (this.isSuppressed = false)));
+    if (this.isSuppressed) this.revive();
     this.withdraw([...this.requests].filter((id) => id !== LAST_REQUEST));
     if (!records.isLastRequestMet && !this.requests.has(LAST_REQUEST)) {
       this.requests.add(LAST_REQUEST);
@@ -206,8 +207,7 @@ export class FrameworkClient implements Actor {
     if (action === 'answer') this.answer(random.pick(byAgent([...this.offers.values()])));
     if (action === 'kill') this.kill(random.pick(open).taskId);
     if (action === 'suppress') this.suppress();
-    if (action === 'revive')
-      this.scheduler?.revive(this.onSuccess(() => (this.isSuppressed = false)));
+    if (action === 'revive') this.revive();
     if (action === 'reconcile') this.reconcile();
     if (action === 'request') this.request();
     if (action === 'withdraw') this.withdraw([random.pick([...this.requests])]);
@@ -256,7 +256,18 @@ export class FrameworkClient implements Actor {
 
   private suppress(): void {
     this.isSuppressed = true;
+    this.suppressCount++;
     this.scheduler?.suppress();
+  }
+
+  private revive(): void {
+    const { suppressCount } = this;
+    this.scheduler?.revive(
+      this.onSuccess(() => {
+        // The framework may have suppressed its offers again before this reply.
+        if (this.suppressCount === suppressCount) this.isSuppressed = false;
+      }),
+    );
   }
 
   private request(): void {
