@@ -206,6 +206,7 @@ export class Host<P extends HostedPorts> {
     });
     return {
       inbox: transport.inbox,
+      replyPrefixes: transport.replyPrefixes,
       owner: transport.owner,
       maxPayloadBytes: transport.maxPayloadBytes,
       publish: (subject, payload, options) => transport.publish(subject, payload, options),

@@ -126,6 +126,8 @@ export interface Transport {
    * `local`.
    */
   readonly owner?: string | undefined;
+  /** For a server's connection: the prefixes of reply subjects that the operator has added. */
+  readonly replyPrefixes?: readonly string[] | undefined;
   readonly maxPayloadBytes: number;
   /**
    * Throws PAYLOAD_TOO_LARGE. Does not throw while disconnected: the message is lost or sent later,

@@ -8,7 +8,7 @@ import { ANY_HOST, createSubjects, hostInboxPrefix } from './subjects.ts';
  * Matches the inbox of every connection: `_INBOX.<id>`, `_MZ_INBOX.<role>.<id>`, `_MZ_INBOX.<user
  * or host>.<name>.<id>`.
  */
-const inboxes = ['_INBOX.*', '_MZ_INBOX.*.*', '_MZ_INBOX.*.*.*'];
+const standardInboxes = ['_INBOX.*', '_MZ_INBOX.*.*', '_MZ_INBOX.*.*.*'];
 
 /**
  * Returns the allow lists. Never combine them with `allow_responses`: any requester could then
@@ -17,8 +17,10 @@ const inboxes = ['_INBOX.*', '_MZ_INBOX.*.*', '_MZ_INBOX.*.*.*'];
 export function agentPermissions(
   cluster: string,
   host: string,
+  replyPrefixes: readonly string[] = [],
 ): { publish: string[]; subscribe: string[] } {
   const subjects = createSubjects(cluster);
+  const inboxes = [...standardInboxes, ...replyPrefixes.map((prefix) => `${prefix}.*`)];
   return {
     publish: [
       `${subjects.fromHost(host)}.>`,

@@ -58,11 +58,12 @@ const LOGIN_SECONDS = 2;
 export function roleLogins(
   cluster: string,
   getPassword: (role: Role) => string | Variable,
+  replyPrefixes: readonly string[] = [],
 ): NatsLogin[] {
   return roles.map((role) => ({
     user: role,
     password: getPassword(role),
-    permissions: rolePermissions(role, cluster),
+    permissions: rolePermissions(role, cluster, replyPrefixes),
   }));
 }
 

@@ -1,7 +1,7 @@
 /** Derives the NATS permissions of each login from the subject table. */
 import { escapeToken, getInboxPrefix } from '../auth/owners.ts';
 import { type SubjectRow, subjectTable } from './subject-table.ts';
-import { createSubjects, inboxPrefixes, type Role } from './subjects.ts';
+import { createSubjects, inboxPrefixes, listReplyPrefixes, type Role } from './subjects.ts';
 
 export interface Permissions {
   /** Subjects, with NATS' wildcards. */
@@ -16,14 +16,17 @@ export interface Permissions {
   readonly allowResponses?: boolean;
 }
 
-const ALL_INBOXES = ['_INBOX.>', '_MZ_INBOX.>'];
 /** Service discovery: clients send requests, and actors reply. */
 const SERVICES = '$SRV.>';
 /** Operator-only subjects. No master authorizes these requests, so NATS has to. */
 const OPERATOR_ONLY = /^(znode\.reconfig|log\.level|inspect\.)/;
 
-/** `cluster`: the first token of every subject. */
-export function rolePermissions(role: Role, cluster: string): Permissions {
+/** `cluster`: the first token of every subject. `replyPrefixes`: those that the operator has added. */
+export function rolePermissions(
+  role: Role,
+  cluster: string,
+  replyPrefixes: readonly string[] = [],
+): Permissions {
   const publishes = subjectTable.filter((row) => row.publishes.includes(role));
   const listens = subjectTable.filter((row) => row.listens.includes(role));
   // Only a master may publish on behalf of a user, which it does for the web UI.
@@ -36,7 +39,7 @@ export function rolePermissions(role: Role, cluster: string): Permissions {
     publish: [
       ...toPatterns(publishes, cluster),
       ...toPatterns(publishesForOwners, anyOwner),
-      ...(isClient ? [] : ALL_INBOXES),
+      ...(isClient ? [] : listReplyPrefixes(replyPrefixes).map((prefix) => `${prefix}.>`)),
       SERVICES,
     ],
     subscribe: [
@@ -46,7 +49,7 @@ export function rolePermissions(role: Role, cluster: string): Permissions {
         anyOwner,
       ),
       `${inboxPrefixes[role]}.>`,
-      ...(isClient ? [] : [SERVICES]),
+      ...(isClient ? replyPrefixes.map((prefix) => `${prefix}.>`) : [SERVICES]),
     ],
     ...(isClient && { allowResponses: true }),
   };

@@ -65,19 +65,39 @@ export function hostWritableInbox(inbox: string, host: string | undefined): stri
  */
 const INBOX_LENGTH_MAX = 1024;
 
+const STANDARD_INBOX_PREFIXES = ['_INBOX', '_MZ_INBOX'];
+/** NATS gives a request from another account a reply subject with this prefix. */
+const IMPORT_REPLY_PREFIX = '_R_';
+
+/** Returns all prefixes under which servers reply. `added` is the setting `replyPrefixes`. */
+export function listReplyPrefixes(added: readonly string[] = []): string[] {
+  return [...STANDARD_INBOX_PREFIXES, IMPORT_REPLY_PREFIX, ...added];
+}
+
 /**
- * Callers choose reply subjects and the subjects of watch events, but the server publishes on them
- * with its own permissions. Accepting anything but an inbox would let a client impersonate the
- * server.
+ * Callers choose reply subjects, but the server publishes on them with its own permissions.
+ * Accepting any subject would let a client impersonate the server.
  */
-export function isInbox(subject: string): boolean {
+export function isReplySubject(subject: string, added: readonly string[] | undefined): boolean {
   return (
-    (subject.startsWith('_INBOX.') || subject.startsWith('_MZ_INBOX.')) &&
+    listReplyPrefixes(added).some((prefix) => hasPrefix(subject, prefix)) &&
     subject.length <= INBOX_LENGTH_MAX &&
     !/[\s*>]/.test(subject) &&
     !subject.includes('..') &&
     !subject.endsWith('.')
   );
+}
+
+/**
+ * Whether a caller may name this subject for a stream of events. The reply subject of an import
+ * belongs to one request, and carries one message.
+ */
+export function isInbox(subject: string, added?: readonly string[]): boolean {
+  return isReplySubject(subject, added) && !hasPrefix(subject, IMPORT_REPLY_PREFIX);
+}
+
+function hasPrefix(subject: string, prefix: string): boolean {
+  return subject[prefix.length] === '.' && subject.startsWith(prefix);
 }
 
 /**

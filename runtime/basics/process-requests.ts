@@ -9,7 +9,7 @@ import { decode, detectFormat, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { toValidationError } from '#protocol/core/validation.ts';
-import { isInbox } from '#protocol/nats/subjects.ts';
+import { isReplySubject } from '#protocol/nats/subjects.ts';
 
 /**
  * `handle` throws MesozooError to reject the request, and returns undefined if the request is for
@@ -21,7 +21,7 @@ export function handleProcessRequest<Request>(
   schema: z.ZodType<Request>,
   handle: (request: Request) => object | undefined,
 ): void {
-  if (reply !== undefined && !isInbox(reply)) {
+  if (reply !== undefined && !isReplySubject(reply, transport.replyPrefixes)) {
     log.warn('reply subject is not an inbox', { subject, reply });
     return;
   }

@@ -38,6 +38,8 @@ export interface ConnectOptions {
   readonly tls?: TlsFiles;
   /** Overrides the inbox prefix of the role. */
   readonly inboxPrefix?: string;
+  /** For servers: see `Transport.replyPrefixes`. */
+  readonly replyPrefixes?: readonly string[];
   /** For clients: the user that this login belongs to. Each user has a separate inbox prefix. */
   readonly owner?: string;
   /** For clients: the host name to record in the audit log. */

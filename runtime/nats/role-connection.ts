@@ -5,13 +5,17 @@
 
 import type { Logger } from '#actors/ports/actor.ts';
 import { hostInboxPrefix, type Role } from '#protocol/nats/subjects.ts';
+import { parseReplyPrefixes } from '../process/reply-prefixes.ts';
 import { version } from '../process/version.ts';
+import { DEFAULT_CLUSTER } from './cluster-name.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
 
 interface RoleConfig {
   readonly nats: string;
   readonly natsSecret?: string;
   readonly natsLogin?: string;
+  readonly cluster?: string;
+  readonly replyPrefixes?: string;
   readonly joinedHost?: string;
   readonly natsKey?: string;
   readonly natsCa?: string;
@@ -42,6 +46,7 @@ export async function connectRole(
     ...(config.natsKey !== undefined && {
       signNonce: (await import('../net/tls/host-key.ts')).createNkeyAuthenticator(config.natsKey),
     }),
+    replyPrefixes: parseReplyPrefixes(config.replyPrefixes, config.cluster ?? DEFAULT_CLUSTER),
     version,
     log,
     ...options,

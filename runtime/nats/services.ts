@@ -8,7 +8,7 @@
  */
 import type { z } from 'zod';
 import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
-import { isInbox, type ServiceName, services } from '#protocol/nats/subjects.ts';
+import { isReplySubject, type ServiceName, services } from '#protocol/nats/subjects.ts';
 
 /**
  * Limit on requests that are timed concurrently. Beyond it, the oldest are counted but not timed.
@@ -22,6 +22,7 @@ export interface ServiceHost {
   nowMs(): number;
   newId(): string;
   readonly version: string;
+  readonly replyPrefixes?: readonly string[] | undefined;
   /** Included in the metadata of every service; identifies the process. */
   readonly metadata: Readonly<Record<string, string>>;
 }
@@ -123,7 +124,7 @@ export class ServiceRegistry {
       ])
         service.subscriptions.push(
           this.host.subscribe(subject, ({ reply }) => {
-            if (reply !== undefined && isInbox(reply))
+            if (reply !== undefined && isReplySubject(reply, this.host.replyPrefixes))
               this.host.publish(reply, textEncoder.encode(JSON.stringify(buildReply())));
           }),
         );

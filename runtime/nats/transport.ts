@@ -39,6 +39,7 @@ const HOLD_MS_MAX = 2000;
 
 export class NatsTransport implements Transport {
   readonly inbox: string;
+  readonly replyPrefixes: readonly string[] | undefined;
   readonly owner: string | undefined;
   readonly maxPayloadBytes: number;
   readonly servers: ServerPool | undefined;
@@ -63,6 +64,7 @@ export class NatsTransport implements Transport {
     const origin = options.origin === undefined ? '' : originToken(options.origin);
     this.inbox = `${chooseInboxPrefix(options)}.${Buffer.from(readRandomBytes(12)).toString('hex')}${origin}`;
     this.owner = options.owner;
+    this.replyPrefixes = options.replyPrefixes;
     this.violations =
       options.role === 'client' ? new PermissionViolations(formatIdentity(options)) : undefined;
     this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
@@ -77,6 +79,7 @@ export class NatsTransport implements Transport {
       nowMs: () => performance.now(),
       newId: () => randomBytes(11).toString('hex').toUpperCase(),
       version: options.version ?? '0.1.0',
+      replyPrefixes: options.replyPrefixes,
       metadata: { instance: options.name },
     });
     void this.watchStatus();

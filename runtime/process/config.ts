@@ -16,6 +16,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { isCustomName, type PortRange, scalarNames } from '#protocol/resources/resources.ts';
 import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
 import { attributes, customResources } from './agent-attributes.ts';
+import { parseReplyPrefixes } from './reply-prefixes.ts';
 
 const token = z
   .string()
@@ -124,6 +125,8 @@ function requireAgentSecrets(
 const common = {
   cluster: token.default('mz'),
   nats: z.string().min(1).default('nats://127.0.0.1:4222'),
+  /** Further prefixes of reply subjects, separated by commas (reply-prefixes.ts). */
+  replyPrefixes: z.string().optional(),
   logLevel: z.enum(logLevels).default('info'),
   logFile: z.string().min(1).optional(),
   /** Touched every second while the process is ready, for health checks (ready-file.ts). */
@@ -409,6 +412,7 @@ export function readConfig<Kind extends ProcessKind>(
   if (roleSecret !== undefined) raw.natsSecret = roleSecret;
   const result = schema.safeParse(raw);
   if (!result.success) throw new MesozooError('BAD_ARGUMENT', formatIssues(kind, result.error));
+  parseReplyPrefixes(result.data.replyPrefixes, result.data.cluster);
   return result.data as ProcessConfig<Kind>;
 }
 

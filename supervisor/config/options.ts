@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { attributes, customResources } from '#runtime/process/agent-attributes.ts';
+import { parseReplyPrefixes } from '#runtime/process/reply-prefixes.ts';
 import { isPackage } from '#runtime/process/version.ts';
 import { DEFAULT_DATA_DIRECTORY } from '../core/paths.ts';
 import { DataDirectory } from './data-directory.ts';
@@ -62,6 +64,8 @@ export type UpOptions = z.output<typeof schema>;
 
 /** Throws BAD_ARGUMENT naming the invalid option. */
 export function parseUpOptions(rawOptions: Readonly<Record<string, unknown>>): UpOptions {
+  // Refuse a bad value before any process starts.
+  readReplyPrefixes();
   const result = schema.safeParse(rawOptions);
   if (result.success) return result.data;
   const errors = result.error.issues.map((issue) => {
@@ -73,6 +77,11 @@ export function parseUpOptions(rawOptions: Readonly<Record<string, unknown>>): U
     return `--${option}: ${issue.message}${value === undefined ? '' : ` (given: ${String(value)})`}`;
   });
   throw new MesozooError('BAD_ARGUMENT', errors.join('; '));
+}
+
+/** Returns the reply prefixes that the children read from the environment. Throws BAD_ARGUMENT. */
+export function readReplyPrefixes(): string[] {
+  return parseReplyPrefixes(process.env.MESOZOO_REPLY_PREFIXES, DEFAULT_CLUSTER);
 }
 
 export function resolveDataDirectory(options: {

@@ -9,6 +9,7 @@ import { agentPermissions } from '#protocol/nats/agent-permissions.ts';
 import type { NatsSettings } from '#protocol/nats/nats-config.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { decodePublicKey, fingerprintKey, toNkey } from '#runtime/net/tls/host-key.ts';
+import { readReplyPrefixes } from '../config/options.ts';
 import type { NatsSection } from '../nats/configuration.ts';
 import { formatHostPort, getHostPorts, getListenAddress } from './model/ports.ts';
 import type { HostRegistry, Server } from './model/registry.ts';
@@ -101,7 +102,7 @@ export function buildAgentHostsSection({ hosts, rotation }: HostRegistry): NatsS
     .filter(({ id, isTrusted }) => !isTrusted && !rotation?.lockedOut.includes(id))
     .map(({ id, publicKey }) => ({
       nkey: toNkey(publicKey),
-      permissions: agentPermissions(DEFAULT_CLUSTER, id),
+      permissions: agentPermissions(DEFAULT_CLUSTER, id, readReplyPrefixes()),
     }));
   return { outer: { logins } };
 }

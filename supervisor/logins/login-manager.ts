@@ -18,6 +18,7 @@ import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
+import { readReplyPrefixes } from '../config/options.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { findAccount } from './accounts.ts';
@@ -90,7 +91,7 @@ export class LoginManager {
 
   /** The NATS logins of `local` and all users. */
   get natsLogins(): readonly NatsLogin[] {
-    return userLogins(DEFAULT_CLUSTER, this.digest, this.users);
+    return userLogins(DEFAULT_CLUSTER, this.digest, this.users, readReplyPrefixes());
   }
 
   /** Undefined while anonymous connections are accepted. */

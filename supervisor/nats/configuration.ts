@@ -18,6 +18,7 @@ import {
 import { rolePermissions } from '#protocol/nats/permissions.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
+import { readReplyPrefixes } from '../config/options.ts';
 
 /** The part of the configuration that one supervisor component owns; plain JSON. */
 export interface NatsSection {
@@ -158,14 +159,14 @@ export class NatsConfiguration {
 
   private buildFiles(): ServerFile[] {
     const sections = Object.values(this.sections);
-    const roles = roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role]);
+    const roles = roleLogins(DEFAULT_CLUSTER, (role) => this.secrets[role], readReplyPrefixes());
     // Anonymous clients get a dedicated login that can be disabled, because nats-server cannot
     // reload a change of `no_auth_user`.
     const anonymous: NatsLogin = {
       user: ANONYMOUS,
       // It guards nothing, and a change would disconnect the anonymous clients.
       password: ANONYMOUS,
-      permissions: rolePermissions('client', DEFAULT_CLUSTER),
+      permissions: rolePermissions('client', DEFAULT_CLUSTER, readReplyPrefixes()),
       isDisabled: this.anonymousDisabledReason !== undefined,
     };
     const inner = {

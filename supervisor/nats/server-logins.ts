@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { rolePermissions } from '#protocol/nats/permissions.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { type DataDirectory, generateSecret } from '../config/data-directory.ts';
+import { readReplyPrefixes } from '../config/options.ts';
 import type { NatsSection } from './configuration.ts';
 
 const FILE = 'nats/server-logins.json';
@@ -32,7 +33,7 @@ export function openServerLogins(data: DataDirectory, adoptsChildren: boolean): 
 export function buildServersSection(logins: ServerLogins): NatsSection {
   const innerLogins = role.options.map((name) => ({
     ...logins[name],
-    permissions: rolePermissions(name, DEFAULT_CLUSTER),
+    permissions: rolePermissions(name, DEFAULT_CLUSTER, readReplyPrefixes()),
   }));
   return { innerLogins };
 }

@@ -133,7 +133,7 @@ export class AttachSession {
     size,
     interrupts,
   }: AttachedClientMessages['clientHeartbeat']): void {
-    if (!isInbox(inbox)) return;
+    if (!isInbox(inbox, this.deps.transport.replyPrefixes)) return;
     const isFirst = this.inbox === undefined;
     this.inbox = inbox;
     this.target.heartbeat(input, isFirst);

@@ -5,7 +5,7 @@
  */
 import { readLeaderAnnouncement } from '#protocol/agents/messages.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { createSubjects, isInbox } from '#protocol/nats/subjects.ts';
+import { createSubjects, isReplySubject } from '#protocol/nats/subjects.ts';
 import { ServerSelector } from '../../client/server-selector.ts';
 import type { Delivery, Ports, Subscription, Timer, Transport } from '../../ports/actor.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
@@ -123,10 +123,14 @@ export function relayThroughLeader(transport: Transport, cluster: string, host: 
   const own = `${subjects.fromHost(host)}.`;
   return {
     inbox: transport.inbox,
+    replyPrefixes: transport.replyPrefixes,
     servers: transport.servers,
     maxPayloadBytes: transport.maxPayloadBytes,
     publish: (subject, payload, options) => {
-      const isEvent = options?.reply === undefined && !subject.startsWith(own) && !isInbox(subject);
+      const isEvent =
+        options?.reply === undefined &&
+        !subject.startsWith(own) &&
+        !isReplySubject(subject, transport.replyPrefixes);
       transport.publish(
         isEvent ? subjects.relayFromHost(host, subject) : subject,
         payload,

@@ -4,7 +4,7 @@ import type { CoordReport } from '#protocol/cluster/health.ts';
 import { decode, detectFormat, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, Slot } from '#protocol/core/ids.ts';
-import { isInbox } from '#protocol/nats/subjects.ts';
+import { isReplySubject } from '#protocol/nats/subjects.ts';
 import type { Delivery, Transport } from '../../ports/actor.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
@@ -50,7 +50,7 @@ export function replyWithState(
   { reply, payload }: Delivery,
   describe: () => MemberState,
 ): void {
-  if (reply === undefined || !isInbox(reply)) return;
+  if (reply === undefined || !isReplySubject(reply, transport.replyPrefixes)) return;
   try {
     const { format } = decode(payload);
     transport.publish(reply, encode(describe(), format));

@@ -31,7 +31,12 @@ export function hasPassword(logins: readonly Login[], proof: string): boolean {
 }
 
 /** Returns the logins of `local` and all users, sorted by user. */
-export function userLogins(cluster: string, digest: SecretSource, users: Users): NatsLogin[] {
+export function userLogins(
+  cluster: string,
+  digest: SecretSource,
+  users: Users,
+  replyPrefixes: readonly string[] = [],
+): NatsLogin[] {
   const { current, known } = readKeyring(digest);
   return [...new Set([LOCAL_USER, ...users.keys()])].sort().flatMap((owner) => {
     const logins = deriveLogins(digest, users, owner);
@@ -41,7 +46,7 @@ export function userLogins(cluster: string, digest: SecretSource, users: Users):
     if (current !== known[0]) logins.push({ user: toTaggedName(owner, password), password });
     const permissions =
       owner === LOCAL_USER
-        ? rolePermissions('client', cluster)
+        ? rolePermissions('client', cluster, replyPrefixes)
         : userPermissions(cluster, owner, users.get(owner)!.isOperator);
     return logins.map((login) => ({ ...login, permissions }));
   });

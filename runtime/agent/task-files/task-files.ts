@@ -15,7 +15,7 @@ import type { Seal } from '#actors/shared/auth/seal.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { detectFormat } from '#protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
-import { isInbox, type Subjects } from '#protocol/nats/subjects.ts';
+import { isReplySubject, type Subjects } from '#protocol/nats/subjects.ts';
 import { finishPattern } from '#protocol/tasks/spec/file-patterns.ts';
 import {
   type AttemptLocation,
@@ -151,7 +151,7 @@ export class LocalTaskFiles implements TaskFiles {
       expandPattern,
     });
     const subscription = transport.subscribe(subjects.filesAt(agentId), ({ payload, reply }) => {
-      if (reply === undefined || !isInbox(reply)) return;
+      if (reply === undefined || !isReplySubject(reply, transport.replyPrefixes)) return;
       server
         .handleBytes(payload, 'nats')
         .then(({ body, error }) => transport.publish(reply, body, { error }))

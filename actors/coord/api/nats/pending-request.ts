@@ -10,7 +10,7 @@ import type { Delivery, Transport } from '#actors/ports/actor.ts';
 import { decodeUtf8, encode, type PayloadFormat } from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { isInbox } from '#protocol/nats/subjects.ts';
+import { isReplySubject } from '#protocol/nats/subjects.ts';
 
 /** Space reserved in a message for the subject and headers. */
 const HEADROOM_BYTES = 4096;
@@ -39,7 +39,8 @@ export class PendingRequest {
 
   /** Adds a recipient of the reply. Reply subjects other than inboxes are ignored. */
   addCaller(reply: string | undefined, format: PayloadFormat): void {
-    if (reply !== undefined && isInbox(reply)) this.callers.push({ reply, format });
+    if (reply !== undefined && isReplySubject(reply, this.transport.replyPrefixes))
+      this.callers.push({ reply, format });
   }
 
   /** Hands this request's callers to `other`, of which it is a duplicate. */

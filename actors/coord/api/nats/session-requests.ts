@@ -52,7 +52,10 @@ export class SessionRequestHandler {
 
   open(request: PendingRequest, value: Record<string, unknown>, format: PayloadFormat): void {
     const body = parseSessionRequest('open', value);
-    if (body.eventsTo !== undefined && !isInbox(body.eventsTo)) {
+    if (
+      body.eventsTo !== undefined &&
+      !isInbox(body.eventsTo, this.ports.transport.replyPrefixes)
+    ) {
       throw new MesozooError(
         'BAD_REQUEST',
         'the field "eventsTo" must be an inbox of the caller, for example _INBOX.abc',

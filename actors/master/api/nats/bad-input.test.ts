@@ -175,6 +175,16 @@ test('a reply subject that is not an inbox gets no reply, since it would allow i
   expect(received).toEqual([]);
 });
 
+test('a request that another account has imported gets a reply', () => {
+  const client = cluster.world.ports('importer').transport;
+  const received: string[] = [];
+  client.subscribe('_R_.a.*', ({ subject }) => received.push(subject));
+  client.publish('mz.task.get', bytes(JSON.stringify({ taskId: existing })), { reply: '_R_.a.1' });
+  client.publish('mz.task.submit', bytes('{}'), { reply: '_R_.a.2' });
+  cluster.run(100);
+  expect(received.sort()).toEqual(['_R_.a.1', '_R_.a.2']);
+});
+
 test('the reply uses the format of the request, and an empty payload is an empty request', () => {
   expect(cluster.ask('task.list', new Uint8Array()).tasks).toBeDefined();
   expect(cluster.ask('task.get', { taskId: existing }, 'msgpack').taskId).toBe(existing);

@@ -23,7 +23,12 @@ import type { Epoch } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { rejectReservedKeys } from '#protocol/core/reserved-keys.ts';
 import { type MasterEndpoint, masterEndpointList } from '#protocol/nats/endpoints.ts';
-import { createSubjects, isInbox, queues, type ServiceName } from '#protocol/nats/subjects.ts';
+import {
+  createSubjects,
+  isReplySubject,
+  queues,
+  type ServiceName,
+} from '#protocol/nats/subjects.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
@@ -173,7 +178,7 @@ export class NatsDispatcher {
   }
 
   answerSubmission({ reply, payload }: Delivery, value: SubmitReply): void {
-    if (reply !== undefined && isInbox(reply))
+    if (reply !== undefined && isReplySubject(reply, this.deps.transport.replyPrefixes))
       this.deps.transport.publish(reply, encode(value, detectFormat(payload)));
   }
 
@@ -192,7 +197,8 @@ export class NatsDispatcher {
 
   /** Returns false if the request has no inbox. */
   private replyWithError({ reply, payload }: Delivery, error: ErrorBody): boolean {
-    if (reply === undefined || !isInbox(reply)) return false;
+    if (reply === undefined || !isReplySubject(reply, this.deps.transport.replyPrefixes))
+      return false;
     this.publishError({ reply, format: detectFormat(payload) }, error);
     return true;
   }
@@ -242,12 +248,14 @@ export class NatsDispatcher {
     record?: RecordOutcome,
   ): void {
     const { reply } = delivery;
-    if (reply !== undefined && !isInbox(reply)) {
+    if (reply !== undefined && !isReplySubject(reply, this.deps.transport.replyPrefixes)) {
       this.deps.log.warn('ignoring a request whose reply subject is not an inbox', {
         subject: delivery.subject,
         reply,
+        remedy: 'add its prefix to MESOZOO_REPLY_PREFIXES',
       });
-      const message = 'the reply subject is not an inbox: it must begin with _INBOX.';
+      const message =
+        'the reply subject is not an inbox: it must begin with _INBOX. or a prefix in MESOZOO_REPLY_PREFIXES';
       record?.({ error: new MesozooError('BAD_REQUEST', message).toBody() });
       return;
     }

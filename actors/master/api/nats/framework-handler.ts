@@ -52,7 +52,7 @@ function subscribe(
   respond: Respond,
   superseded: (error: MesozooError) => void,
 ): void {
-  if (!isInbox(call.events))
+  if (!isInbox(call.events, kernel.transport.replyPrefixes))
     throw new MesozooError(
       'BAD_REQUEST',
       `the field "events" is not an inbox: ${JSON.stringify(call.events)}`,

@@ -8,6 +8,7 @@ import type { Clock } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { FrameworkId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { isInbox } from '#protocol/nats/subjects.ts';
 import type { Framework } from '../../model/framework.ts';
 import type { FrameworkStore } from '../../state/framework-store.ts';
 
@@ -92,7 +93,8 @@ export class RateLimiter {
           ? `unsubscribed frameworks exceed the limit of ${UNSUBSCRIBED_PER_SECOND} calls a second: retry later`
           : `framework ${framework.id} exceeds the limit of ${limits.callsPerSecond} calls a second: retry later`,
       );
-      if (reply !== undefined) this.throttle(getInboxPrefix(reply), error);
+      // Under an import's prefix or an added one, different clients may share all but the last token.
+      if (reply !== undefined && isInbox(reply)) this.throttle(getInboxPrefix(reply), error);
       throw error;
     }
     bucket.spend(1);
