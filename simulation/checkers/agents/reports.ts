@@ -47,6 +47,8 @@ export class ReportChecker {
   }
 
   onSent(message: AgentMessage): void {
+    // After a pause, an agent may reconnect and report in one turn.
+    this.checkConnection();
     if (message.type === 'presence') this.owed.delete(PRESENCE);
     if (message.type === 'status') this.owed.delete(message.update.attemptId);
     if (message.type !== 'epochAccepted') return;
