@@ -6,8 +6,8 @@
 import { Framework, type SubscribeOptions } from '#actors/framework/sdk/async.ts';
 import type { Logger, Ports } from '#actors/ports/actor.ts';
 import { systemClock } from './basics/clock.ts';
-import { createLogger } from './basics/log.ts';
 import { systemRandom } from './basics/random.ts';
+import { silentLog } from './basics/silent-log.ts';
 import { readServers } from './nats/servers.ts';
 import { connectUser, readRequestedOwner } from './nats/user-connection.ts';
 import { readCaFromEnv } from './net/tls/ca-data.ts';
@@ -64,7 +64,7 @@ const FIRST_CONNECT_MS = 10_000;
  * invalid.
  */
 export async function connectNats(options: NatsOptions): Promise<UserConnection> {
-  const log = options.log ?? createLogger({ level: 'silent', fields: {} });
+  const log = options.log ?? silentLog;
   const { url, credentials, secure } =
     options.nats === undefined
       ? readServers(process.env.MESOZOO_NATS || DEFAULT_URL, 'MESOZOO_NATS')

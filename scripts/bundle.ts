@@ -25,17 +25,24 @@ import {
   rolldown,
 } from 'rolldown';
 import { programSources } from '../runtime/process/programs.ts';
+import { compileLibrary } from './library/code.ts';
+import { plainMessagePack, withoutJetStream } from './plugins/dependencies.ts';
 
 const require = createRequire(import.meta.url);
-const { COMMANDS, toDirectoryName } = require('../cli/launcher/bundle-loader.cjs') as {
+const { COMMANDS, LIBRARY, toDirectoryName } = require('../cli/launcher/bundle-loader.cjs') as {
   COMMANDS: string;
+  LIBRARY: string;
   toDirectoryName(program: string): string;
 };
 
 const root = fileURLToPath(new URL('../', import.meta.url));
-const BUILD_INPUTS = ['scripts/bundle.ts', 'package-lock.json'];
+const BUILD_INPUTS = [
+  'scripts/bundle.ts',
+  'scripts/library/code.ts',
+  'scripts/plugins/dependencies.ts',
+  'package-lock.json',
+];
 const COMMAND_LINE = 'cli/main.ts';
-export const CLIENT = 'cli/client.ts';
 /** Entry points, relative to web/, of the scripts that a master serves to browsers. */
 const WEB_ENTRIES = ['/cluster/main.ts', '/main.ts'];
 /** How long outdated chunks are kept: a command that is still running may load them. */
@@ -45,20 +52,18 @@ const isOwnSource = (id: string) => id.startsWith(root) && !id.startsWith(`${roo
 
 /** Builds every program into a subdirectory of `directory`, which must be inside the repository. */
 export async function bundleAll(directory: string): Promise<void> {
-  for (const program of [COMMANDS, COMMAND_LINE, CLIENT, ...Object.values(programSources)])
+  for (const program of [COMMANDS, COMMAND_LINE, LIBRARY, ...Object.values(programSources)])
     await bundleProgram(directory, program);
 }
 
 /**
- * Builds one program: "commands", or a source path relative to the repository. Writes
+ * Builds one program: "commands", "library", or a source path relative to the repository. Writes
  * `manifest.json` (the entry file, and every input with its modification time) last, so that
  * concurrent builders and readers never see a partial bundle.
  */
 export async function bundleProgram(parent: string, program: string): Promise<void> {
   const directory = resolve(parent, toDirectoryName(program));
-  const files = await (program === COMMANDS
-    ? bundleChunks(directory)
-    : bundleSingleFile(program, directory));
+  const files = await compileProgram(program, directory);
   const browserChunks =
     program === programSources.master ? await Promise.all(WEB_ENTRIES.map(bundleForBrowser)) : [];
   const sources = [...files, ...browserChunks]
@@ -81,6 +86,11 @@ export async function bundleProgram(parent: string, program: string): Promise<vo
   const entry = files.find(({ isEntry }) => isEntry)!.fileName;
   writeAtomically(join(directory, 'manifest.json'), JSON.stringify({ entry, inputs }));
   removeOutdated(directory);
+}
+
+function compileProgram(program: string, directory: string): Promise<OutputChunk[]> {
+  if (program === LIBRARY) return compileLibrary();
+  return program === COMMANDS ? bundleChunks(directory) : bundleSingleFile(program, directory);
 }
 
 /** Such a module builds its schemas when it is evaluated, which most commands do not need. */
@@ -263,17 +273,6 @@ const sourceRelativeMeta = (directory: string): Plugin => ({
   },
 });
 
-/**
- * Uses the pure JavaScript build of msgpackr. Its native addon pays off only for large messages.
- */
-const plainMessagePack: Plugin = {
-  name: 'plain MessagePack',
-  resolveId: {
-    filter: { id: /^msgpackr$/ },
-    handler: () => join(root, 'node_modules', 'msgpackr', 'index.js'),
-  },
-};
-
 const LAZY_PREFIX = '\0when-used:';
 
 /**
@@ -296,12 +295,6 @@ const lazyPackages: Plugin = {
       return [`const whole = () => require(${JSON.stringify(file)});`, ...getters].join('\n');
     },
   },
-};
-
-/** Drops JetStream, which is half of the `nats` package and which we do not use. */
-const withoutJetStream: Plugin = {
-  name: 'without JetStream',
-  load: { filter: { id: /\/nats\/lib\/jetstream\// }, handler: () => 'module.exports = {};' },
 };
 
 /**

@@ -1,14 +1,23 @@
 /**
  * `npm run release`: builds the package, installs it into an empty directory, and runs the example
- * job and a backup there. Only then does it write `mesozoo-VERSION.tgz`. It publishes nothing.
+ * job and a backup there. Only then does it write `mesozoo-VERSION.tgz`, and
+ * `mesozoo-client-VERSION.tgz`, which has run a task on that cluster. It publishes nothing.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join, resolve } from 'node:path';
+import { basename, delimiter, join, resolve } from 'node:path';
 import { buildArchives, getArchivesDirectory } from '../supervisor/install/archives.ts';
 import { reservePortOffset } from '../tests/support/nats-server.ts';
+import { packClient } from './library/pack.ts';
+
+const CLIENT_PROGRAM = `
+  import { connect } from 'mesozoo-client';
+  const client = await connect();
+  const task = await client.submit({ name: 'client', command: 'true' });
+  await client.wait(task);
+  await client.close();`;
 
 const root = resolve(import.meta.dirname, '..');
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -42,10 +51,12 @@ function run(program: string, ...args: string[]): string {
 
 try {
   copyFileSync(join(archives, digest), join(directory, fileName));
-  run('npm', 'install', '--prefix', '.', '--no-audit', '--no-fund', `./${fileName}`);
+  const client = await packClient(directory);
+  run('npm', 'install', '--prefix', '.', '--no-audit', '--no-fund', `./${fileName}`, client);
   assert(mesozoo('--version').startsWith(version));
   try {
     console.log(mesozoo('up', '--detach', '--data', 'data', '--port-offset', `${portOffset}`));
+    run('node', '--input-type=module', '--eval', CLIENT_PROGRAM);
     const tasks: { state: string }[] = JSON.parse(mesozoo('ps', '--all', '--json'));
     assert.deepEqual(new Set(tasks.map(({ state }) => state)), new Set(['TASK_FINISHED']));
     mesozoo('backup', 'save', 'backup', '--data', 'data');
@@ -55,6 +66,8 @@ try {
   }
   copyFileSync(join(directory, fileName), join(root, fileName));
   console.log(`${fileName} is ready. Its SHA-256 is ${digest}.`);
+  copyFileSync(client, join(root, basename(client)));
+  console.log(`${basename(client)} is ready.`);
 } finally {
   rmSync(directory, { recursive: true, force: true });
 }

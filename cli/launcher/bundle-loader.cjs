@@ -6,7 +6,7 @@
  * if the cache is not writable, or if MESOZOO_FROM_SOURCES=1.
  */
 const { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync } = require('node:fs');
-const { join, relative } = require('node:path');
+const { basename, dirname, join, relative } = require('node:path');
 const { runWithCodeCache } = require('./code-cache.cjs');
 
 const root = join(__dirname, '../..');
@@ -14,6 +14,8 @@ const shipped = join(root, 'dist');
 const cache = join(root, 'node_modules', '.cache', 'mesozoo');
 /** Name of the command line's chunked bundle. */
 const COMMANDS = 'commands';
+/** Name of the bundle that users' programs import. */
+const LIBRARY = 'library';
 
 /** Runs a short-lived command. Loads only the chunks that it needs, with V8's cached code. */
 function runCommand(source, args) {
@@ -36,9 +38,11 @@ function runProgram(source) {
   require(file);
 }
 
-/** Returns the exports of a module that runs in another program's process. */
+/** Returns the exports of one of the library's entry points, such as `cli/client.ts`. */
 function loadLibrary(source) {
-  return require(findBundle(relative(root, source)) ?? source);
+  const file = findBundle(LIBRARY);
+  if (file === undefined) return require(join(root, source));
+  return require(join(dirname(file), `${basename(source, '.ts')}.cjs`));
 }
 
 function runSources(source) {
@@ -86,7 +90,10 @@ function buildBundle(program) {
     return false;
   }
   const { status } = require('node:child_process').spawnSync(
-    process.execPath,
+    // A user's program may load the library on an older Node than the bundler needs.
+    Number.parseInt(process.versions.node, 10) < 24
+      ? join(root, 'node_modules/.bin/node')
+      : process.execPath,
     [join(root, 'scripts/bundle-main.mjs'), cache, program],
     { stdio: ['ignore', 'ignore', 'inherit'], env: { ...process.env, NODE_OPTIONS: '' } },
   );
@@ -133,4 +140,4 @@ function findRow(table, line, column) {
   return low - 1;
 }
 
-module.exports = { COMMANDS, loadLibrary, runCommand, runProgram, toDirectoryName };
+module.exports = { COMMANDS, LIBRARY, loadLibrary, runCommand, runProgram, toDirectoryName };

@@ -1,8 +1,8 @@
-/** `mesozoo/client`: loads cli/client.ts from its bundle, so that it needs no loader or Node 24. */
-const { join } = require('node:path');
-const { loadLibrary } = require('./bundle-loader.cjs');
+/** `mesozoo/client`: the compiled form of cli/client.ts. */
+const { loadUnlessBundled } = require('./library.cjs');
 
-const { connect, isFinal, MesozooError } = loadLibrary(join(__dirname, '../client.ts'));
+const { connect, isFinal, MesozooError } =
+  loadUnlessBundled('cli/client.ts') ?? require('../../dist/library/client.cjs');
 
 // `import` finds the names only in this form.
 module.exports = { connect, isFinal, MesozooError };

@@ -5,13 +5,14 @@
 
 import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
 import { followLeadingMaster } from '#actors/client/server-selector.ts';
-import type { Logger, Ports, Timer } from '#actors/ports/actor.ts';
+import type { Ports, Timer } from '#actors/ports/actor.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
+import { silentLog } from '../basics/silent-log.ts';
 import { version } from '../process/version.ts';
 import { ErrorCode, NatsError } from './internals.ts';
 import type { Credentials, TlsFiles } from './servers.ts';
@@ -227,11 +228,3 @@ function formatCause({ cause }: MesozooError): string {
 }
 
 const noop = () => undefined;
-/** Commands report errors themselves, so the client logs nothing. */
-const silentLog: Logger = {
-  debug: noop,
-  info: noop,
-  warn: noop,
-  error: noop,
-  child: () => silentLog,
-};
