@@ -11,6 +11,7 @@
 import type { z } from 'zod';
 import type { ErrorBody } from '#protocol/core/errors.ts';
 import type { ServiceName } from '#protocol/nats/subjects.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { Inspection } from './inspection.ts';
 
 export interface Actor {
@@ -86,6 +87,8 @@ export interface Delivery {
   readonly reply?: string;
   /** The header `Nats-Msg-Id`, unless it is empty. */
   readonly messageId?: string;
+  /** The headers `traceparent` and `tracestate`, if they are valid. */
+  readonly trace?: TraceContext | undefined;
   /** The NATS status of a reply without payload. 503 means "no responders". */
   readonly status?: number;
 }
@@ -165,6 +168,8 @@ export interface PublishOptions {
   readonly reply?: string;
   /** Also sets `Nats-Service-Error` and `Nats-Service-Error-Code`. */
   readonly error?: ErrorBody;
+  /** Sets the headers `traceparent` and `tracestate`, which must be valid. */
+  readonly trace?: TraceContext | undefined;
 }
 
 // ── Storage: files of one actor ─────────────────────────────────────────────────────────────────────────────

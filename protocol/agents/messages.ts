@@ -365,6 +365,9 @@ const statusUpdate = record({
   container: optional(record({ id: text(128), network: text(128), address: optional(text(64)) })),
   /** The report file of an ended attempt. */
   report: optional(text(limits.reportBytes)),
+  /** See `Report`. Agents before 1.2 send neither. */
+  reportTruncated: optional(flag),
+  reportAltered: optional(flag),
   /** The total usage of an ended attempt. `memMiB` is the observed peak. */
   used: optional(
     record({

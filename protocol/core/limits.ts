@@ -231,6 +231,8 @@ export const limits = {
   tasksPerJob: 10_000,
   /** Tasks named in one `task.wait`; the reply describes each. */
   tasksPerWait: 1000,
+  /** The reports and labels in one reply of `task.wait`, as JSON. Further ones are marked as omitted. */
+  waitResultBytes: 256 * 1024,
   /**
    * Concurrent `task.wait` requests. Well below `operationsWaiting`, so that they cannot starve
    * other requests.

@@ -90,6 +90,9 @@ export interface TaskStatus extends Readonly<StatusDetails> {
   readonly used?: Used | undefined;
   /** Mesozoo extension: the report of an ended task that has `keepsReport`. */
   readonly report?: string | undefined;
+  /** Mesozoo extensions: see `Report`. */
+  readonly report_truncated?: boolean | undefined;
+  readonly report_altered?: boolean | undefined;
 }
 
 export interface MasterInfo {

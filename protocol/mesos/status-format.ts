@@ -76,6 +76,8 @@ export function toWireStatus(status: TaskStatus, isPartitionAware = false): Wire
     signal,
     used: _,
     report: __,
+    report_truncated: _reportTruncated,
+    report_altered: _reportAltered,
     killed_after_seconds: _killedAfterSeconds,
     memory_kill: _memoryKill,
     check_timed_out: _checkTimedOut,

@@ -306,7 +306,8 @@ export const taskEndpoints = {
     webUi: true,
   }),
   'task.wait': defineEndpoint({
-    description: 'Replies when the given tasks have ended or the timeout expires.',
+    description:
+      'Replies when the given tasks have ended, with their reports and labels, or when the timeout expires.',
     request: z.strictObject({
       taskIds: z
         .array(taskId)

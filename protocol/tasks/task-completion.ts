@@ -1,6 +1,6 @@
 /** Public types for task completion: the reply of `mz.task.wait` and the `notify` webhook. */
 import { z } from 'zod';
-import type { TaskView } from './task-views.ts';
+import type { TaskResult, TaskView } from './task-views.ts';
 
 export const notifyUrl = z
   .string()
@@ -11,21 +11,22 @@ export const notifyUrl = z
   );
 
 /** A task's state or result, without its command and environment. */
-export type TaskSummary = Pick<
-  TaskView,
-  | 'taskId'
-  | 'number'
-  | 'name'
-  | 'state'
-  | 'attempts'
-  | 'endedAtMs'
-  | 'exitCode'
-  | 'signal'
-  | 'memoryKill'
-  | 'reason'
-  | 'message'
-  | 'array'
->;
+export type TaskSummary = TaskResult &
+  Pick<
+    TaskView,
+    | 'taskId'
+    | 'number'
+    | 'name'
+    | 'state'
+    | 'attempts'
+    | 'endedAtMs'
+    | 'exitCode'
+    | 'signal'
+    | 'memoryKill'
+    | 'reason'
+    | 'message'
+    | 'array'
+  >;
 
 export interface WaitReply {
   /** False if the wait timed out. */
@@ -35,7 +36,7 @@ export interface WaitReply {
 }
 
 /** The webhook's body. A duplicate delivery has the same `taskId` and `endedAtMs`. */
-export interface NotificationBody extends TaskSummary {
+export interface NotificationBody extends Omit<TaskSummary, keyof TaskResult> {
   /** A human-readable sentence, in the field that chat webhooks expect. */
   readonly text: string;
 }

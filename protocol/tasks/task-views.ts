@@ -7,6 +7,7 @@ import type { HealthView } from './check-results.ts';
 import type { NotificationView } from './task-completion.ts';
 import type { DependencyEnd, TaskRequest } from './task-request.ts';
 import type { TaskReason, TaskState } from './task-states.ts';
+import type { TraceContext } from './trace-context.ts';
 
 /** The resource usage of an ended attempt: CPU time and peak memory. */
 export interface Used {
@@ -18,7 +19,22 @@ export interface Used {
   readonly stdoutBytes?: number | undefined;
   readonly stderrBytes?: number | undefined;
 }
-export interface AttemptView extends HealthView {
+/** The text that an attempt with `keepsReport` has left in `$MESOZOO_SANDBOX/report`. */
+export interface Report {
+  /** Set once the attempt has ended, unless the file is missing or empty. Of a gang, rank 0's. */
+  readonly report?: string | undefined;
+  /** The file had more than 32 KiB, or `report` has been dropped from an old attempt. */
+  readonly reportTruncated?: boolean | undefined;
+  /** Invalid UTF-8, or control characters other than tab and newline, have been replaced. */
+  readonly reportAltered?: boolean | undefined;
+}
+/** What `wait` and the final event tell those who may read a task: its last report and its labels. */
+export interface TaskResult extends Report {
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** The fields that the task has, but this message lacks. `mz.task.get` returns them. */
+  readonly omitted?: readonly ('report' | 'labels')[] | undefined;
+}
+export interface AttemptView extends HealthView, Report {
   readonly attemptId: string;
   readonly agentId: string;
   readonly hostname: string;
@@ -31,8 +47,6 @@ export interface AttemptView extends HealthView {
   readonly exitCode?: number;
   readonly signal?: string;
   readonly used?: Used | undefined;
-  /** With `keepsReport`: set once the attempt has ended, and dropped from old ones. Of a gang, rank 0's. */
-  readonly report?: string | undefined;
   /** The attempt runs, or ran until its end, at idle priority on lent cpus. */
   readonly revocable?: true | undefined;
   /** When a revocable attempt became an ordinary one. */
@@ -108,7 +122,7 @@ export interface KillDetails {
   readonly memoryKill?: string;
 }
 
-export interface TaskView extends KillDetails {
+export interface TaskView extends KillDetails, Partial<TraceContext> {
   readonly taskId: string;
   /** The submission number, from 1. An element has the number of its array. */
   readonly number: number;
@@ -236,7 +250,11 @@ export interface PlanReply extends Omit<ExplainReply, 'taskId' | 'state'> {
  * Published on `mz.task.events.<taskId>` for every committed change of state, health or readiness,
  * for the promotion of a running task, and for a rejected submission that had no reply subject.
  */
-export interface TaskEvent extends KillDetails, Pick<HealthView, 'healthy' | 'ready'> {
+export interface TaskEvent
+  extends KillDetails,
+    TaskResult,
+    Partial<TraceContext>,
+    Pick<HealthView, 'healthy' | 'ready'> {
   readonly taskId: string;
   /** Absent for a rejected request. */
   readonly number?: number;

@@ -76,6 +76,7 @@ export const storedTask = record({
   submittedAtMs: numberIn(0, 1e14),
   createdAtMs: optional(anyNumber),
   request: optional(storedRequest),
+  trace: optional(record({ traceparent: anyText, tracestate: optional(anyText) })),
   element: optional(record({ array: anyText, position: integer() })),
 });
 

@@ -15,6 +15,7 @@ import type {
 import { originToken } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { parseTraceContext, type TraceContext } from '#protocol/tasks/trace-context.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { type ConnectOptions, chooseInboxPrefix } from './connect-options.ts';
 import { createHeaders, ErrorCode, Events, NatsError } from './internals.ts';
@@ -196,14 +197,18 @@ export class NatsTransport implements Transport {
   }
 
   private publishWith(subject: string, payload: Uint8Array, options: PublishOptions): void {
-    const { reply, error } = options;
-    if (error === undefined) {
+    const { reply, error, trace } = options;
+    if (error === undefined && trace === undefined) {
       this.connection.publish(subject, payload, { ...(reply !== undefined && { reply }) });
       return;
     }
     const headers = createHeaders();
-    headers.set('Nats-Service-Error', formatServiceError(error));
-    headers.set('Nats-Service-Error-Code', String(toServiceErrorCode(error.code)));
+    if (error !== undefined) {
+      headers.set('Nats-Service-Error', formatServiceError(error));
+      headers.set('Nats-Service-Error-Code', String(toServiceErrorCode(error.code)));
+    }
+    if (trace !== undefined) headers.set('traceparent', trace.traceparent);
+    if (trace?.tracestate !== undefined) headers.set('tracestate', trace.tracestate);
     this.connection.publish(subject, payload, { headers, ...(reply !== undefined && { reply }) });
   }
 
@@ -268,6 +273,13 @@ function readHeaders(message: Msg): Msg['headers'] {
   }
 }
 
+/** NATS keeps the letter case of names, and Go's propagator writes `Traceparent`. */
+function readTraceContext(headers: NonNullable<Msg['headers']>): TraceContext | undefined {
+  const read = (wanted: string) =>
+    [...headers].flatMap(([name, values]) => (name.toLowerCase() === wanted ? values : [])).join();
+  return parseTraceContext(read('traceparent'), read('tracestate'));
+}
+
 function deliver(message: Msg, handler: (delivery: Delivery) => void): void {
   const payload = message.data;
   const { subject, reply } = message;
@@ -277,6 +289,8 @@ function deliver(message: Msg, handler: (delivery: Delivery) => void): void {
     Object.assign(delivery, { status: NO_RESPONDERS });
   const messageId = headers?.get('Nats-Msg-Id');
   if (messageId) Object.assign(delivery, { messageId });
+  const trace = headers && readTraceContext(headers);
+  if (trace) Object.assign(delivery, { trace });
   try {
     handler(delivery);
   } catch (error) {

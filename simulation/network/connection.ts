@@ -124,6 +124,7 @@ export class SimulatedConnection implements Transport {
       reply: options.reply,
       error: options.error,
       messageId: options.messageId,
+      trace: options.trace,
     };
     this.server.onSent?.(this.node, message);
     if (this.clientConnected) this.send({ kind: 'publish', message });

@@ -8,6 +8,7 @@
 import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
 import type { ErrorBody } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 import type { Trace } from '../core/trace.ts';
@@ -38,6 +39,7 @@ export interface Message {
   readonly reply: string | undefined;
   readonly error: ErrorBody | undefined;
   readonly messageId?: string | undefined;
+  readonly trace?: TraceContext | undefined;
 }
 
 export type Fate = 'deliver' | 'lose' | 'repeat' | { readonly delayMs: number };
@@ -269,6 +271,7 @@ export class SimulatedServer {
           payload: message.payload,
           ...(message.reply !== undefined && { reply: message.reply }),
           ...(message.messageId !== undefined && { messageId: message.messageId }),
+          ...(message.trace !== undefined && { trace: message.trace }),
         });
       });
     const extraUs = late ? random.between(settings.disorderUs[0], settings.disorderUs[1]) : 0;

@@ -278,7 +278,7 @@ export class AttemptRunner implements AttemptControl {
       const report =
         attempt.task!.info.command!.keepsReport &&
         this.getProcessExecutor(attempt).readReport?.(attempt.attemptId);
-      if (report) attempt.end = { ...attempt.end, report };
+      if (report) attempt.end = { ...attempt.end, ...report };
       attempt.lifecycle.send({ type: 'EXITED' });
     });
   }

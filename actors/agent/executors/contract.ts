@@ -8,6 +8,7 @@ import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import type { ExecutorName, StatusUpdate } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import type { Report } from '#protocol/tasks/task-views.ts';
 import type { TcpEnds } from '../../ports/actor.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec, ProbeTarget } from '../../ports/exec.ts';
 import type { LaunchFailure, ProcessEnd, ProcessUsage, StopTarget } from '../../ports/processes.ts';
@@ -54,7 +55,7 @@ export interface ProcessBackedExecutor<Own extends Handle = Handle> {
   /** Returns undefined if no process of the attempt is running. */
   usage(handle: Own): ProcessUsage | undefined;
   /** Returns the report of an attempt that has exited, if it wrote one. */
-  readReport?(attemptId: AttemptId): string | undefined;
+  readReport?(attemptId: AttemptId): Report | undefined;
   /** Runs a command inside the attempt, for checks and `mesozoo exec`. */
   execInTask?(task: AssignedTask, handle: Own, spec: ExecSpec, handlers: ExecHandlers): ExecProcess;
   /**

@@ -1,6 +1,7 @@
 /** Runs an attempt as a process in its own session. Its sandbox is named after the attempt id. */
 
 import { limits } from '#protocol/core/limits.ts';
+import type { Report } from '#protocol/tasks/task-views.ts';
 import { toExecLaunchSpec } from '../../ports/exec.ts';
 import {
   NOT_EXECUTED,
@@ -59,11 +60,20 @@ export function processExecutor(
     resize: (identity, size) => processes.resize(identity, size),
     usage: (identity) => processes.usage(identity),
     readReport: (attemptId) => {
-      const bytes = processes.readOutput(attemptId, 'report', 0, limits.reportBytes)?.bytes;
-      // Control characters would take six times the space in JSON.
-      return bytes && new TextDecoder().decode(bytes).replace(/[^\P{Cc}\t\n]/gu, ' ');
+      const file = processes.readOutput(attemptId, 'report', 0, limits.reportBytes);
+      return file?.size ? toReport(file.bytes, file.size > file.bytes.length) : undefined;
     },
   };
+}
+
+function toReport(bytes: Uint8Array, isTruncated: boolean): Report {
+  // With `stream`, the decoder leaves out a character that the limit has split.
+  const text = new TextDecoder().decode(bytes, { stream: isTruncated });
+  // Control characters would take six times the space in JSON.
+  const report = text.replace(/[^\P{Cc}\t\n]/gu, ' ');
+  const encoded = Buffer.from(report);
+  const isAltered = !encoded.equals(bytes.subarray(0, encoded.length));
+  return { report, reportTruncated: isTruncated, ...(isAltered && { reportAltered: true }) };
 }
 
 /**

@@ -8,6 +8,7 @@ import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { toWaitStatus } from '#protocol/mesos/wait-status.ts';
 import { type CheckResults, HEALTH_REASON } from '#protocol/tasks/check-results.ts';
+import { isReportTruncated } from '#protocol/tasks/task-results.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { Clock } from '../../ports/actor.ts';
@@ -188,7 +189,12 @@ export function buildStatus(
     }),
     ...(transition.memoryKill !== undefined && { memory_kill: transition.memoryKill }),
     ...(transition.used !== undefined && { used: transition.used }),
-    ...(transition.report !== undefined && isFinal(state) && { report: transition.report }),
+    ...(transition.report !== undefined &&
+      isFinal(state) && {
+        report: transition.report,
+        report_truncated: isReportTruncated(transition),
+        ...(transition.reportAltered && { report_altered: true }),
+      }),
     ...(state === 'TASK_RUNNING' && launch.checks && toMesosCheckFields(launch.checks)),
     ...(state === 'TASK_KILLED' && transition.reason === HEALTH_REASON && { healthy: false }),
   };

@@ -23,6 +23,7 @@ import type { Resources } from '#protocol/resources/resources.ts';
 import type { CheckResults } from '#protocol/tasks/check-results.ts';
 import { getTaskGraceMs } from '#protocol/tasks/spec/task-info.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
+import type { Report } from '#protocol/tasks/task-views.ts';
 import { storedLaunch } from '#protocol/znodes/stored-records.ts';
 import { internString, internSubtrees } from '../../shared/interning.ts';
 import type { Allocation } from '../scheduling/ledger/ledger.ts';
@@ -45,7 +46,7 @@ export interface Amendment {
 }
 
 /** The time, reason and other details of a transition. */
-export interface TransitionDetails {
+export interface TransitionDetails extends Report {
   readonly atMs: number;
   readonly source?: TaskStatus['source'];
   readonly reason?: TaskReason;
@@ -57,7 +58,6 @@ export interface TransitionDetails {
   readonly details?: StatusUpdate['details'];
   readonly used?: StatusUpdate['used'];
   readonly revocation?: StatusUpdate['revocation'];
-  readonly report?: string | undefined;
   readonly signal?: string;
 }
 

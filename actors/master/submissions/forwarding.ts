@@ -34,6 +34,7 @@ export function* listForwards(
         ? { payload: payload.subarray(0, 1), isTruncated: true }
         : { payload, messageId, isTruncated };
     const tally = { position, count: copies.length, isCertain: true, isOverdue: true };
-    yield { type: 'missed', ...tally, digest, subject, reply, ...content };
+    const traces = copies.map(({ trace }) => trace ?? null);
+    yield { type: 'missed', ...tally, digest, subject, reply, traces, ...content };
   }
 }

@@ -200,7 +200,7 @@ export class SubmissionListener {
   }
 
   private retain(delivery: Delivery, digest: string, wasTruncated = false): void {
-    const { subject, reply, messageId } = delivery;
+    const { subject, reply, messageId, trace } = delivery;
     // A serving leader refuses what is too much, and its sender learns of that.
     const overflows = this.sink?.mayServe !== true && this.requests.isFull;
     if (overflows && !this.requests.hasRoomForTruncated) {
@@ -211,7 +211,7 @@ export class SubmissionListener {
     // A view would keep the connection's whole read buffer.
     const payload = Buffer.from(overflows ? delivery.payload.subarray(0, 1) : delivery.payload);
     const isTruncated = overflows || wasTruncated;
-    this.add({ subject, reply, messageId, payload, digest, isMarker: false, isTruncated });
+    this.add({ subject, reply, messageId, trace, payload, digest, isMarker: false, isTruncated });
   }
 
   private add(heard: Omit<Retained, 'heardAtMs'>): void {
@@ -246,8 +246,8 @@ export class SubmissionListener {
     // This causes an announcement, from which the standby learns that it lacks receipts.
     if (this.sink.hasHandledSince(digest, position)) this.sink.answerAgain([]);
     else
-      for (let left = count; left > 0 && !this.requests.isFull; left--)
-        this.retain(missed, digest, isTruncated);
+      for (let copy = 0; copy < count && !this.requests.isFull; copy++)
+        this.retain({ ...missed, trace: missed.traces?.[copy] ?? undefined }, digest, isTruncated);
   }
 
   private onMarker({ id, isProbe }: Messages['marker']): void {

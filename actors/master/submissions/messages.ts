@@ -7,7 +7,9 @@ import {
   integer,
   list,
   type MessagesOf,
+  nullish,
   optional,
+  record,
 } from '#protocol/core/checks.ts';
 
 const messages = {
@@ -33,6 +35,10 @@ const messages = {
     subject: anyText,
     reply: optional(anyText),
     messageId: optional(anyText),
+    /** By copy. The digest does not cover them, because that of release 1.1 does not. */
+    traces: optional(
+      list(nullish(record({ traceparent: anyText, tracestate: optional(anyText) }))),
+    ),
     payload: bytes,
     isTruncated: flag,
   },

@@ -68,6 +68,13 @@ export class RetainedRequests {
   }
 }
 
-export function countBytes({ subject, reply = '', messageId = '', payload }: Delivery): number {
-  return subject.length + reply.length + messageId.length + payload.length;
+export function countBytes({
+  subject,
+  reply = '',
+  messageId = '',
+  trace,
+  payload,
+}: Delivery): number {
+  const traceBytes = (trace?.traceparent.length ?? 0) + (trace?.tracestate?.length ?? 0);
+  return subject.length + reply.length + messageId.length + traceBytes + payload.length;
 }

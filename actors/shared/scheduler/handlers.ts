@@ -1,6 +1,7 @@
 /** The handler types for the master's NATS endpoints, which protocol/nats/endpoints.ts declares. */
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { EndpointName, MasterReply, MasterRequest } from '#protocol/nats/endpoints.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { Caller } from '../auth/caller.ts';
 
 export interface Respond<Reply = unknown> {
@@ -11,6 +12,7 @@ export interface Respond<Reply = unknown> {
 
 export interface RequestContext<Reply> {
   readonly caller: Caller;
+  readonly trace?: TraceContext | undefined;
   readonly respond: Respond<Reply>;
   readonly refuse: (error: MesozooError) => void;
 }
@@ -37,6 +39,7 @@ export interface DeferredHandler<Request, Reply> {
     error: MesozooError,
     owner: string,
     seed: number,
+    trace?: TraceContext,
   ) => void;
 }
 

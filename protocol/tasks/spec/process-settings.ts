@@ -36,7 +36,7 @@ export const processSettingFields = {
     .boolean()
     .optional()
     .describe(
-      'Keeps the first 32 KiB of the text file `report` in the sandbox as `attempt.report` when the attempt ends',
+      'Keeps the text file `report` in the sandbox as the result of the attempt, which `wait` and the final event return as `report`. Beyond 32 KiB it is cut, and has `reportTruncated: true`',
     ),
 };
 

@@ -253,6 +253,7 @@ function resubmit(
     ),
     artifacts: inheritArtifacts(task),
     payload: payloads.get(task),
+    trace: getSubmittedTask(task).trace,
     directoryAgents: getSubmittedTask(task).directoryAgents,
   });
 }

@@ -14,6 +14,7 @@ import type { Subjects } from '#protocol/nats/subjects.ts';
 import { type TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { PlanReply, TaskEvent } from '#protocol/tasks/task-views.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import { scopeToCaller } from '../actions/bulk.ts';
 import { holdTask, releaseTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
@@ -144,7 +145,7 @@ export function createTaskHandlers(
   });
   return {
     'task.submit': {
-      handle: (body, { caller: { name: owner }, respond, refuse }) => {
+      handle: (body, { caller: { name: owner }, trace, respond, refuse }) => {
         const request = body as TaskRequest;
         authorizeSubmission(deps, taskStore, { request, owner });
         rejectIfOverloaded();
@@ -157,7 +158,7 @@ export function createTaskHandlers(
           const onSealed = (sealed: SealedRequest) =>
             leases.refresh(
               [sealed],
-              () => respond(submit({ ...sealed, owner, directoryAgents }, probed !== 0)),
+              () => respond(submit({ ...sealed, owner, trace, directoryAgents }, probed !== 0)),
               refuse,
             );
           sealRequest(deps, { request, owner }, onSealed, refuse);
@@ -377,6 +378,7 @@ function publishRejection(
   error: MesozooError,
   owner: string,
   seed: number,
+  trace?: TraceContext,
 ): void {
   const { taskStore, deps } = framework;
   const { clock } = deps.ports;
@@ -397,5 +399,5 @@ function publishRejection(
     reason: 'REASON_TASK_INVALID',
     message: `${error.code}: ${error.message}`,
   };
-  framework.events.publishNow(event, owner);
+  framework.events.publishNow(event, owner, trace);
 }

@@ -10,16 +10,18 @@ import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { taskRequests } from '#protocol/tasks/task-api.ts';
 import type { TaskSummary, WaitReply } from '#protocol/tasks/task-completion.ts';
+import { toTaskResult } from '#protocol/tasks/task-results.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import type { Task } from '../model/task.ts';
-import { toAuthorizedView } from '../queries/authorization.ts';
+import { mayControlTask, toAuthorizedView } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';
-import { toSummary } from './summary.ts';
+import { ResultBudget, toSummaryWithResult } from './summary.ts';
 
 interface Wait {
   readonly caller: Caller;
   /** The last known summaries. An ended task may be archived before the others end. */
   readonly tasks: Map<string, TaskSummary>;
+  readonly budget: ResultBudget;
   /** The number of tasks that must still end. */
   missing: number;
   /** The deadline, in monotonic time. */
@@ -53,10 +55,11 @@ export class WaitRegistry {
     refuse: Wait['refuse'],
   ): void {
     const tasks = new Map<string, TaskSummary>();
-    for (const id of taskIds) {
+    const budget = new ResultBudget();
+    for (const id of new Set(taskIds)) {
       const summary = this.getSummary(id, caller);
       if (summary === undefined) throw new MesozooError('NO_TASK', `there is no task ${id}`);
-      tasks.set(id, summary);
+      tasks.set(id, budget.admit(summary));
     }
     const pending = [...tasks.values()].filter(({ state }) => !isFinal(state));
     const missing = any ? Number(pending.length === tasks.size) : pending.length;
@@ -70,7 +73,7 @@ export class WaitRegistry {
         'too many pending wait requests: try again later',
       );
     const untilMs = this.clock.monotonicMs() + timeoutSeconds * 1000;
-    const wait = { caller, tasks, missing, untilMs, respond, refuse };
+    const wait = { caller, tasks, budget, missing, untilMs, respond, refuse };
     this.waits.add(wait);
     this.awaited += tasks.size;
     for (const { taskId } of pending) {
@@ -82,7 +85,7 @@ export class WaitRegistry {
   /** Called for every task that ends. */
   onTaskEnded(task: Task): void {
     if (this.byTask.has(task.id))
-      this.notify(task.id, (caller) => toSummary(toAuthorizedView(caller, task)));
+      this.notify(task.id, (caller) => toSummaryWithResult(toAuthorizedView(caller, task)));
   }
 
   /** Must run before old tasks are archived. */
@@ -109,7 +112,7 @@ export class WaitRegistry {
     const waits = this.byTask.get(taskId) ?? [];
     this.byTask.delete(taskId);
     for (const wait of waits) {
-      wait.tasks.set(taskId, summaryFor(wait.caller));
+      wait.tasks.set(taskId, wait.budget.admit(summaryFor(wait.caller)));
       if (--wait.missing === 0) this.reply(wait);
     }
   }
@@ -117,7 +120,9 @@ export class WaitRegistry {
   private reply(wait: Wait): void {
     this.remove(wait);
     const tasks = [...wait.tasks.values()].map((seen) =>
-      isFinal(seen.state) ? seen : (this.getSummary(seen.taskId, wait.caller) ?? seen),
+      isFinal(seen.state)
+        ? seen
+        : wait.budget.admit(this.getSummary(seen.taskId, wait.caller) ?? seen),
     );
     wait.respond({ ended: wait.missing === 0, tasks });
   }
@@ -134,12 +139,12 @@ export class WaitRegistry {
   private getSummary(taskId: string, caller: Caller): TaskSummary | undefined {
     const task = this.taskStore.findIfReadable(taskId as TaskId);
     return task === undefined
-      ? this.getElementSummary(taskId)
-      : toSummary(toAuthorizedView(caller, task));
+      ? this.getElementSummary(taskId, caller)
+      : toSummaryWithResult(toAuthorizedView(caller, task));
   }
 
   /** Derives the summary of an element that has no task record from the progress of its array. */
-  private getElementSummary(taskId: string): TaskSummary | undefined {
+  private getElementSummary(taskId: string, caller: Caller): TaskSummary | undefined {
     const [, arrayId = '', index] = /^(.+)_(0|[1-9]\d*)$/.exec(taskId) ?? [];
     const array = this.taskStore.findIfReadable(arrayId as TaskId);
     const position = array?.array?.elements.positionOf(Number(index));
@@ -147,6 +152,10 @@ export class WaitRegistry {
     let state: TaskState = 'TASK_QUEUED';
     if (array.array.unsuccessful.has(position)) state = 'TASK_KILLED';
     else if (!array.array.isUncreated(position)) state = 'TASK_FINISHED';
-    return { taskId, number: array.order, name: array.request.name, state, attempts: 0 };
+    const summary = { taskId, number: array.order, name: array.request.name, state, attempts: 0 };
+    if (!isFinal(state) || !mayControlTask(caller, array)) return summary;
+    // An element that has run has lost its report together with its record.
+    const isDropped = state === 'TASK_FINISHED' && array.request.keepsReport;
+    return { ...summary, ...toTaskResult(array), ...(isDropped && { reportTruncated: true }) };
   }
 }

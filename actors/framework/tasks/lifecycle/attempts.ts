@@ -27,7 +27,7 @@ import { listLaunched } from './launches.ts';
 import type { MetricsCollector } from './metrics.ts';
 import { toPrefetchedId } from './prefetcher.ts';
 import type { ResourceRequests } from './resource-requests.ts';
-import { buildMasterStatus, isLive, toDetails, toTaskEvent } from './statuses.ts';
+import { buildMasterStatus, isLive, recordReport, toDetails, toTaskEvent } from './statuses.ts';
 import type { TaskLifecycle, TaskObserver } from './task-lifecycle.ts';
 import { toTaskInfo } from './translation.ts';
 
@@ -204,7 +204,7 @@ export class AttemptController implements LaunchListener {
       attempt.endedAtMs = atMs;
       attempt.exitCode = exitCode;
       attempt.used = status.used;
-      if (status.report !== undefined) attempt.report = status.report;
+      recordReport(attempt, status);
       attempt.signal = signal;
     }
     if (isEnd && isUnfairTimeout(task, status)) {

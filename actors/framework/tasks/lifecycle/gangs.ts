@@ -12,7 +12,7 @@ import type { TaskEventType } from '../model/chart.ts';
 import type { Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { killLaunches } from './launches.ts';
-import { isLive, toDetails, toTaskEvent } from './statuses.ts';
+import { isLive, recordReport, toDetails, toTaskEvent } from './statuses.ts';
 import type { TaskLifecycle } from './task-lifecycle.ts';
 
 export interface GangControllerDeps {
@@ -50,7 +50,7 @@ export class GangController {
     rank.exitCode = exitCode;
     rank.used = status.used;
     gang.used = sumUsage(gang.ranks);
-    if (rank === gang.ranks[0]) gang.report = status.report;
+    if (rank === gang.ranks[0]) recordReport(gang, status);
     rank.signal = signal;
     gang.endedAtMs = atMs;
   }

@@ -7,7 +7,12 @@ import { HEALTH_REASON } from '#protocol/tasks/check-results.ts';
 import { agentLossReasons, refusalReasons, type TaskState } from '#protocol/tasks/task-states.ts';
 import { withMemoryKill } from '#protocol/tasks/text/format-result.ts';
 import type { TaskChart, TaskEventType } from '../model/chart.ts';
-import { getSubmittedTask, type Task, type TransitionDetails } from '../model/task.ts';
+import {
+  type Attempt,
+  getSubmittedTask,
+  type Task,
+  type TransitionDetails,
+} from '../model/task.ts';
 
 export const PAST_DEADLINE = {
   reason: 'REASON_DEADLINE_REACHED',
@@ -80,6 +85,11 @@ export function toDetails({
     killedAfterSeconds,
     memoryKill,
   };
+}
+
+export function recordReport(attempt: Attempt, status: TaskStatus): void {
+  const { report, report_truncated: reportTruncated, report_altered: reportAltered } = status;
+  if (report !== undefined) Object.assign(attempt, { report, reportTruncated, reportAltered });
 }
 
 /** The agent reports only that it killed the attempt; this adds the reason for the kill. */

@@ -65,6 +65,7 @@ export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo 
     limits: resolveLimits(request),
     env: {
       ...(needsMpiGuard(request) && MPI_GUARD_VARIABLES),
+      ...buildTraceVariables(task),
       ...request.env,
       MESOZOO_TASK_NUMBER: String(task.order),
       ...(elementNumber && { MESOZOO_ELEMENT_NUMBER: String(elementNumber) }),
@@ -75,6 +76,20 @@ export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo 
     },
   }) as TaskInfo;
   return attempt.series === undefined ? info : { ...info, series: attempt.series };
+}
+
+/** Leaves out what the request sets itself, also in `sealedEnv` or `secrets`. */
+function buildTraceVariables(task: Task): Readonly<Record<string, string>> | undefined {
+  const { trace, payload, request } = getSubmittedTask(task);
+  if (trace === undefined) return undefined;
+  const isSet = (name: string) =>
+    name in request.env || payload?.variables.includes(name) || payload?.secrets?.includes(name);
+  if (isSet('TRACEPARENT')) return undefined;
+  const { traceparent, tracestate } = trace;
+  return {
+    TRACEPARENT: traceparent,
+    ...(tracestate !== undefined && !isSet('TRACESTATE') && { TRACESTATE: tracestate }),
+  };
 }
 
 type AgentNames = Pick<Attempt, 'hostname' | 'nodeName'>;

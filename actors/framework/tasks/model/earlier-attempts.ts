@@ -2,6 +2,7 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { addUsageRecords, type Spent } from '#protocol/tasks/history-api.ts';
+import { isReportTruncated } from '#protocol/tasks/task-results.ts';
 import type { AttemptView } from '#protocol/tasks/task-views.ts';
 import type { Attempt, Task } from './task.ts';
 
@@ -25,8 +26,9 @@ function dropOldReports(attempts: readonly AttemptView[]): AttemptView[] {
   let bytes = 0;
   const trim = (attempt: AttemptView) => {
     const { report, ...rest } = attempt;
-    if (report !== undefined) bytes += Buffer.byteLength(JSON.stringify(report));
-    return bytes <= limits.reportBytes ? attempt : rest;
+    if (report === undefined) return attempt;
+    bytes += Buffer.byteLength(JSON.stringify(report));
+    return bytes <= limits.reportBytes ? attempt : { ...rest, reportTruncated: true };
   };
   return attempts.toReversed().map(trim).reverse();
 }
@@ -62,5 +64,5 @@ export function sumSpent({ attempt, earlier }: Task): Spent {
 
 export function toAttemptView(attempt: Attempt): AttemptView {
   const { killGraceMs, firstFailure, series, ...view } = attempt;
-  return view;
+  return view.report === undefined ? view : { ...view, reportTruncated: isReportTruncated(view) };
 }

@@ -3,6 +3,7 @@
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { PayloadView } from '#protocol/tasks/task-views.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { ArrayArtifacts } from './array-progress.ts';
 
 export interface SealedPayload extends PayloadView {
@@ -30,6 +31,7 @@ export interface SealedRequest {
 
 export interface Submission extends SealedRequest {
   readonly owner: string;
+  readonly trace?: TraceContext | undefined;
   /** For a retry: see `Task.priorityMax`. */
   readonly priorityMax?: number | undefined;
   /** For the retry of an array: the inherited artifact locations. */

@@ -13,6 +13,7 @@ import type { NotificationView } from '#protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
 import type { HistoryEntry } from '#protocol/tasks/task-views.ts';
+import { parseTraceContext, type TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { storedTask, storedTaskState } from '#protocol/znodes/stored-records.ts';
@@ -34,6 +35,8 @@ export interface TaskNode {
   readonly owner?: string | undefined;
   readonly element?: Omit<ArrayElement, 'array'> & { readonly array: TaskId };
   readonly payload?: SealedPayload;
+  /** Not in `request`, where release 1.1 would compare it for an idempotency key. */
+  readonly trace?: TraceContext | undefined;
   /** As found at submission. A new leader searches for further agents itself. */
   readonly directoryAgents?: readonly AgentId[];
 }
@@ -83,7 +86,7 @@ export function toTaskNode(task: Task): TaskNode {
   const request = task.changed?.from ?? task.request;
   const owner = task.owner === LOCAL_USER ? undefined : task.owner;
   if (element === undefined)
-    return { order, submittedAtMs, request, owner, payload, directoryAgents };
+    return { order, submittedAtMs, request, owner, payload, trace: task.trace, directoryAgents };
   const createdAtMs = task.history[0]?.atMs;
   return { order, submittedAtMs, createdAtMs, element: { ...element, array: element.array.id } };
 }
@@ -205,6 +208,7 @@ export function restoreTask(
     array: request.array && new ArrayProgress(request, stored.array),
     element: array && { ...element!, array },
     payload,
+    trace: node.trace && parseTraceContext(node.trace.traceparent, node.trace.tracestate),
     directoryAgents,
     chart: taskChart.restore({ value, context: { attemptsLeft, killRequested, held } }),
     attempts: stored.attempts,

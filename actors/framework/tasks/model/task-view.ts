@@ -4,7 +4,7 @@ import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { toArrayView } from './array-progress.ts';
 import { toAttemptView } from './earlier-attempts.ts';
 import { toPayloadView } from './submission.ts';
-import type { Task } from './task.ts';
+import { getSubmittedTask, type Task } from './task.ts';
 
 export function toTaskView(task: Task): TaskView {
   return {
@@ -14,6 +14,7 @@ export function toTaskView(task: Task): TaskView {
     name: task.request.name,
     state: task.chart.state,
     request: task.request,
+    ...getSubmittedTask(task).trace,
     ...(task.chart.context.held && !task.chart.isFinal && !task.array && { held: true }),
     ...(task.heldBy !== undefined && { heldBy: task.heldBy }),
     payload: task.payload && toPayloadView(task.payload),

@@ -8,6 +8,7 @@ import type { NotificationView } from '#protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { AttemptView, HistoryEntry, RankView, Used } from '#protocol/tasks/task-views.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { ArrayProgress } from './array-progress.ts';
 import type { TaskChart, TaskEventType } from './chart.ts';
 import type { Condition } from './condition.ts';
@@ -22,7 +23,6 @@ export interface Attempt extends AttemptView {
   exitCode?: number;
   signal?: string;
   used?: Used | undefined;
-  report?: string | undefined;
   suspendedAtMs?: number | undefined;
   suspendedMs?: number | undefined;
   suspensions?: AttemptView['suspensions'];
@@ -55,6 +55,8 @@ export interface Task {
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
   payload?: SealedPayload;
+  /** From the headers of the submission. An element has its array's: see `getSubmittedTask`. */
+  readonly trace?: TraceContext | undefined;
   /** The agents known to have the working directory; undefined if the task can run on any agent. */
   directoryAgents?: readonly AgentId[];
   chart: TaskChart;

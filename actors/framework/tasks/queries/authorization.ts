@@ -172,6 +172,7 @@ export function redactRequest(request: TaskRequest): TaskRequest {
   };
 }
 
-function withoutMessages({ checkMessage, report, ranks, ...attempt }: AttemptView): AttemptView {
+function withoutMessages(view: AttemptView): AttemptView {
+  const { checkMessage, report, reportTruncated, reportAltered, ranks, ...attempt } = view;
   return { ...attempt, ranks: ranks?.map(({ checkMessage: _, ...rank }) => rank) };
 }

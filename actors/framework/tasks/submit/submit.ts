@@ -39,7 +39,7 @@ export interface SubmitDeps {
  */
 export function submitTask(
   deps: SubmitDeps,
-  { owner, request, payload, directoryAgents, artifacts, priorityMax }: Submission,
+  { owner, request, payload, directoryAgents, artifacts, priorityMax, trace }: Submission,
 ): Task {
   const { taskStore, clock, random, lifecycle } = deps;
   const id = assignTaskId(
@@ -56,7 +56,7 @@ export function submitTask(
   // from its own key.
   if (normalizeDependencies(request).some(({ taskId }) => taskId === id))
     throw new MesozooError('DEPENDENCY_CYCLE', `the task ${id} would depend on itself`);
-  validateSize({ owner, request, payload, directoryAgents, artifacts });
+  validateSize({ owner, request, payload, directoryAgents, artifacts, trace });
   validateDependencies(taskStore, request);
   lifecycle.leases.requireLive({ request });
   if (request.volumes !== undefined) deps.checkVolumes?.(request.volumes, owner);
@@ -78,6 +78,7 @@ export function submitTask(
     request,
     priorityMax,
     payload,
+    trace,
     directoryAgents,
     // For an array, the retry limit applies to each element.
     chart: request.array

@@ -187,7 +187,7 @@ export class NatsDispatcher {
     if (this.replyWithError(request, error)) return;
     const input = addMessageId(decodeIfValid(request.payload), request);
     const owner = this.parseOwner(request);
-    this.submitRoute?.onRefused?.(input, MesozooError.fromBody(error), owner, seed);
+    this.submitRoute?.onRefused?.(input, MesozooError.fromBody(error), owner, seed, request.trace);
   }
 
   /** Replies that the outcome is unknown. */
@@ -291,12 +291,12 @@ export class NatsDispatcher {
       return;
     }
     const waiter = reply === undefined || record !== undefined ? undefined : { reply, format };
-    this.handle(route, caller, input, request, waiter, record);
+    this.handle(route, { caller, trace: delivery.trace }, input, request, waiter, record);
   }
 
   private handle(
     route: Route,
-    caller: Caller,
+    { caller, trace }: { readonly caller: Caller; readonly trace: Delivery['trace'] },
     input: Record<string, unknown>,
     request: unknown,
     waiter: Waiter | undefined,
@@ -327,7 +327,7 @@ export class NatsDispatcher {
     };
     try {
       authorize(route, request, caller);
-      route.handle(request, { caller, respond, refuse });
+      route.handle(request, { caller, trace, respond, refuse });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       refuse(error);

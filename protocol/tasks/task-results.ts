@@ -1,0 +1,26 @@
+/** Selects the report and labels of an ended task for a message, and marks what is missing. */
+import { limits } from '../core/limits.ts';
+import type { Report, TaskResult, TaskView } from './task-views.ts';
+
+/** The length of a byte order mark, which decoding removes. */
+const BYTE_ORDER_MARK_BYTES = 3;
+
+/** Releases before 1.2 set no mark, so a report of theirs that fills the limit counts as truncated. */
+export function isReportTruncated({ report, reportTruncated }: Report): boolean | undefined {
+  if (report === undefined || reportTruncated !== undefined) return reportTruncated;
+  return Buffer.byteLength(report) >= limits.reportBytes - BYTE_ORDER_MARK_BYTES;
+}
+
+/** The result takes at most 161 KiB as JSON. The caller checks who may read it. */
+export function toTaskResult({
+  request: { labels },
+  attempt,
+}: Pick<TaskView, 'request' | 'attempt'>): TaskResult {
+  const isTooLarge = labels && Buffer.byteLength(JSON.stringify(labels)) > limits.taskRequestBytes;
+  return {
+    report: attempt?.report,
+    reportTruncated: attempt && isReportTruncated(attempt),
+    reportAltered: attempt?.reportAltered,
+    ...(isTooLarge ? { omitted: ['labels'] } : { labels }),
+  };
+}
