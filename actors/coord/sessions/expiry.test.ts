@@ -65,6 +65,12 @@ describe('session expiry', () => {
     expect(due.map(([id]) => id)).not.toContain(idOf(1));
   });
 
+  it('happens under a leader that checks only once between its pauses', () => {
+    const { run } = world(1);
+    const times = Array.from({ length: 7 }, (_, round) => round * 1500);
+    expect(times.flatMap((atMs) => run(atMs, atMs))).toEqual([[idOf(0), 9000]]);
+  });
+
   it('happens soon after the timeout of a silent session, and never before', () => {
     const { run } = world(40, (index) => 2000 + index * 137);
     const due = run(0, 8000);

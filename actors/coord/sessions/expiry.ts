@@ -115,7 +115,7 @@ export class SessionExpiry {
 
   /** Returns and forgets the timed-out sessions. If very many are due, later calls return the rest. */
   collectExpired(state: KnownSessions, nowMs: number): SessionView[] {
-    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.resumeAfterPause(nowMs);
+    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.resumeAfterPause(state, nowMs);
     this.checkedMs = nowMs;
     if (this.needsFullScan) this.trackAll(state, nowMs);
     const expired: SessionView[] = [];
@@ -153,14 +153,26 @@ export class SessionExpiry {
     return false;
   }
 
-  private resumeAfterPause(nowMs: number): void {
+  /**
+   * A session that had timed out before the pause is examined at once, since the next pause may
+   * come before the next check. The others wait for the reports that have queued up.
+   */
+  private resumeAfterPause(state: KnownSessions, nowMs: number): void {
     const sessions = [...this.tracked];
-    this.reset(nowMs);
+    const pausedAtMs = this.checkedMs;
+    this.reset(nowMs - BUCKET_MS);
     for (const [id, tracked] of sessions) {
       if (++tracked.pauses <= PAUSES_MAX) restartTimeout(tracked, nowMs);
+      const session = state.session(id);
+      const wasDue = session !== undefined && this.computeEndMs(tracked, session) < pausedAtMs;
       this.tracked.set(id, tracked);
-      this.schedule(id, tracked, nowMs);
+      this.schedule(id, tracked, wasDue ? 0 : nowMs);
     }
+  }
+
+  /** Includes the steps of extension that were granted. */
+  private computeEndMs(tracked: TrackedSession, session: SessionView): number {
+    return this.computeExpiryMs(tracked, session) + tracked.steps * sessionExtension.stepMs;
   }
 
   private computeExpiryMs(
@@ -172,7 +184,7 @@ export class SessionExpiry {
 
   private isDue(tracked: TrackedSession, session: SessionView, nowMs: number): boolean {
     const { id } = session;
-    const endMs = this.computeExpiryMs(tracked, session) + tracked.steps * sessionExtension.stepMs;
+    const endMs = this.computeEndMs(tracked, session);
     if (session.clientNumbered && tracked.steps < tracked.stepsMax) {
       const isProbeDue = nowMs >= endMs - PROBE_LEAD_MS;
       if (isProbeDue) this.probe(id, ++tracked.steps);
