@@ -12,6 +12,8 @@ const NO_RESPONDERS = 503;
  * Heartbeat intervals of silence before the leader is probed; a single late heartbeat is normal.
  */
 const SILENT_HEARTBEATS = 2.5;
+/** The same while a write waits: the leader would have proposed it. This is the second tick. */
+const SILENT_HEARTBEATS_WITH_WRITES = 0.75;
 
 export interface LeaderProbeDeps {
   readonly transport: Transport;
@@ -35,9 +37,9 @@ export class LeaderProbe {
   }
 
   /** Called on every tick. */
-  probeIfSilent(status: PaxosStatus, nowMs: number): void {
-    if (nowMs - status.leaderContactMs >= SILENT_HEARTBEATS * this.deps.heartbeatMs)
-      this.probe(status);
+  probeIfSilent(status: PaxosStatus, nowMs: number, hasPendingWrites: boolean): void {
+    const heartbeats = hasPendingWrites ? SILENT_HEARTBEATS_WITH_WRITES : SILENT_HEARTBEATS;
+    if (nowMs - status.leaderContactMs >= heartbeats * this.deps.heartbeatMs) this.probe(status);
   }
 
   probe({ role, leader, leaderBallot }: PaxosStatus): void {

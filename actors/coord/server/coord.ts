@@ -301,7 +301,8 @@ export class CoordActor implements Actor {
   // ── Time ────────────────────────────────────────────────────────────────────────────────────────────────────
 
   private tick(components: Running, nowMs: number): void {
-    components.leaderProbe.probeIfSilent(components.paxos.status(), components.ticker.time.nowMs);
+    const { leaderProbe, paxos, ticker, outbox } = components;
+    leaderProbe.probeIfSilent(paxos.status(), ticker.time.nowMs, outbox.size > 0);
     components.leadershipTransfer.tick(nowMs);
     components.membership.tick(nowMs);
     if (nowMs - components.reports.unansweredSinceMs > 2 * this.timing.heartbeatMs)

@@ -87,13 +87,15 @@ export class PeerDispatcher {
   }
 
   private receiveQuorumMessage(message: QuorumMessage): void {
-    const { quiescence, paxos, membership } = this.components;
+    const { quiescence, paxos, membership, leaderProbe } = this.components;
     if (message.from === this.member) return;
     if (message.type === 'heartbeat') quiescence.onHeartbeat();
     else if (message.type !== 'heartbeatAcknowledged') quiescence.unquiesce();
     else if (quiescence.isQuiescent)
       membership.onRoundAcknowledged(message.from, quiescence.housekeepingDelayMs);
     paxos.receive(message);
+    // The candidate may have noticed first that the leader is gone.
+    if (message.type === 'preVote') leaderProbe.probe(paxos.status());
   }
 
   private receivePeerMessage(message: PeerMessage): void {

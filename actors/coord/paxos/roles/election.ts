@@ -40,12 +40,13 @@ export function electionTick(context: Context, allowanceMs: number): void {
 }
 
 /**
- * The leader is disconnected. Followers skip the election timeout, and wait only a random time that
- * lets the others notice it too.
+ * The leader is disconnected, so a follower campaigns at once, unless it backs off after a transfer.
+ * A member that has not noticed yet refuses the pre-vote, probes the leader, and campaigns itself.
  */
 export function onLeaderGone(context: Context, ballot: Ballot): void {
-  const { heartbeatMs } = context.options.timing;
-  loseLeader(context, ballot, heartbeatMs * (1 + context.options.random()));
+  const isBackingOff = electionTimeoutFactor(context) > 1;
+  const waitMs = isBackingOff ? context.options.timing.heartbeatMs : 0;
+  if (loseLeader(context, ballot, waitMs)) electionTick(context, 0);
 }
 
 /**
@@ -57,15 +58,17 @@ export function onLeaderResigned(context: Context, ballot: Ballot): void {
   loseLeader(context, ballot, heartbeatMs * context.options.random());
 }
 
-function loseLeader(context: Context, ballot: Ballot, waitMs: number): void {
+/** Returns false, with no effect, unless this member follows the leader of `ballot`. */
+function loseLeader(context: Context, ballot: Ballot, waitMs: number): boolean {
   const { state, lifecycle } = context;
-  if (lifecycle.role() !== 'following' || state.leader === undefined) return;
-  if (state.leaderBallot !== ballot) return;
+  if (lifecycle.role() !== 'following' || state.leader === undefined) return false;
+  if (state.leaderBallot !== ballot) return false;
   state.leader = undefined;
   state.electionDeadlineMs = Math.min(
     state.electionDeadlineMs,
     state.nowMs + waitMs * electionTimeoutFactor(context),
   );
+  return true;
 }
 
 /**
