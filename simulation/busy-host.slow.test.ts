@@ -51,7 +51,7 @@ function startCluster(seed: number) {
     return world.nowMs - startMs;
   };
   const measureFailover = () => measure(() => standby.actor!.epoch() !== undefined);
-  return { cluster, client, master, runBusy, measure, measureFailover };
+  return { cluster, client, master, standby, runBusy, measure, measureFailover };
 }
 
 describe.each(SEEDS)('seed %i', (seed) => {
@@ -103,4 +103,23 @@ test('minutes after the load, a frozen master is replaced after its plain timeou
   cluster.run(270_000);
   master.pause();
   expect(measureFailover()).toBeLessThan(2600);
+});
+
+test('a leader that runs for 0.1 s in every 2 s resigns, but only once a standby exists', () => {
+  const { cluster, master, standby } = startCluster(1);
+  const keepPausing = (times: number) => {
+    for (let count = 0; count < times; count++) {
+      master.pause();
+      cluster.run(count === 0 ? 1200 : 1900);
+      master.resume();
+      cluster.run(100);
+    }
+  };
+  const epoch = master.actor!.epoch();
+  standby.crash('process');
+  keepPausing(15);
+  expect(master.actor!.epoch()).toBe(epoch);
+  standby.start();
+  keepPausing(10);
+  expect(standby.actor!.state()).toBe('elected.leading.serving');
 });

@@ -23,6 +23,7 @@ import { encodeMasterInfo } from './config/master-info.ts';
 import { defaultTiming, type MasterOptions } from './config/options.ts';
 import type { LeadershipOwner } from './kernel/layers.ts';
 import { Leadership } from './leadership/leadership.ts';
+import { PauseBudget } from './leadership/pause-budget.ts';
 import { awaitOtherCandidate, awaitSystemTree } from './leadership/system-tree.ts';
 import { WarmStandby } from './leadership/warm-standby.ts';
 import { masterFamilies } from './metrics/prometheus.ts';
@@ -44,6 +45,7 @@ export class MasterActor implements Actor, LeadershipOwner {
   private readonly tickMs: number;
   private readonly shutdownTimeoutMs: number;
   private readonly electionDelayUntilMs: number;
+  private readonly pauseBudget = new PauseBudget();
   private lifecycle: Lifecycle<typeof masterMachine> | undefined;
   /**
    * Effects of chart actions are deferred until the transition is complete, because a leadership
@@ -322,6 +324,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       ...this.warmStandby!.stop(),
       master: this,
     });
+    this.pauseBudget.onElected();
     this.watchQuorum(this.leadership);
     this.leadership.start();
   }
@@ -342,12 +345,25 @@ export class MasterActor implements Actor, LeadershipOwner {
       leaseRemainingMs(this.client, clock) > SLOW_COALESCING_PERIOD_MS
         ? SLOW_COALESCING_PERIOD_MS
         : this.tickMs;
-    clock.after(msUntilAlignedTick(clock, periodMs), () => {
+    const delayMs = msUntilAlignedTick(clock, periodMs);
+    const startMs = clock.monotonicMs();
+    clock.after(delayMs, () => {
       if (this.leadership !== leadership) return;
+      this.pauseBudget.record(delayMs, clock.monotonicMs() - startMs);
+      if (this.pauseBudget.isExhausted) this.resignIfStandbyExists(leadership);
       if (this.mayLead) this.trySend({ type: 'QUORUM_RESTORED' });
       else if (leaseRemainingMs(this.client, clock) + this.client.extensionMs <= 0)
         this.trySend({ type: 'QUORUM_LOST' });
       this.watchQuorum(leadership);
+    });
+  }
+
+  private resignIfStandbyExists(leadership: Leadership): void {
+    this.client.request('exists', { path: treePaths.masters }, (answer) => {
+      const candidates = answer.ok ? (answer.value.stat?.numChildren ?? 0) : 0;
+      if (this.leadership !== leadership || candidates < 2) return;
+      this.pauseBudget.onResigned();
+      this.onLeadershipLost("this master keeps pausing; check its host's cpu and memory");
     });
   }
 }

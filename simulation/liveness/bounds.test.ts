@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { World } from '../world/world.ts';
-import { bounds, healthyLimits, MASTER_RUN_MS_MIN, SESSION_TIMEOUT_MS } from './bounds.ts';
+import { bounds, healthyLimits, SESSION_TIMEOUT_MS } from './bounds.ts';
 import { Deadlines } from './deadlines.ts';
 
 test('the guide states the limits and bounds that are checked', () => {
@@ -11,7 +11,6 @@ test('the guide states the limits and bounds that are checked', () => {
   expect(guide).toContain(`disk takes at most ${healthyLimits.syncMs / 1000} s`);
   expect(guide).toContain(`arrive within ${healthyLimits.messageDelayMs} ms`);
   expect(guide).toContain(`pauses for at most ${healthyLimits.pauseMs} ms`);
-  expect(guide).toContain(`runs for at least ${MASTER_RUN_MS_MIN / 1000} s`);
   expect(guide).toContain(`session timeout of ${SESSION_TIMEOUT_MS / 1000} s`);
 });
 

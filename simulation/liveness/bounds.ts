@@ -9,9 +9,6 @@ export const healthyLimits = {
   pauseMs: 200,
 } as const;
 
-/** A master that only pauses keeps its leadership (decision 65), so it must run for this long between pauses. */
-export const MASTER_RUN_MS_MIN = 2000;
-
 /** The session timeout of the clients for which the bounds hold. */
 export const SESSION_TIMEOUT_MS = 10_000;
 

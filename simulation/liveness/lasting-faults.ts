@@ -11,7 +11,7 @@ import { cutRoute, stopNatsServer } from '../faults/kinds/routes.ts';
 import { GOOD_NETWORK } from '../network/settings.ts';
 import type { ClusterNode } from '../nodes/node.ts';
 import { GOOD_DISK } from '../world/disk.ts';
-import { healthyLimits, MASTER_RUN_MS_MIN } from './bounds.ts';
+import { healthyLimits } from './bounds.ts';
 
 export interface LastingFaults {
   readonly healthy: readonly ClusterNode[];
@@ -35,7 +35,7 @@ const processFaults: Readonly<Record<string, LastingFault>> = {
   'keeps pausing': (context, node) => {
     const { random } = context;
     const pauseMs = random.between(100, random.pick([500, 2000, 8000]));
-    const runMs = node.kind === 'master' ? MASTER_RUN_MS_MIN : random.pick([5, 100, 2000]);
+    const runMs = random.pick([5, 100, 2000]);
     pauseRepeatedly(context, () => node, runMs, pauseMs);
   },
   'cannot send': (context, node) => cutLinks(context, [node], listOthers(context, node), 'out'),
