@@ -52,6 +52,11 @@ const platform: Platform = {
   },
 };
 
+// Every account of the host can read a process's arguments, which the title overwrites.
+const commandLine = process.argv.slice(2).join('\0');
+const masked = commandLine.replace(/(?<=--nats[=\0])[^\0]*@/g, '***@');
+if (masked !== commandLine) process.title = `mesozoo ${masked.replaceAll('\0', ' ')}`;
+
 const [commandName, slurmCommandName = 'mesozoo'] = process.argv.slice(2);
 exitOnOutputError(commandName === 'slurm' ? slurmCommandName : 'mesozoo', () => {
   for (const handler of outputClosed) handler();

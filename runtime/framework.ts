@@ -8,9 +8,8 @@ import type { Logger, Ports } from '#actors/ports/actor.ts';
 import { systemClock } from './basics/clock.ts';
 import { systemRandom } from './basics/random.ts';
 import { silentLog } from './basics/silent-log.ts';
-import { readServers } from './nats/servers.ts';
+import { type NatsLogin, readAddress } from './nats/login/address.ts';
 import { connectUser, readRequestedOwner } from './nats/user-connection.ts';
-import { readCaFromEnv } from './net/tls/ca-data.ts';
 import { version } from './process/version.ts';
 
 export { createRecipes } from '#actors/client/recipes/async.ts';
@@ -37,7 +36,7 @@ export {
 } from '#protocol/resources/resources.ts';
 export { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 
-export interface NatsOptions {
+export interface NatsOptions extends NatsLogin {
   /**
    * Comma-separated URLs such as `nats://user:password@host:4222`. Defaults to MESOZOO_NATS, then
    * to the local server.
@@ -65,18 +64,14 @@ const FIRST_CONNECT_MS = 10_000;
  */
 export async function connectNats(options: NatsOptions): Promise<UserConnection> {
   const log = options.log ?? silentLog;
-  const { url, credentials, secure } =
-    options.nats === undefined
-      ? readServers(process.env.MESOZOO_NATS || DEFAULT_URL, 'MESOZOO_NATS')
-      : readServers(options.nats, 'nats');
+  const text = options.nats ?? (process.env.MESOZOO_NATS || DEFAULT_URL);
+  const source = options.nats === undefined ? 'MESOZOO_NATS' : 'nats';
   const connected = await connectUser({
-    url,
-    credentials,
+    ...readAddress(text, source, options, process.env),
     name: options.name,
     log,
     version,
     requestedOwner: readRequestedOwner(process.env),
-    ...(secure && { tls: readCaFromEnv(process.env) }),
     firstConnectTimeoutMs: FIRST_CONNECT_MS,
   });
   const { transport } = connected;
@@ -93,7 +88,6 @@ export async function connectNats(options: NatsOptions): Promise<UserConnection>
 export async function subscribe(
   options: SubscribeOptions & Partial<NatsOptions>,
 ): Promise<Framework> {
-  const { nats, log } = options;
-  const connection = await connectNats({ nats, log, name: options.name ?? options.info.name });
+  const connection = await connectNats({ ...options, name: options.name ?? options.info.name });
   return Framework.subscribe(connection.ports, options, connection.close);
 }

@@ -34,6 +34,7 @@ import {
   type DataDirectory,
   type Secrets,
 } from './config/data-directory.ts';
+import { forgetExternalNats, readExternalNats } from './config/external-nats.ts';
 import { buildKeyringEnv, getKeyring } from './config/keyring.ts';
 import { assertClientPortsFree } from './config/member-ports.ts';
 import { buildAgentEnv, type UpOptions } from './config/options.ts';
@@ -45,7 +46,7 @@ import type { TaskStopPolicy } from './core/stop-policy.ts';
 import { LocalHost } from './hosts/local-host.ts';
 import { type ClientContexts, getTlsPaths, readAgentOnlyEnv } from './hosts/model/enrollment.ts';
 import { createLeftError } from './hosts/up-options.ts';
-import { LoginManager } from './logins/login-manager.ts';
+import { LoginManager, writeHttpLoginFiles } from './logins/login-manager.ts';
 import { closeSession } from './nats/close-session.ts';
 import { connectSupervisor } from './nats/connect.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
@@ -207,6 +208,7 @@ export class Supervisor {
         secrets,
         serverLogins: this.serverLogins,
         nats,
+        external: readExternalNats(data, options.nats),
         masters,
         agents,
         portOffset,
@@ -233,6 +235,7 @@ export class Supervisor {
     );
     if (server !== undefined && secrets !== undefined) {
       if (handover === undefined) await assertPortFree(cluster.natsPort);
+      forgetExternalNats(data, cluster.natsUrl);
       await cluster.configureNats('servers', buildServersSection(this.serverLogins!));
       this.logins = new LoginManager({
         data,
@@ -246,6 +249,7 @@ export class Supervisor {
       // Check the external NATS server first; otherwise the children would wait for it
       // indefinitely.
       this.connection = await this.connect(cluster.natsUrl, secrets);
+      writeHttpLoginFiles(data, secrets, cluster.httpPorts.masters[0]);
     }
     await host.prepare(cluster, server, secrets, this.logins);
     if (handover === undefined)

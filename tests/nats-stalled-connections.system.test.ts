@@ -24,8 +24,7 @@ beforeAll(async () => {
     url: server.url,
     role: 'coord',
     name: 'coord-1',
-    user: 'coord',
-    pass: testSecrets.coord,
+    credentials: { kind: 'user', user: 'coord', password: testSecrets.coord },
     log: silentLog,
   });
 });

@@ -115,7 +115,10 @@ void runProcess({
     const connected = await stop.connect(log, () => actor?.pingIntervalMs);
     const settings = stop.onlyCleansUp
       ? requestedHttp && { ...requestedHttp, host: '127.0.0.1', anonymous: 'none' as const }
-      : await followNatsAnonymousAccess(requestedHttp, new AnonymousProbe(config.nats, log));
+      : await followNatsAnonymousAccess(
+          requestedHttp,
+          new AnonymousProbe(config.nats, log, connected.transport),
+        );
     removeShutdownReport(config.data);
     const http = openHttp(httpTls);
     const { joinedHost } = config;

@@ -71,7 +71,8 @@ void runProcess({
     const port = config.zookeeperPort ?? settings.clientPort;
     // If NATS requires credentials, unauthenticated ZooKeeper clients must not reconfigure the
     // quorum or read the system's znodes either.
-    const anonymousProbe = port !== undefined && new AnonymousProbe(config.nats, log);
+    const anonymousProbe =
+      port !== undefined && new AnonymousProbe(config.nats, log, main.transport);
     if (anonymousProbe) await anonymousProbe.start();
     const isLocked = () => anonymousProbe && !anonymousProbe.isAllowed();
     const tls = settings.secure && openClientTls(settings.secure, log);

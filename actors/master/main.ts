@@ -55,7 +55,7 @@ void runProcess({
       directory === undefined ? undefined : openFileStorage(join(directory, 'secrets'));
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
-    const anonymousProbe = new AnonymousProbe(config.nats, log);
+    const anonymousProbe = new AnonymousProbe(config.nats, log, connected.transport);
     const guarded = await followNatsAnonymousAccess(settings, anonymousProbe);
     // With the shared secret of docker-compose.yml, all clients are the user `local` and read their
     // tasks from the znodes.

@@ -121,8 +121,11 @@ async function emulateAgents(cluster: TestCluster) {
     role: 'agent',
     name: 'bench',
     log: silentLog,
-    user: 'agent',
-    pass: new DataDirectory(cluster.directory).loadSecrets().agent,
+    credentials: {
+      kind: 'user',
+      user: 'agent',
+      password: new DataDirectory(cluster.directory).loadSecrets().agent,
+    },
   });
   const agents = new EmulatedAgents(
     { clock: systemClock, random: systemRandom, log: silentLog, transport: connected.transport },

@@ -2,10 +2,10 @@
  * `mesozoo context …`: manages the contexts (cluster addresses and credentials) in the
  * configuration file.
  */
-import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { type Credentials, readServers } from '#runtime/nats/servers.ts';
+import { readAddress, resolveLoginFile } from '#runtime/nats/login/address.ts';
+import type { Credentials } from '#runtime/nats/login/servers.ts';
 import { resolveAddress } from '../core/config/address.ts';
 import {
   readConfigFile,
@@ -28,10 +28,12 @@ interface AddOptions {
   readonly user?: string;
   readonly passwordStdin?: boolean;
   readonly tokenStdin?: boolean;
+  readonly nkey?: string;
   readonly creds?: string;
   readonly tlsCa?: string;
   readonly tlsCert?: string;
   readonly tlsKey?: string;
+  readonly tlsFirst?: boolean;
   readonly use?: boolean;
   readonly replace?: boolean;
 }
@@ -124,7 +126,9 @@ Examples:
           from: source,
         };
         const tls =
-          summary.tls === null ? 'if the server requires it' : `yes ${formatTls(summary.tls)}`;
+          summary.tls === null || summary.tls.isOptional
+            ? 'if the server requires it'
+            : `yes ${formatTls(summary.tls)}`;
         print(command, summary, formatPairs(Object.entries({ ...summary, tls: tls.trim() })));
       },
     ),
@@ -178,10 +182,12 @@ Examples:
     .option('--user <name>', 'NATS user')
     .option('--password-stdin', "read the user's password from stdin")
     .option('--token-stdin', 'read a token from stdin')
+    .option('--nkey <file>', "file with a user's nkey seed")
     .option('--creds <file>', 'credentials file with a JWT and its seed')
     .option('--tls-ca <file>', 'CA certificate for verifying the servers')
     .option('--tls-cert <file>', 'client certificate')
     .option('--tls-key <file>', 'client key')
+    .option('--tls-first', 'begin with the TLS handshake, for servers with handshake_first')
     .option('--use', 'make it the current context')
     .option('--replace', 'overwrite an existing context of this name');
 }
@@ -221,23 +227,25 @@ function buildEntry(command: Command, options: AddOptions, secret: string): Cont
   const cluster = getStringOption(command, 'cluster');
   const servers = nats.split(',').map((each) => each.trim());
   const tls = {
-    ...(options.tlsCa !== undefined && { ca: resolve(options.tlsCa) }),
-    ...(options.tlsCert !== undefined && { cert: resolve(options.tlsCert) }),
-    ...(options.tlsKey !== undefined && { key: resolve(options.tlsKey) }),
+    ...(options.tlsCa !== undefined && { ca: resolveLoginFile(options.tlsCa, '--tls-ca') }),
+    ...(options.tlsCert !== undefined && { cert: resolveLoginFile(options.tlsCert, '--tls-cert') }),
+    ...(options.tlsKey !== undefined && { key: resolveLoginFile(options.tlsKey, '--tls-key') }),
+    ...(options.tlsFirst === true && { handshakeFirst: true }),
   };
   return {
     nats: servers.length === 1 ? nats.trim() : servers,
     ...(cluster !== undefined && { cluster }),
     ...(options.user !== undefined && { user: options.user, password: secret }),
     ...(options.tokenStdin === true && { token: secret }),
-    ...(options.creds !== undefined && { creds: resolve(options.creds) }),
+    ...(options.creds !== undefined && { creds: resolveLoginFile(options.creds, '--creds') }),
+    ...(options.nkey !== undefined && { nkey: resolveLoginFile(options.nkey, '--nkey') }),
     ...(Object.keys(tls).length > 0 && { tls }),
   };
 }
 
 /** Throws if an address is invalid. */
 function validateAddresses(entry: ContextEntry): void {
-  readServers([entry.nats].flat().join(','), '--nats');
+  readAddress([entry.nats].flat().join(','), '--nats', entry);
 }
 
 interface ContextRow {
@@ -248,21 +256,12 @@ interface ContextRow {
 }
 
 function toContextRow(name: string, entry: ContextEntry): ContextRow {
-  const { url, credentials } = readServers([entry.nats].flat().join(','), name);
-  const { user, password = '', token, creds } = entry;
-  const effective: Credentials | undefined =
-    user !== undefined
-      ? { kind: 'user', user, password }
-      : token !== undefined
-        ? { kind: 'token', token }
-        : creds === undefined
-          ? credentials
-          : { kind: 'creds', file: creds };
+  const { url, credentials } = readAddress([entry.nats].flat().join(','), name, entry);
   return {
     name,
     nats: url,
     cluster: entry.cluster ?? 'mz',
-    credentials: formatCredentials(effective),
+    credentials: entry.creds ?? entry.nkey ?? formatCredentials(credentials),
   };
 }
 
@@ -287,6 +286,7 @@ function formatCredentials(credentials: Credentials | undefined): string {
       return `user ${credentials.user}, password ${MASK}`;
     case 'token':
       return `token ${MASK}`;
+    case 'nkey':
     case 'creds':
       return credentials.file;
   }

@@ -1,7 +1,9 @@
 /** `mesozoo slurm COMMAND`, which the scripts in cli/slurm/bin/ call. See docs/guides/slurm.md. */
+
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { LOGIN_VARIABLES } from '#runtime/nats/login/address.ts';
 import { version } from '#runtime/process/version.ts';
 import { abbreviateTaskIds } from '../core/abbreviate.ts';
 import { exitCodes, formatError } from '../core/exit-codes.ts';
@@ -129,7 +131,7 @@ function getClusterVariables(
     const value = (getOption(command, option) as string | undefined) ?? env[name];
     if (value !== undefined) variables[name] = value;
   }
-  if (env.MESOZOO_CA) variables.MESOZOO_CA = env.MESOZOO_CA;
+  for (const name of LOGIN_VARIABLES) if (env[name]) variables[name] = env[name];
   // Otherwise MESOZOO_NATS would take precedence over MESOZOO_CONTEXT inside the job.
   if (getOption(command, 'context') !== undefined) variables.MESOZOO_NATS = '';
   return variables;

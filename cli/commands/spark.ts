@@ -104,11 +104,13 @@ function replaceProcess(argv: readonly string[], env: NodeJS.ProcessEnv): never 
 }
 
 /** Returns the master URL, and the variables from which the plug-in reads its credentials. */
-function describeCluster({ url, cluster, credentials, tls }: ClusterAddress, login?: Login) {
-  if (credentials?.kind === 'creds' || tls?.cert !== undefined)
+function describeCluster(address: ClusterAddress, login?: Login) {
+  const { url, cluster, credentials } = address;
+  const tls = address.tls?.isOptional ? undefined : address.tls;
+  if ((credentials && 'file' in credentials) || tls?.cert !== undefined || tls?.handshakeFirst)
     throw new MesozooError(
       'BAD_ARGUMENT',
-      'the Spark plug-in supports neither credentials files nor client certificates; use a context with a password or token',
+      'the Spark plug-in supports neither credentials files nor client certificates nor TLS first; use a context with a password or token',
     );
   const servers = url.split(',').map((server) => {
     const { hostname, port } = new URL(server.includes('://') ? server : `nats://${server}`);

@@ -50,6 +50,8 @@ function runNode(args) {
     stdio: 'inherit',
     env: { ...process.env, NODE_COMPILE_CACHE: compileCache },
   });
+  // Every account of the host could read a login in the arguments, which the title overwrites.
+  if (/--nats[= ].*@/.test(args.join(' '))) process.title = 'mesozoo';
   // The terminal sends Ctrl-C to the child too, but a signal to this process must be forwarded.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'])
     process.on(signal, () => child.kill(signal));

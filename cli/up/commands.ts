@@ -2,11 +2,15 @@
 
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { NatsAddress } from '#runtime/nats/login/address.ts';
+import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
 import { version } from '#runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
 import { enterServerScope } from '#supervisor/boot/server-scope.ts';
 import { removeShutdownUnit, startShutdownUnit } from '#supervisor/boot/shutdown-unit.ts';
 import { stopCluster } from '#supervisor/children/stop-cluster.ts';
+import { readClientAddress } from '#supervisor/config/external-nats.ts';
 import { resolveDataDirectory, type UpOptions } from '#supervisor/config/options.ts';
 import { resumeReplacement } from '#supervisor/config/replacement.ts';
 import { isAlive } from '#supervisor/core/process-identity.ts';
@@ -17,6 +21,11 @@ import { clientContexts } from './client-contexts.ts';
 import { type CommandLocation, linkCommand } from './command-link.ts';
 import { isDetached, notifyParentReady, startDetached, writeDetached } from './detach.ts';
 import { showExample } from './example.ts';
+import {
+  prepareExternalNats,
+  replaceAddressArguments,
+  resolveExternalAddress,
+} from './external-nats.ts';
 import { printSummary, printUnitLogins } from './summary.ts';
 import { createTerminal, type Terminal, wantsColour, writeStdout } from './terminal.ts';
 
@@ -44,7 +53,12 @@ export function addUp(program: Command): void {
       'number of agents that share this host, for testing failures (default: 1)',
     );
   addHostOptions(up)
-    .option('--nats <url>', 'use an external NATS server or cluster')
+    .option(
+      '--nats <url>',
+      'use an external NATS server or cluster; see docs/guides/existing-nats.md',
+    )
+    .option('--context <context>', 'use the external NATS server and the login of this context')
+    .option('--config <file>', 'configuration file with that context (MESOZOO_CONFIG)')
     .option('--zoo-cfg <file>', "settings for ZooKeeper clients, in ZooKeeper's zoo.cfg format")
     .option('--credentials <file>', "credentials for the Mesos HTTP APIs, in Mesos' format")
     .addOption(
@@ -61,9 +75,13 @@ export function addUp(program: Command): void {
       'after',
       '\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
     )
-    .action((rawOptions: Record<string, unknown>) =>
-      runUp({ ...rawOptions, ...(handover && AFTER_HANDOVER) }),
-    );
+    .action(async ({ nats, context, config, ...others }) => {
+      const rawOptions = { ...others, ...(handover && AFTER_HANDOVER) };
+      const external = await resolveExternalAddress({ nats, context, config });
+      if (external === undefined) return runUp(rawOptions);
+      const args = replaceAddressArguments(process.argv.slice(2), external.url);
+      return runUp({ ...rawOptions, nats: external.url }, args, external);
+    });
 }
 
 /** Adds the options that `up` and `join` share. */
@@ -113,11 +131,12 @@ export function addHostOptions(command: Command): Command {
 
 /**
  * `args` is the equivalent `up` command line for the background process; pass it if the current
- * command is not `up`.
+ * command is not `up`. `external` is `rawOptions.nats` with its login.
  */
 export async function runUp(
   rawOptions: Record<string, unknown>,
   args = process.argv.slice(2),
+  external?: NatsAddress,
 ): Promise<void> {
   const data = resolveDataDirectory(rawOptions);
   await resumeReplacement(data);
@@ -125,13 +144,19 @@ export async function runUp(
     data,
     rawOptions.atBoot ? { ...rawOptions, detach: true } : rawOptions,
   );
+  const isRunning = () => {
+    const { supervisor } = data.readProcesses();
+    return supervisor !== undefined && isAlive(supervisor);
+  };
+  // A second supervisor is refused below, and must not replace the login of the first.
+  if (external !== undefined && !isDetached() && (options.atBoot || !isRunning()))
+    await prepareExternalNats(data, external, createStdoutTerminal()).catch(exitWithError);
   if (options.atBoot && !isDetached()) {
     linkIfInteractive(options);
     const terminal = createStdoutTerminal();
     if (await startAtBoot(data, rawOptions, terminal))
       return printUnitLogins({ terminal, options, data, command: undefined });
-    const { supervisor } = data.readProcesses();
-    if (supervisor !== undefined && isAlive(supervisor)) return;
+    if (isRunning()) return;
   }
   if (options.detach && !isDetached()) process.exit(await startDetached(data, args));
   // The terminal may go away. Write errors must not keep the supervisor from running the cluster
@@ -154,7 +179,10 @@ export async function runUp(
   });
   const exitCode = await supervisor.run(async (ready) => {
     if (options.example)
-      await Promise.race([showExample(ready.cluster.natsUrl, terminal), ready.stopRequested]);
+      await Promise.race([
+        showExample(readClientAddress(data, ready.cluster.natsUrl), terminal),
+        ready.stopRequested,
+      ]);
     if (ready.isStopping()) return;
     if (handover === undefined) printSummary({ terminal, options, data, command }, ready);
     writeReadyFile(data);
@@ -163,6 +191,13 @@ export async function runUp(
   });
   await startShutdownUnit(data, COMMAND_PATH, terminal);
   process.exit(exitCode);
+}
+
+/** Exits with the code that the supervisor has for the same error. */
+function exitWithError(error: unknown): never {
+  if (!(error instanceof MesozooError)) throw error;
+  createStdoutTerminal().error(error.message);
+  process.exit(error.code === 'UNSUPPORTED_FORMAT' ? EXIT_UNSUPPORTED_FORMAT : 1);
 }
 
 /**

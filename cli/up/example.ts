@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { type Connection, connectCluster } from '#runtime/nats/client-connection.ts';
+import type { NatsAddress } from '#runtime/nats/login/address.ts';
 import { formatPath } from '#supervisor/core/paths.ts';
 import { formatState } from '../format/labels.ts';
 import { readJob } from '../tasks/jobs/job.ts';
@@ -19,12 +20,12 @@ import type { Terminal } from './terminal.ts';
 const exampleFile = fileURLToPath(new URL('../../examples/hello.json', import.meta.url));
 
 /** Never rejects: a failed example must not stop a running cluster. */
-export async function showExample(natsUrl: string, terminal: Terminal): Promise<void> {
+export async function showExample(address: NatsAddress, terminal: Terminal): Promise<void> {
   if (!existsSync(exampleFile)) return terminal.error(`the example job is missing: ${exampleFile}`);
   terminal.line();
   terminal.line(`Example: ${formatPath(exampleFile)}`);
   try {
-    if (await runExample(exampleFile, natsUrl, terminal)) return;
+    if (await runExample(exampleFile, address, terminal)) return;
     terminal.error('the example job failed: see its output above');
   } catch (error) {
     terminal.error(`cannot run the example job: ${(error as Error).message}`);
@@ -32,10 +33,14 @@ export async function showExample(natsUrl: string, terminal: Terminal): Promise<
 }
 
 /** Resolves with true if every task finished successfully. */
-async function runExample(file: string, natsUrl: string, terminal: Terminal): Promise<boolean> {
+async function runExample(
+  file: string,
+  address: NatsAddress,
+  terminal: Terminal,
+): Promise<boolean> {
   const job = readJob(file);
   const width = Math.max(...job.tasks.map(({ name }) => name.length));
-  const connection = await connectCluster({ url: natsUrl, cluster: 'mz' });
+  const connection = await connectCluster({ ...address, cluster: 'mz' });
   try {
     const run = `example-${randomBytes(4).toString('hex')}`;
     const submitted = await submitJob(job, run, {

@@ -9,10 +9,16 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { quoteShellWordIfNeeded } from '#protocol/core/shell-quote.ts';
 import type { Cluster } from '#supervisor/cluster/cluster.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { readExternalNats } from '#supervisor/config/external-nats.ts';
 import { getHttpPort } from '#supervisor/config/http-ports.ts';
 import { formatAddressLines, LOOPBACK } from '#supervisor/config/member-ports.ts';
 import { resolveDataDirectory, type UpOptions } from '#supervisor/config/options.ts';
-import { DEFAULT_DATA_DIRECTORY, formatPath, getCommandName } from '#supervisor/core/paths.ts';
+import {
+  DEFAULT_DATA_DIRECTORY,
+  EXTERNAL_NATS_FILE,
+  formatPath,
+  getCommandName,
+} from '#supervisor/core/paths.ts';
 import { formatWebUiUrl, loginFiles, readLocalLogin } from '#supervisor/logins/login-files.ts';
 import type { ReadyCluster } from '#supervisor/supervisor.ts';
 import type { CommandLocation } from './command-link.ts';
@@ -39,11 +45,12 @@ export function printSummary(deps: SummaryDeps, ready: ReadyCluster): void {
 export function printUnitLogins(deps: SummaryDeps): void {
   const { terminal, options, data } = deps;
   const [login, { natsUrl }] = [readLocalLogin(data), data.readProcesses()];
-  if (login === undefined || natsUrl === undefined || options.nats !== undefined) return;
+  if (login === undefined || natsUrl === undefined) return;
   terminal.line();
   if (options.masters > 0)
     printWebUiLink(deps, getHttpPort('master', 1, options.portOffset), login);
-  printNatsLogin(deps, natsUrl);
+  if (options.nats === undefined) printNatsLogin(deps, natsUrl);
+  else terminal.line(`Try: mesozoo status${formatConnectionOptions(data, options, natsUrl)}`);
 }
 
 /** Output that is not a terminal may be a log, so it gets the link to a file that has the login. */
@@ -70,7 +77,7 @@ function printNatsLogin({ terminal, data }: SummaryDeps, natsUrl: string): void 
 
 function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): void {
   const { terminal, data, command } = deps;
-  const isAnonymous = logins?.anonymousDisabledReason === undefined;
+  const isAnonymous = logins !== undefined && logins.anonymousDisabledReason === undefined;
   const port = cluster.httpPorts.masters[0];
   if (port !== undefined)
     printWebUiLink(deps, port, isAnonymous ? undefined : readLocalLogin(data));
@@ -92,8 +99,7 @@ function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): v
 
 function printNextSteps({ terminal, options, data, command }: SummaryDeps, cluster: Cluster): void {
   const name = command?.name ?? getCommandName();
-  const natsOption =
-    options.portOffset === 0 && options.nats === undefined ? '' : ` --nats ${cluster.natsUrl}`;
+  const natsOption = formatConnectionOptions(data, options, cluster.natsUrl);
   terminal.line();
   terminal.line('Try next, in another terminal:');
   for (const [subcommand, args] of [
@@ -108,6 +114,13 @@ function printNextSteps({ terminal, options, data, command }: SummaryDeps, clust
     options.data === DEFAULT_DATA_DIRECTORY ? '' : ` --data ${formatPath(data.path)}`;
   const stop = options.detach ? `Run "${name} down${dataOption}"` : 'Press Ctrl-C';
   terminal.line(terminal.dim(`${stop} to stop the cluster. Its data is kept.`));
+}
+
+function formatConnectionOptions(data: DataDirectory, options: UpOptions, url: string): string {
+  const client = readExternalNats(data, options.nats)?.client;
+  if (client?.credentials || client?.tls)
+    return ` --config ${quoteShellWordIfNeeded(data.resolve(EXTERNAL_NATS_FILE))} --context client`;
+  return options.portOffset === 0 && options.nats === undefined ? '' : ` --nats ${url}`;
 }
 
 function printJoinedSummary(

@@ -33,8 +33,7 @@ async function join(role: Role) {
     url: server.url,
     role,
     name: `${role}-test`,
-    user: role,
-    pass: testSecrets[role],
+    credentials: { kind: 'user', user: role, password: testSecrets[role] },
     log,
   });
   closing.push(() => connected.close());

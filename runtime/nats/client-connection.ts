@@ -14,18 +14,13 @@ import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { silentLog } from '../basics/silent-log.ts';
 import { version } from '../process/version.ts';
-import { ErrorCode, NatsError } from './internals.ts';
-import type { Credentials, TlsFiles } from './servers.ts';
+import type { NatsAddress } from './login/address.ts';
+import { formatConnectFailure } from './nats.ts';
 import { connectUser, readRequestedOwner } from './user-connection.ts';
 
-export interface ClusterAddress {
-  /** Comma-separated NATS server URLs, without credentials. */
-  readonly url: string;
+export interface ClusterAddress extends NatsAddress {
   /** First token of every subject. */
   readonly cluster: string;
-  readonly credentials?: Credentials;
-  /** If set, even to an empty object, TLS is required. */
-  readonly tls?: TlsFiles;
 }
 
 export interface Connection {
@@ -109,7 +104,7 @@ export async function connectCluster(
   }).catch((cause: unknown) => {
     if (cause instanceof MesozooError && cause.code === 'UNAVAILABLE')
       throw new NoConnectionError(
-        `No cluster answers at ${url}${formatCause(cause)}: ${process.env.MESOZOO_TASK_ID ? HINT_INSIDE_TASK : 'start one with "npm start", or name another with --nats URL'}.`,
+        `No cluster answers at ${url}${formatConnectFailure(cause.cause)}: ${process.env.MESOZOO_TASK_ID ? HINT_INSIDE_TASK : 'start one with "npm start", or name another with --nats URL'}.`,
         { cause },
       );
     throw cause;
@@ -213,18 +208,6 @@ function mayRetry({ code }: MesozooError, { idempotent, failIfBusy }: RequestOpt
   if (code === 'TOO_MANY_REQUESTS') return failIfBusy !== true;
   if (code === 'UNAVAILABLE' || code === 'NOT_LEADER') return true;
   return idempotent === true && (code === 'TIMEOUT' || code === 'CONNECTION_LOST');
-}
-
-/**
- * Formats causes that are not obvious, such as an untrusted certificate or a server without TLS.
- */
-function formatCause({ cause }: MesozooError): string {
-  if (!(cause instanceof NatsError)) return cause instanceof Error ? ` (${cause.message})` : '';
-  const obvious = [ErrorCode.ConnectionRefused, ErrorCode.Timeout, ErrorCode.ConnectionTimeout];
-  if (obvious.includes(cause.code as ErrorCode)) return '';
-  if (cause.code === ErrorCode.ServerOptionNotAvailable)
-    return ' over TLS (the server does not support TLS)';
-  return ` (${cause.chainedError?.message ?? cause.message})`;
 }
 
 const noop = () => undefined;

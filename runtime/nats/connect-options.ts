@@ -1,41 +1,30 @@
 /** The options of a NATS connection, and their translation for the `nats` package. */
-import { readFileSync } from 'node:fs';
-import type { ConnectionOptions } from 'nats';
+import type { Authenticator } from 'nats';
 
 import type { Logger } from '#actors/ports/actor.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import { getInboxPrefix } from '#protocol/auth/owners.ts';
-import type { MesozooError } from '#protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { inboxPrefixes, type Role } from '#protocol/nats/subjects.ts';
-import { credsAuthenticator } from './internals.ts';
-import type { TlsFiles } from './servers.ts';
+import { jwtAuthenticator, nkeyAuthenticator, nkeys, type SocketOptions } from './internals.ts';
+import type { NatsAddress } from './login/address.ts';
+import { readKeyFile } from './login/key-file.ts';
+import type { KeyFile } from './login/servers.ts';
 
-export interface ConnectOptions {
-  /** One or more comma-separated URLs, such as `nats://127.0.0.1:4222`. */
-  readonly url: string;
+export interface ConnectOptions extends NatsAddress {
   readonly role: Role;
   /** Shown by the server's monitoring, for example `coord-1`. */
   readonly name: string;
-  /**
-   * Without `user`, `token` and `creds`, the connection is anonymous, if the server allows that.
-   */
-  readonly user?: string;
-  readonly pass?: string;
-  /** Called on every connect, and overrides `user` and `pass`. */
+  /** Called on every connect, and overrides the user and password of `credentials`. */
   readonly getLogin?: () => Login;
-  /** Whether the first connect outlasts rejections. */
+  /** Whether the first connect outlasts rejections and unreadable files. */
   readonly retriesRejections?: boolean;
-  readonly token?: string;
-  /** Path of a file with a JWT and its seed. It is read on every connect. */
-  readonly creds?: string;
   /**
    * For joined hosts: signs the server's nonce with the host's key. Rejections are retried, because
    * each server learns of a new host independently. Any server with a certificate from the
    * cluster's CA is accepted, whatever its host name.
    */
   readonly signNonce?: (nonce?: string) => { nkey: string; sig: string };
-  /** If set, even to an empty object, TLS is required. */
-  readonly tls?: TlsFiles;
   /** Overrides the inbox prefix of the role. */
   readonly inboxPrefix?: string;
   /** For servers: see `Transport.replyPrefixes`. */
@@ -75,33 +64,57 @@ export function chooseInboxPrefix({ inboxPrefix, owner, role }: ConnectOptions):
   return inboxPrefix ?? (owner === undefined ? inboxPrefixes[role] : getInboxPrefix(owner));
 }
 
-export function toAuthOptions({
-  user,
-  pass = '',
-  getLogin,
-  token,
-  creds,
-  signNonce,
-  tls,
-}: ConnectOptions): ConnectionOptions {
+/** Throws BAD_ARGUMENT for a `.creds` or nkey file that cannot be used. */
+export function toAuthOptions(options: ConnectOptions): Partial<SocketOptions> {
+  const { signNonce, tls } = options;
   return {
-    ...(user !== undefined && {
-      authenticator: () => {
-        const login = getLogin?.() ?? { user, password: pass };
-        return { user: login.user, pass: login.password };
-      },
-    }),
-    ...(token !== undefined && { token }),
-    ...(creds !== undefined && { authenticator: credsAuthenticator(() => readFileSync(creds)) }),
-    ...(signNonce !== undefined && { authenticator: signNonce }),
+    authenticator: signNonce ?? createAuthenticator(options),
     ...(tls !== undefined && {
+      isTlsOptional: tls.isOptional,
       tls: {
         ...(signNonce !== undefined && { servername: 'localhost' }),
         ...(tls.ca !== undefined && { caFile: tls.ca }),
         ...(tls.caPem !== undefined && { ca: tls.caPem }),
         ...(tls.cert !== undefined && { certFile: tls.cert }),
         ...(tls.key !== undefined && { keyFile: tls.key }),
+        ...(tls.handshakeFirst && { handshakeFirst: true }),
       },
     }),
   };
+}
+
+function createAuthenticator({ credentials, getLogin, log }: ConnectOptions): Authenticator {
+  if (credentials === undefined) return () => undefined;
+  if ('file' in credentials) return followKeyFile(credentials, log);
+  if (credentials.kind === 'token') return () => ({ auth_token: credentials.token });
+  return () => {
+    const { user, password } = getLogin?.() ?? credentials;
+    return { user, pass: password };
+  };
+}
+
+/**
+ * Reads the file at every connect. The package closes for good if an authenticator throws, so the
+ * previous content stays in use while the file is missing or half written.
+ */
+function followKeyFile(keyFile: KeyFile, log: Logger): Authenticator {
+  let authenticate = loadKeyFile(keyFile);
+  return (nonce) => {
+    try {
+      authenticate = loadKeyFile(keyFile);
+    } catch (error) {
+      log.warn('keeping the previous NATS login', { reason: (error as Error).message });
+    }
+    return authenticate(nonce);
+  };
+}
+
+function loadKeyFile(keyFile: KeyFile): Authenticator {
+  const { seed, jwt } = readKeyFile(keyFile);
+  try {
+    nkeys.fromSeed(seed);
+  } catch {
+    throw new MesozooError('BAD_ARGUMENT', `the seed in ${keyFile.file} is damaged: copy it again`);
+  }
+  return jwt === undefined ? nkeyAuthenticator(seed) : jwtAuthenticator(jwt, seed);
 }

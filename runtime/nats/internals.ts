@@ -11,20 +11,23 @@
  * `NatsConnectionImpl` connects without resetting the factory, as the public `connect` would, and
  * exposes the server pool.
  */
+import { X509Certificate } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
-import { createConnection, type Socket } from 'node:net';
-import type { TLSSocket } from 'node:tls';
+import { createConnection, isIP, type Socket } from 'node:net';
+import type { PeerCertificate, TLSSocket } from 'node:tls';
 import type { ConnectionOptions, NatsConnection } from 'nats';
 import { NatsConnectionImpl, setTransportFactory } from 'nats/lib/nats-base-client/internal_mod.js';
 import { ServerImpl } from 'nats/lib/nats-base-client/servers.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
 
 export {
-  credsAuthenticator,
   ErrorCode,
   Events,
   headers as createHeaders,
+  jwtAuthenticator,
   NatsError,
+  nkeyAuthenticator,
+  nkeys,
 } from 'nats/lib/nats-base-client/internal_mod.js';
 
 const DNS_TIMEOUT_MS = 1000;
@@ -51,16 +54,28 @@ export async function resolveWithTimeout(
 export interface SocketOptions extends ConnectionOptions {
   /** Called whenever bytes arrive from the server. */
   readonly onData: () => void;
+  /** With TLS 1.3 a server rejects a certificate after the handshake; the package only times out. */
+  readonly onSocketError?: (error: Error) => void;
+  /** `tls` applies only if the server offers TLS. */
+  readonly isTlsOptional?: boolean | undefined;
+  /** The configured servers, if they differ from `servers`. */
+  readonly configuredServers?: ConnectionOptions['servers'];
 }
 
 class SocketTransport extends NodeTransport {
   private isAbandoned = false;
+  private tlsOptions: ConnectionOptions['tls'];
 
   override async connect(
     server: { hostname: string; port: number; tlsName: string },
     options: ConnectionOptions & Partial<SocketOptions>,
   ): Promise<void> {
-    await super.connect(server, options);
+    const isOwnByAddress = options.onData !== undefined && server.tlsName === '';
+    this.tlsOptions = {
+      ...options.tls,
+      ...(isOwnByAddress && { checkServerIdentity: createAddressCheck(server.hostname, options) }),
+    };
+    await super.connect(server, options.isTlsOptional ? { ...options, tls: undefined } : options);
     if (this.isAbandoned) {
       this.socket?.destroy();
       return;
@@ -68,6 +83,20 @@ class SocketTransport extends NodeTransport {
     // The transport factory is global, so an application's own connections use this class after a
     // reconnect, without our options.
     this.socket?.on('data', () => options.onData?.());
+    this.socket?.on('error', (error) => options.onSocketError?.(error));
+  }
+
+  override startTLS(): Promise<TLSSocket> {
+    // The package has no listener while it reads the files, so a reset would end the process.
+    this.socket.on('error', () => undefined);
+    this.options = { ...this.options, tls: this.tlsOptions };
+    return super.startTLS();
+  }
+
+  /** The package's own dial could not be abandoned. */
+  override async tlsFirst(server: { hostname: string; port: number }): Promise<TLSSocket> {
+    await this.dial(server);
+    return this.startTLS();
   }
 
   /** Lets `close` destroy a socket that still connects, which would keep the process alive. */
@@ -117,6 +146,22 @@ class SocketTransport extends NodeTransport {
 }
 
 /**
+ * Checks the certificate of a server that was dialled by IP address. The package would accept only
+ * `defaultName`, which is `localhost` and which the cluster's own certificates have. A server that
+ * another one has advertised may also have a configured name, as in NATS' Go client.
+ */
+function createAddressCheck(ip: string, options: Partial<SocketOptions>) {
+  const configured = [options.configuredServers ?? options.servers ?? []].flat();
+  const names = configured.map((url) => new ServerImpl(url).hostname).filter((name) => !isIP(name));
+  return (defaultName: string, { raw }: PeerCertificate) => {
+    const certificate = new X509Certificate(raw);
+    if (isIP(ip) && certificate.checkIP(ip)) return undefined;
+    if ([defaultName, ...names].some((name) => certificate.checkHost(name))) return undefined;
+    return new Error(`the certificate is for ${certificate.subjectAltName}, not for ${ip}`);
+  };
+}
+
+/**
  * Connects through the custom transport. Servers that the cluster advertises are added only after
  * authentication: they are advertised before it, and with invalid credentials the package would
  * cycle through them forever.
@@ -148,6 +193,7 @@ export function connectToServer(connection: NatsConnection, server: string) {
   return connectWithSocketTransport({
     ...(connection as NatsConnectionImpl).options,
     servers: [server],
+    configuredServers: (connection as NatsConnectionImpl).options.servers,
     reconnect: false,
     ignoreClusterUpdates: true,
     onData: () => undefined,

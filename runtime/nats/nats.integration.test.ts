@@ -29,8 +29,7 @@ async function join(role: Role, extra: { noEcho?: boolean } = {}) {
     url: server.url,
     role,
     name: `${role}-test`,
-    user: role,
-    pass: testSecrets[role],
+    credentials: { kind: 'user', user: role, password: testSecrets[role] },
     log,
     ...extra,
   });
@@ -92,8 +91,7 @@ describe('transport over NATS', () => {
       url: own.url,
       role: 'coord',
       name: 'lonely',
-      user: 'coord',
-      pass: testSecrets.coord,
+      credentials: { kind: 'user', user: 'coord', password: testSecrets.coord },
       log,
     });
     open.push(connected);
@@ -166,8 +164,7 @@ describe('transport over NATS', () => {
         url: server.url,
         role: 'coord',
         name: 'x',
-        user: 'coord',
-        pass: 'no',
+        credentials: { kind: 'user', user: 'coord', password: 'no' },
         log,
       }),
     ).rejects.toMatchObject({ code: 'AUTH_FAILED' });
@@ -300,8 +297,7 @@ describe('a server that goes away', () => {
       url: own.url,
       role: 'coord',
       name: 'coord',
-      user: 'coord',
-      pass: testSecrets.coord,
+      credentials: { kind: 'user', user: 'coord', password: testSecrets.coord },
       log,
     });
     connected.transport.subscribe('mz.quorum.all', () => undefined);
@@ -319,8 +315,7 @@ describe('a server that goes away', () => {
       url: own.url,
       role: 'coord',
       name: 'coord',
-      user: 'coord',
-      pass: testSecrets.coord,
+      credentials: { kind: 'user', user: 'coord', password: testSecrets.coord },
       log,
     });
     open.push(connected);
@@ -347,8 +342,7 @@ describe('a server that goes away', () => {
       url: own.url,
       role: 'coord',
       name: 'coord',
-      user: 'coord',
-      pass: testSecrets.coord,
+      credentials: { kind: 'user', user: 'coord', password: testSecrets.coord },
       log,
     });
     open.push(connected);

@@ -5,9 +5,15 @@ import type { NatsConnection } from 'nats';
 import type { Transport } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type ConnectOptions, chooseInboxPrefix, toAuthOptions } from './connect-options.ts';
-import { connectWithSocketTransport, NatsError, readCertificateExpiryMs } from './internals.ts';
+import {
+  connectWithSocketTransport,
+  ErrorCode,
+  NatsError,
+  readCertificateExpiryMs,
+} from './internals.ts';
 import { KEEPALIVE_IDLE_MS, Keepalive } from './keepalive.ts';
-import { formatIdentity } from './permission-violations.ts';
+import { formatIdentity } from './login/address.ts';
+import { followLameDuckMode } from './server-pool.ts';
 import { ignoreNatsErrors, NatsTransport } from './transport.ts';
 
 export type { ConnectOptions };
@@ -15,6 +21,9 @@ export type { ConnectOptions };
 const DIAL_TIMEOUT_MS = 1500;
 const RECONNECT_WAIT_MS = 50;
 const RECONNECT_JITTER_MS = 100;
+/** After so many attempts, a login that costs a signature is tried only at the slower interval. */
+const QUICK_SIGNATURES = 10;
+const SIGNATURE_WAIT_MS = 1000;
 const DRAIN_TIMEOUT_MS = 1000;
 
 export interface ConnectedTransport {
@@ -44,8 +53,15 @@ export async function connectTransport(options: ConnectOptions): Promise<Connect
       void ignoreNatsErrors(() => connection.reconnect());
     },
   });
-  const connection = await connectWithRetries(options, () => keepalive.onData());
+  let countRejections = () => 0;
+  const connection = await connectWithRetries(
+    options,
+    () => keepalive.onData(),
+    () => countRejections(),
+  );
   const transport = new NatsTransport(connection, options);
+  countRejections = () => transport.authRejectionCount;
+  void followLameDuckMode(connection, options, () => transport.holdMessages());
   transport.onConnection((connected) => (connected ? keepalive.start() : keepalive.stop()));
   keepalive.start();
   return {
@@ -63,12 +79,18 @@ export async function connectTransport(options: ConnectOptions): Promise<Connect
   };
 }
 
-async function connectWithRetries(
+/** Opens the connection under a transport. Throws as `connectTransport` does. */
+export async function connectWithRetries(
   options: ConnectOptions,
-  onData: () => void,
+  onData: () => void = () => undefined,
+  countRejections = () => 0,
 ): Promise<NatsConnection> {
   const servers = options.url.split(',').map((server) => server.trim());
   const dialsMs = servers.length * DIAL_TIMEOUT_MS;
+  const signs = options.credentials !== undefined && 'file' in options.credentials;
+  const getWaitMs = (failures: number) =>
+    signs && failures > QUICK_SIGNATURES ? SIGNATURE_WAIT_MS : RECONNECT_WAIT_MS;
+  let socketError: Error | undefined;
   let waitedMs = 0;
   let violations = 0;
   for (let attempts = 1; ; attempts += 1) {
@@ -82,26 +104,26 @@ async function connectWithRetries(
         ignoreClusterUpdates: options.ignoreClusterUpdates ?? false,
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
         onData,
+        onSocketError: (error) => {
+          socketError = error;
+        },
         reconnect: true,
         maxReconnectAttempts: -1,
-        reconnectDelayHandler: () => RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS,
+        reconnectDelayHandler: () =>
+          getWaitMs(countRejections()) + Math.random() * RECONNECT_JITTER_MS,
         // Keep reconnecting to a server that has restarted before its credentials were in place.
         ignoreAuthErrorAbort: true,
         inboxPrefix: chooseInboxPrefix(options),
       });
     } catch (cause) {
       const isRetried = options.retriesRejections || options.signNonce;
-      const isAuthError = cause instanceof NatsError && cause.isAuthError() && !isRetried;
-      // A configuration reload rejects clients that are connecting at that moment, so retry once.
-      if (isAuthError && violations++ === 0) continue;
-      if (isAuthError) {
-        throw new MesozooError(
-          'AUTH_FAILED',
-          `${options.url} rejected ${formatIdentity(options)}`,
-          {
-            cause,
-          },
-        );
+      if (cause instanceof MesozooError && !isRetried) throw cause;
+      if (cause instanceof NatsError && cause.isAuthError()) {
+        violations += 1;
+        // A configuration reload rejects clients that are connecting at that moment, so retry once.
+        if (!isRetried && violations === 1) continue;
+        const reason = `${options.url} rejected ${formatIdentity(options)}`;
+        if (!isRetried) throw new MesozooError('AUTH_FAILED', reason, { cause });
       }
       // Cap the time per attempt: a longer one means that this process was paused, which is not the
       // server's fault.
@@ -109,14 +131,33 @@ async function connectWithRetries(
       if (options.firstConnectTimeoutMs !== undefined && waitedMs > options.firstConnectTimeoutMs) {
         throw new MesozooError(
           'UNAVAILABLE',
-          `no NATS server answers at ${options.url}: ${(cause as Error).message}`,
-          { cause },
+          `no NATS server answers at ${options.url}${formatConnectFailure(socketError ?? cause)}`,
+          { cause: socketError ?? cause },
         );
       }
-      if (attempts % 50 === 0) options.log.warn('waiting for NATS', { url: options.url, cause });
-      await sleep(RECONNECT_WAIT_MS);
+      if (attempts % 50 === 0 || violations === QUICK_SIGNATURES)
+        options.log.warn('waiting for NATS', { url: options.url, cause });
+      await sleep(getWaitMs(violations));
     }
   }
+}
+
+/** Explains why no server answers, as a suffix of that statement. A refused dial needs none. */
+export function formatConnectFailure(cause: unknown): string {
+  if (!(cause instanceof Error)) return '';
+  const { code = '', message, chainedError } = cause as NatsError;
+  if (code === ErrorCode.ConnectionRefused) return '';
+  if (code === ErrorCode.ServerOptionNotAvailable)
+    return ' over TLS (the server does not support TLS)';
+  if (code === ErrorCode.Timeout || code === ErrorCode.ConnectionTimeout)
+    return ' in time (a server with handshake_first needs MESOZOO_TLS_FIRST=1, or --tls-first in a context)';
+  if (code === 'ERR_SSL_WRONG_VERSION_NUMBER')
+    return ' with TLS first (the server has no handshake_first)';
+  if (/ALERT_.*(CERTIFICATE|UNKNOWN_CA)/.test(code))
+    return ' without a client certificate that it trusts (set MESOZOO_CERT and MESOZOO_KEY, or --tls-cert and --tls-key in a context)';
+  if (/UNABLE_TO_|SELF_SIGNED/.test(code))
+    return ` with a trusted certificate (${code}: set MESOZOO_CA, or --tls-ca in a context)`;
+  return ` (${chainedError?.message ?? message})`;
 }
 
 function sleep(ms: number): Promise<void> {

@@ -51,17 +51,6 @@ export class PermissionViolations {
   }
 }
 
-/** Describes credentials for an error message, for example `the user ada`. */
-export function formatIdentity({
-  user,
-  token,
-  creds,
-}: Partial<Record<'user' | 'token' | 'creds', string>>): string {
-  if (token !== undefined) return 'the token';
-  if (creds !== undefined) return `the credentials of ${creds}`;
-  return user === undefined ? 'a connection without credentials' : `the user ${user}`;
-}
-
 function matchesSubject(pattern: string, subject: string): boolean {
   if (!/[*>]$/.test(pattern)) return pattern === subject;
   const prefix = pattern.slice(0, -1);

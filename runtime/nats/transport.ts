@@ -19,7 +19,8 @@ import { parseTraceContext, type TraceContext } from '#protocol/tasks/trace-cont
 import { readRandomBytes } from '../basics/entropy.ts';
 import { type ConnectOptions, chooseInboxPrefix } from './connect-options.ts';
 import { createHeaders, ErrorCode, Events, NatsError } from './internals.ts';
-import { formatIdentity, PermissionViolations } from './permission-violations.ts';
+import { formatIdentity } from './login/address.ts';
+import { PermissionViolations } from './permission-violations.ts';
 import { createServerPool } from './server-pool.ts';
 import { formatServiceError, toServiceErrorCode } from './service-error.ts';
 import { ServiceRegistry } from './services.ts';
@@ -54,7 +55,8 @@ export class NatsTransport implements Transport {
   private readonly rejectedSubscriptions = new Set<() => void>();
   /** What was published during a switch of servers. */
   private held: { readonly sends: (() => void)[]; readonly timer: NodeJS.Timeout } | undefined;
-  private authRejectionCount = 0;
+  /** Consecutive rejections of the login. */
+  authRejectionCount = 0;
   private connected = true;
   private isCloseExpected = false;
 
@@ -185,7 +187,7 @@ export class NatsTransport implements Transport {
   }
 
   /** A request that our own switch dropped would time out, and could not safely be repeated. */
-  private holdMessages(): void {
+  holdMessages(): void {
     this.held ??= { sends: [], timer: setTimeout(() => this.releaseMessages(), HOLD_MS_MAX) };
   }
 
@@ -222,9 +224,10 @@ export class NatsTransport implements Transport {
 
   private handleServerError({ data: code, permissionContext: context }: Status): void {
     const { options } = this;
+    if (code === ErrorCode.AuthorizationViolation) this.authRejectionCount += 1;
     if (code === ErrorCode.AuthorizationViolation && options.onAuthRejected !== undefined) {
       const reason = `${options.url} no longer accepts ${formatIdentity(options)}`;
-      options.onAuthRejected(new MesozooError('AUTH_FAILED', reason), ++this.authRejectionCount);
+      options.onAuthRejected(new MesozooError('AUTH_FAILED', reason), this.authRejectionCount);
       return;
     }
     this.log.warn('NATS error', { code, context });

@@ -7,12 +7,10 @@ import { getLoginOwner, type Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { PROOF_TIMEOUT_MS, proveAccount } from '../auth/local-auth.ts';
+import type { Credentials } from './login/servers.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
-import { type Credentials, toLoginOptions } from './servers.ts';
 
-export interface UserConnectOptions
-  extends Omit<ConnectOptions, 'role' | 'owner' | 'user' | 'pass' | 'token' | 'creds'> {
-  readonly credentials?: Credentials | undefined;
+export interface UserConnectOptions extends Omit<ConnectOptions, 'role' | 'owner'> {
   /** The user to request in local authentication; see `readRequestedOwner`. */
   readonly requestedOwner?: string | undefined;
 }
@@ -44,7 +42,8 @@ export function readRequestedOwner(env: Readonly<Record<string, string | undefin
  */
 export async function connectUser(options: UserConnectOptions): Promise<ConnectedUser> {
   const { credentials, requestedOwner: owner } = options;
-  const port = credentials === undefined ? parseLoopbackPort(options.url) : undefined;
+  const hasLogin = credentials !== undefined || options.tls?.cert !== undefined;
+  const port = hasLogin ? undefined : parseLoopbackPort(options.url);
   if (port === undefined) return connectWith(options, credentials);
   const connectAs = (login: Login) => connectLocally(options, port, login);
   const login = await proveAccount(port, { owner, timeoutMs: LOCAL_AUTH_QUICK_TIMEOUT_MS });
@@ -92,12 +91,7 @@ async function connectWith(
 ): Promise<ConnectedUser> {
   const login = credentials?.kind === 'user' ? credentials : undefined;
   const owner = getLoginOwner(login);
-  const identity = {
-    ...toLoginOptions(credentials),
-    ...(login && { getLogin: () => login }),
-    owner,
-    origin: hostname(),
-  };
+  const identity = { credentials, owner, origin: hostname() };
   const untilMs = performance.now() + (owner === LOCAL_USER && !renew ? 0 : RELOAD_TIMEOUT_MS);
   for (;;) {
     try {

@@ -21,7 +21,7 @@ import { parseReplyPrefixes } from './reply-prefixes.ts';
 const token = z
   .string()
   .regex(/^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$/, 'letters, digits, "_" and "-", at most 63');
-const secret = z.string().min(1).max(256);
+const secret = z.string().min(1, 'is missing').max(256);
 const integer = z.coerce.number().int();
 const amount = z.coerce.number().min(0);
 const seconds = z.coerce.number().min(0.1).max(31_536_000);
@@ -115,8 +115,7 @@ function requireAgentSecrets(
   config: Readonly<Record<string, unknown>>,
   context: z.RefinementCtx,
 ): void {
-  const required =
-    config.joinedHost === undefined ? ['natsSecret', 'systemSecret'] : ['hostSecret'];
+  const required = config.joinedHost === undefined ? ['systemSecret'] : ['hostSecret'];
   for (const field of required)
     if (config[field] === undefined)
       context.addIssue({ code: 'custom', path: [field], message: 'is missing' });
@@ -133,8 +132,8 @@ const common = {
   readyFile: z.string().min(1).optional(),
   /** Created once, when the process first becomes ready. A rolling restart waits for it. */
   startedFile: z.string().min(1).optional(),
-  /** The password of the role's NATS user. */
-  natsSecret: secret,
+  /** The password of the role's NATS user. It overrides any other login. */
+  natsSecret: secret.optional(),
   /** Protects the system znodes: the digest identity is `system:<secret>`. */
   systemSecret: secret,
   /** Whether clients on other hosts must, may or cannot use TLS on the HTTP ports. */
@@ -290,7 +289,6 @@ const schemas = {
       natsCa: z.string().min(1).optional(),
       /** The default of `httpCert` on an agent-only host, which cannot issue one. */
       hostHttpCert: z.string().min(1).optional(),
-      natsSecret: secret.optional(),
       systemSecret: secret.optional(),
       port: port.default(5051),
       /** The URL at which other agents reach `port`, if not through `httpHost` or the host name. */
@@ -409,7 +407,15 @@ export function readConfig<Kind extends ProcessKind>(
   }
   Object.assign(raw, readArguments(args));
   const roleSecret = env[`MESOZOO_${kind.toUpperCase()}_SECRET`];
-  if (roleSecret !== undefined) raw.natsSecret = roleSecret;
+  if (roleSecret) raw.natsSecret = roleSecret;
+  const hasOtherLogin =
+    raw.joinedHost ||
+    raw.nats?.includes('@') ||
+    env.MESOZOO_CREDS ||
+    env.MESOZOO_NKEY ||
+    env.MESOZOO_CERT;
+  // The schema then reports the missing secret together with the other errors.
+  if (!hasOtherLogin) raw.natsSecret ??= '';
   const result = schema.safeParse(raw);
   if (!result.success) throw new MesozooError('BAD_ARGUMENT', formatIssues(kind, result.error));
   parseReplyPrefixes(result.data.replyPrefixes, result.data.cluster);
@@ -423,13 +429,18 @@ function readArguments(args: readonly string[]): Record<string, string> {
     if (!/^--[a-z][a-z-]*$/.test(name) || value === undefined)
       throw new MesozooError(
         'BAD_ARGUMENT',
-        `expected "--name value", got ${JSON.stringify(name)}`,
+        `expected "--name value", got ${JSON.stringify(name.replace(/[^=]*@/, '***@'))}`,
       );
     const field = name.slice(2).replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
     if (field.endsWith('Secret'))
       throw new MesozooError(
         'BAD_ARGUMENT',
         `${name} is a secret; pass it in the environment, not as an argument`,
+      );
+    if (field === 'nats' && value.includes('@'))
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        '--nats has a secret; pass it in MESOZOO_NATS instead',
       );
     values[field] = value;
   }

@@ -1,6 +1,8 @@
 /** What a `Cluster` runs on this host. */
+
 import type { Inspection } from '#actors/ports/inspection.ts';
 import type { ClusterRecord, DataDirectory, Secrets } from '../config/data-directory.ts';
+import type { ExternalNats } from '../config/external-nats.ts';
 import type { ZooCfgFile } from '../config/zoo-cfg-file.ts';
 import type { NatsServer } from '../nats/nats-server.ts';
 import type { ServerLogins } from '../nats/server-logins.ts';
@@ -28,6 +30,8 @@ export interface ClusterOptions {
   readonly taskPorts?: string | readonly string[] | undefined;
   /** A nats-server to run, or the URL of an external one. */
   readonly nats: { readonly server: NatsServer } | { readonly url: string };
+  /** The logins for an external server. */
+  readonly external?: ExternalNats | undefined;
   /** Returns the NATS URL for one coord, if it differs from `natsUrl`. */
   readonly getCoordNatsUrl?: (member: number) => string;
   /** Without a zoo.cfg, the coords use permissive defaults for ZooKeeper clients. */

@@ -8,6 +8,7 @@ import type { SessionCredentials } from '#actors/client/contract.ts';
 import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
 import { getPortShare } from '#runtime/agent/host/host-resources.ts';
 import { END_TASKS_SIGNAL, REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { toVariables } from '#runtime/nats/login/address.ts';
 import { readSessionFile } from '#runtime/process/session-file.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import { Child, type ChildExit } from '../children/child.ts';
@@ -224,11 +225,10 @@ export class Cluster {
         for (const { child } of children) child.signal('SIGKILL');
       });
       if (signal !== END_TASKS_SIGNAL) continue;
-      const env = { ...this.buildEnv('agent'), MESOZOO_NATS: this.natsUrl };
       await cleanUpTasks(
         this.options.data,
         children.map(({ child }) => child.name),
-        env,
+        this.buildEnv('agent'),
       );
     }
     if (tasks !== 'keepTasks') await stopProxy(this.options.data.resolve('proxy'));
@@ -358,17 +358,20 @@ export class Cluster {
     args: readonly string[],
   ): string[] {
     const logLevel = this.options.logLevel ?? 'info';
-    const common = ['--nats', natsUrl, '--log-level', logLevel];
-    return [...buildServerCommand(kind), ...common, ...args];
+    // An external server's address is in the environment, because it may contain a secret.
+    const address = this.options.external ? [] : ['--nats', natsUrl];
+    return [...buildServerCommand(kind), ...address, '--log-level', logLevel, ...args];
   }
 
   private buildEnv(role: 'coord' | 'master' | 'agent'): Readonly<Record<string, string>> {
-    const { secrets, serverLogins } = this.options;
-    const env = { ...SERVER_ENV, ...this.options.env };
+    const { secrets, serverLogins, external } = this.options;
+    const address = external?.servers ?? { url: this.natsUrl, tls: external?.client.tls };
+    const env = { ...SERVER_ENV, ...this.options.env, ...toVariables(address) };
     if (secrets === undefined) return env;
+    const password = serverLogins?.[role].password ?? secrets[role];
     return {
       ...env,
-      [`MESOZOO_${role.toUpperCase()}_SECRET`]: serverLogins?.[role].password ?? secrets[role],
+      [`MESOZOO_${role.toUpperCase()}_SECRET`]: external?.servers ? '' : password,
       ...(serverLogins && { MESOZOO_NATS_LOGIN: serverLogins[role].user }),
       MESOZOO_SYSTEM_SECRET: secrets.system,
     };

@@ -340,9 +340,10 @@ export class DataDirectory {
     try {
       return JSON.parse(content);
     } catch (cause) {
+      // The parser's message would quote the text, which may have a secret.
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
-        `${this.resolve(name)} is not valid JSON (${(cause as Error).message}): repair it, or move ${this.path} away and restore a backup`,
+        `${this.resolve(name)} is not valid JSON: repair it, or move ${this.path} away and restore a backup`,
         { cause },
       );
     }

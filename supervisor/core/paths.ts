@@ -22,3 +22,6 @@ export function formatPath(path: string): string {
 export function getCommandName(): string {
   return isPackage() ? 'mesozoo' : 'npx mesozoo';
 }
+
+/** In the data directory: the logins for an external NATS server (config/external-nats.ts). */
+export const EXTERNAL_NATS_FILE = 'external-nats.json';

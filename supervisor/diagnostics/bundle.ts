@@ -2,6 +2,7 @@
  * The support bundle of `mesozoo debug`. It takes only files that are not meant to hold a secret,
  * and masks secrets in those as a second defence.
  */
+
 import {
   chmodSync,
   constants,
@@ -17,6 +18,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { EXTERNAL_NATS_FILE } from '../core/paths.ts';
 
 const ROOT = 'mesozoo-debug';
 const DATA_FILES = ['{cluster,coords,processes}.json', '{logs,proxy}/*.log{,.[1-9]}'];
@@ -27,6 +29,7 @@ const SECRET_LENGTH_MIN = 6;
 
 const SECRET_PATTERNS = [
   /s_[0-9a-f]{36}|u_[0-9a-f]{40}|\bm_[\w-]{43}/g, // The secrets of the cluster, users and hosts
+  /\bSU[A-Z2-7]{56}\b/g, // nkey seeds
   /mz1\.[\w-]{22}/g, // Join tokens
   /(?<=:\/\/)[^\s"/]+(?=@)/g, // Logins in URLs
   /(?<=:\/\/[^\s"]{1,2048}[?#])[^\s"\\]+/g, // Queries and fragments of URLs
@@ -103,6 +106,7 @@ function listConfiguredSecrets(
     // The generations in the keyring's arrays.
     ...find('secrets.json', /(?<=[[,]\s*")[^"]+(?="\s*[,\]])/g),
     ...find('secrets.json', /\bs_\w+/g),
+    ...find(EXTERNAL_NATS_FILE, /(?<="(?:password|token)": ").+(?=")/g),
     ...find('at-boot.env', /(?<=_SECRET=").+(?=")/g),
     ...Object.entries(env).flatMap(([name, value = '']) =>
       /^MESOZOO_\w+_SECRET$/.test(name) ? [value] : [],

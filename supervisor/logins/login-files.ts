@@ -28,7 +28,7 @@ export function writeLoginFiles(
   data.writeText(loginFiles.webUi, page, false);
 }
 
-/** Returns undefined if the supervisor runs no nats-server, and so has written no login. */
+/** Returns undefined if no login has been written, as on an agent-only host. */
 export function readLocalLogin(data: DataDirectory): Login | undefined {
   try {
     const password = readFileSync(data.resolve(loginFiles.password), 'utf8').trim();

@@ -204,3 +204,17 @@ export function readCachedUsers(data: DataDirectory): Users {
   const schema = z.array(z.tuple([z.string(), userRecord]));
   return new Map(data.readValid(USERS_CACHE_FILE, schema, 'delete it, since it is only a cache'));
 }
+
+/** An external NATS server does not know the login of `local`, but the web UI accepts it. */
+export function writeHttpLoginFiles(
+  data: DataDirectory,
+  secrets: Secrets,
+  httpPort: number | undefined,
+): void {
+  const logins = deriveLogins(
+    toSystemDigest(() => getKeyring(secrets)),
+    new Map(),
+    LOCAL_USER,
+  );
+  writeLoginFiles(data, logins.find(({ user }) => user === LOCAL_USER)!, httpPort);
+}

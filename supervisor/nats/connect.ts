@@ -1,4 +1,5 @@
 /** The supervisor's own NATS connection. */
+
 import type { Login } from '#protocol/auth/logins.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
@@ -6,8 +7,10 @@ import { createLogger } from '#runtime/basics/log.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
 import { createConnection } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import { readAddress } from '#runtime/nats/login/address.ts';
 import { type ConnectedTransport, connectTransport } from '#runtime/nats/nats.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
+import { readExternalNats } from '../config/external-nats.ts';
 
 const CONNECT_MS = 5_000;
 /**
@@ -18,7 +21,7 @@ const QUIET_MS = 5_000;
 
 /**
  * Connects with the master role, the only one that may query the quorum's state. It may also
- * publish inspection events.
+ * publish inspection events. A login that was saved for all servers replaces `getLogin`.
  */
 export async function connectSupervisor(
   url: string,
@@ -26,23 +29,27 @@ export async function connectSupervisor(
   data: DataDirectory,
   onClosed: (error: MesozooError) => void,
 ): Promise<ConnectedTransport> {
+  const external = readExternalNats(data, url);
+  const asRole = {
+    ...(external?.client ?? readAddress(url, 'MESOZOO_NATS')),
+    credentials: { kind: 'user' as const, ...getLogin() },
+    getLogin,
+  };
   try {
     return await connectTransport({
-      url,
+      ...(external?.servers ?? asRole),
       role: 'master',
       name: 'supervisor',
-      user: getLogin().user,
-      getLogin,
       log: createLogger({ level: 'silent', fields: {} }),
       firstConnectTimeoutMs: CONNECT_MS,
       keepaliveIdleMs: QUIET_MS,
       onClosed: onClosed,
     });
   } catch (error) {
-    if (error instanceof MesozooError && error.code === 'AUTH_FAILED')
+    if (error instanceof MesozooError && error.code === 'AUTH_FAILED' && !external?.servers)
       throw new MesozooError(
         'AUTH_FAILED',
-        `the NATS server at ${url} rejected the cluster's credentials: start it with infra/nats.conf and the secrets in ` +
+        `the NATS server at ${asRole.url} rejected the cluster's credentials: start it with infra/nats.conf and the secrets in ` +
           `${data.secretsPath}, or set MESOZOO_COORD_SECRET, MESOZOO_MASTER_SECRET and MESOZOO_AGENT_SECRET`,
       );
     throw error;

@@ -64,7 +64,7 @@ test('clients whose password has changed receive from other servers again, witho
         url: `${host}:${port}`,
         role: 'client',
         name: 'test',
-        user: login.user,
+        credentials: { kind: 'user', ...login },
         getLogin: () => login,
         retriesRejections: true,
         ignoreClusterUpdates: true,

@@ -199,8 +199,7 @@ export async function startCluster(
   const observerConnection = await connectTransport({
     url: cluster.natsUrl,
     role: 'master',
-    user: 'master',
-    pass: secrets.master,
+    credentials: { kind: 'user', user: 'master', password: secrets.master },
     name: 'test',
     log: createLogger({ level: 'silent', fields: {} }),
   });

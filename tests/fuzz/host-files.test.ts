@@ -1,7 +1,7 @@
 /** The small records of agents and commands, and the files of the kernel and the host. */
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { findLocalClusterUrl } from '#cli/core/config/local-cluster.ts';
+import { findLocalAddress } from '#cli/core/config/local-cluster.ts';
 import { JOB_DIRECTORY_VARIABLE, JOB_INFO_FILE } from '#cli/slurm/prologue.ts';
 import { readLimits } from '#cli/slurm/resource-limits.ts';
 import { deriveToken, readCurrentJob } from '#cli/slurm/steps/current-job.ts';
@@ -74,7 +74,7 @@ const files: Record<string, [sample: object | string, read: (path: string) => un
   ],
   [`${DEFAULT_DATA_DIRECTORY}/processes.json`]: [
     { supervisor: { pid: 1, startedAt: '1' }, natsUrl: 'nats://a', portOffset: 1 },
-    () => findLocalClusterUrl(directory),
+    () => findLocalAddress(directory),
   ],
   // The "pid" leads out of /proc.
   limits: [

@@ -2,6 +2,7 @@
  * `mesozoo whoami`: prints the current user, or the credentials with which another client can log
  * in as that user.
  */
+
 import { type Command, Option } from 'commander';
 import type { Login } from '#protocol/auth/logins.ts';
 import { getInboxPrefix } from '#protocol/auth/owners.ts';
@@ -9,6 +10,7 @@ import type { UserReplies } from '#protocol/auth/user-api.ts';
 import type { HostReplies } from '#protocol/cluster/host-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { addCredentials } from '#runtime/nats/login/servers.ts';
 import { encodeCaData } from '#runtime/net/tls/ca-data.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -119,14 +121,10 @@ function requireLogin({ login }: Connection, url: string): Login {
   if (login !== undefined) return login;
   throw new MesozooError(
     'NO_USER',
-    `this command connected to ${url} without a password, so other clients need no credentials either`,
+    `this command connected to ${url} without a password, so other clients need no credentials either, or those that "mesozoo context show" names`,
   );
 }
 
-function withLogin(url: string, { user, password }: Login): string {
-  const credentials = `${encodeURIComponent(user)}:${encodeURIComponent(password)}@`;
-  return url
-    .split(',')
-    .map((server) => server.replace(/^(\w+:\/\/)?/, (scheme) => scheme + credentials))
-    .join(',');
+function withLogin(url: string, login: Login): string {
+  return addCredentials(url, { kind: 'user', ...login });
 }

@@ -5,6 +5,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { findQuorumProblems } from '#protocol/cluster/health.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { NatsAddress } from '#runtime/nats/login/address.ts';
+import { readClientAddress } from '#supervisor/config/external-nats.ts';
 import { resolveDataDirectory } from '#supervisor/config/options.ts';
 import {
   addLocalCoord,
@@ -51,7 +53,9 @@ Examples:
   ) => {
     const local = await resolveLocalCluster(command, deps);
     const platform =
-      local === undefined ? deps.platform : withNatsUrl(deps.platform, local.natsUrl);
+      local === undefined
+        ? deps.platform
+        : withAddress(deps.platform, readClientAddress(local.data, local.natsUrl));
     return runWithCluster({ ...deps, platform }, command, (context) => act(context, local));
   };
 
@@ -119,11 +123,11 @@ function getDataOption(command: Command): string | undefined {
 }
 
 /** Redirects connections to the local supervisor's NATS server, which may have a port offset. */
-function withNatsUrl(platform: CommandDeps['platform'], url: string) {
+function withAddress(platform: CommandDeps['platform'], local: NatsAddress) {
   return {
     ...platform,
     connect: (...[address, ...rest]: Parameters<typeof platform.connect>) =>
-      platform.connect({ ...address, url }, ...rest),
+      platform.connect({ ...local, ...address, url: local.url }, ...rest),
   };
 }
 

@@ -2,10 +2,10 @@
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { formatDuration } from '#protocol/core/format.ts';
-import { readServers } from '#runtime/nats/servers.ts';
 import { version } from '#runtime/process/version.ts';
 import { findChildren } from '#supervisor/children/orphans.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { readClientAddress } from '#supervisor/config/external-nats.ts';
 import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
 import {
   collectFindings,
@@ -58,8 +58,7 @@ export async function diagnose(
       // Another cluster may have the default address.
       const { natsUrl } = data.readProcesses();
       if (natsUrl === undefined || findChildren(data).length === 0) return;
-      const { secure, ...servers } = readServers(natsUrl, 'processes.json');
-      target = { ...address, ...servers, ...(secure && { tls: {} }) };
+      target = { ...readClientAddress(data, natsUrl), cluster: address.cluster };
     }
     const connection = await platform.connect(target);
     try {

@@ -170,7 +170,7 @@ describe('errors name the invalid key', () => {
     ],
     [
       { current: 'a', contexts: { a: { nats: 't@a', token: 'secret' } } },
-      /contains credentials, but the context also defines credentials/,
+      /contains credentials, and others are set/,
     ],
     [
       { current: 'a', contexts: { a: { nats: 'a', creds: '/none' } } },

@@ -1,11 +1,11 @@
 /**
  * Resolves which cluster a command connects to, and with which credentials. Precedence:
  * command-line option, environment, configuration file, the cluster running in this directory,
- * default. Address and credentials always come from the same source, so a password is never sent to
+ * default. A password or token comes from the same source as the address, so it is never sent to
  * a server that it was not configured for.
  */
 
-import { accessSync, constants } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ClusterAddress } from '#runtime/nats/client-connection.ts';
 import {
@@ -13,8 +13,13 @@ import {
   CLUSTER_NAME_EXPECTED,
   DEFAULT_CLUSTER,
 } from '#runtime/nats/cluster-name.ts';
-import { type Credentials, readServers, type TlsFiles } from '#runtime/nats/servers.ts';
-import { readCaFromEnv } from '#runtime/net/tls/ca-data.ts';
+import {
+  mergeTls,
+  type NatsAddress,
+  type NatsLogin,
+  readAddress,
+  resolveLoginFile,
+} from '#runtime/nats/login/address.ts';
 import { DEFAULT_DATA_DIRECTORY } from '#supervisor/core/paths.ts';
 import {
   hasSecrets,
@@ -25,10 +30,10 @@ import {
   resolveConfiguredPath,
 } from './config-file.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
-import { findLocalClusterUrl } from './local-cluster.ts';
+import { findLocalAddress } from './local-cluster.ts';
 
-/** The connection options of the command line. */
-export interface AddressOptions {
+/** The connection options of the command line. Only a program passes a login here. */
+export interface AddressOptions extends NatsLogin {
   readonly nats?: string | undefined;
   readonly cluster?: string | undefined;
   readonly context?: string | undefined;
@@ -78,21 +83,24 @@ export async function resolveAddress(
     options.nats ?? (options.context === undefined ? variable('MESOZOO_NATS') : undefined);
   if (url !== undefined) {
     const source = options.nats === undefined ? 'MESOZOO_NATS' : '--nats';
-    const servers = parseServers(url, source);
-    const tls = servers.tls && { tls: readCaFromEnv(env) };
-    return { address: { ...servers, ...tls, cluster: cluster() }, source, warnings: [] };
+    const address = readAddress(url, source, options, env);
+    return { address: { ...address, cluster: cluster() }, source, warnings: [] };
   }
   const chosen = await chooseContext(options, env);
   if (chosen === undefined) {
-    const localUrl = await findLocalClusterUrl(directory);
-    return {
-      address: { url: localUrl ?? DEFAULT_URL, cluster: cluster() },
-      source: localUrl === undefined ? 'default' : LOCAL_SOURCE,
-      warnings: [],
-    };
+    const local = await findLocalAddress(directory);
+    const source = local === undefined ? 'default' : LOCAL_SOURCE;
+    const written = readAddress(local?.url ?? DEFAULT_URL, source, options, env);
+    const address = local === undefined ? written : override(local, written);
+    return { address: { ...address, cluster: cluster() }, source, warnings: [] };
   }
   const { name, entry, path, config } = chosen;
-  const { connection, secretFiles } = resolveConnection(name, entry, path);
+  const saved = resolveConnection(name, entry, path);
+  const connection = override(saved, readAddress(saved.url, name, options));
+  const { credentials, tls } = connection;
+  const secretFiles = [credentials && 'file' in credentials && credentials.file, tls?.key].filter(
+    (file): file is string => typeof file === 'string' && existsSync(file),
+  );
   return {
     address: { ...connection, cluster: cluster(entry) },
     source: `context ${name} of ${path}`,
@@ -137,51 +145,29 @@ async function chooseContext(
   return { name, entry: requireContext(config, name, location.path), path: location.path, config };
 }
 
-function parseServers(url: string, label: string): Omit<ClusterAddress, 'cluster'> {
-  const { secure, ...servers } = readServers(url, label);
-  return { ...servers, ...(secure && { tls: {} }) };
+function override(saved: NatsAddress, written: NatsAddress): NatsAddress {
+  const tls = mergeTls(saved.tls, written.tls);
+  return { ...saved, ...written, ...(tls && { tls }) };
 }
 
-/** Returns the connection settings of a context, and the files with secrets that it refers to. */
-function resolveConnection(
-  name: string,
-  entry: ContextEntry,
-  path: string,
-): { connection: Omit<ClusterAddress, 'cluster'>; secretFiles: string[] } {
+/** Returns the address and login of a context, whose paths are relative to its file. */
+function resolveConnection(name: string, entry: ContextEntry, path: string): NatsAddress {
   const label = (key: string) => `${path}: "contexts.${name}.${key}"`;
-  const isExplicit = (key: string, file: string) =>
-    requireReadable(label(key), resolveConfiguredPath(file, path));
-  const servers = parseServers([entry.nats].flat().join(','), label('nats'));
-  const credentials = resolveCredentials(entry, (file) => isExplicit('creds', file));
-  if (credentials !== undefined && servers.credentials !== undefined)
-    throw new MesozooError(
-      'BAD_ARGUMENT',
-      `${label('nats')} contains credentials, but the context also defines credentials; remove one of them`,
-    );
-  const tls: TlsFiles = Object.fromEntries(
-    Object.entries(entry.tls ?? {}).map(([key, file]) => [key, isExplicit(`tls.${key}`, file)]),
-  );
-  return {
-    connection: {
-      ...servers,
-      ...(credentials !== undefined && { credentials: credentials }),
-      ...(entry.tls !== undefined && { tls }),
+  const locate = (key: string, file: string | undefined) =>
+    file &&
+    requireReadable(label(key), resolveLoginFile(resolveConfiguredPath(file, path), label(key)));
+  const { nats, creds, nkey, tls } = entry;
+  return readAddress([nats].flat().join(','), label('nats'), {
+    ...entry,
+    creds: locate('creds', creds),
+    nkey: locate('nkey', nkey),
+    tls: tls && {
+      ...tls,
+      ca: locate('tls.ca', tls.ca),
+      cert: locate('tls.cert', tls.cert),
+      key: locate('tls.key', tls.key),
     },
-    secretFiles: [
-      ...(credentials?.kind === 'creds' ? [credentials.file] : []),
-      ...(tls.key ? [tls.key] : []),
-    ],
-  };
-}
-
-function resolveCredentials(
-  { user, password, token, creds }: ContextEntry,
-  isExplicit: (file: string) => string,
-): Credentials | undefined {
-  if (user !== undefined && password !== undefined) return { kind: 'user', user, password };
-  if (token !== undefined) return { kind: 'token', token };
-  if (creds !== undefined) return { kind: 'creds', file: isExplicit(creds) };
-  return undefined;
+  });
 }
 
 function requireReadable(label: string, file: string): string {

@@ -1,8 +1,10 @@
 /** The schema of the configuration file, and its validation errors. */
+
 import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED } from '#runtime/nats/cluster-name.ts';
+import { findLoginProblem } from '#runtime/nats/login/address.ts';
 
 const text = z.string().min(1).max(4096);
 /** Relative to the configuration file's directory; `~/` is the home directory. */
@@ -19,19 +21,21 @@ const contextSchema = z
     user: text.optional(),
     password: text.optional(),
     token: text.optional(),
+    nkey: file.optional(),
     creds: file.optional(),
     tls: z
-      .strictObject({ ca: file.optional(), cert: file.optional(), key: file.optional() })
+      .strictObject({
+        ca: file.optional(),
+        caPem: z.string().min(1).optional(),
+        cert: file.optional(),
+        key: file.optional(),
+        handshakeFirst: z.boolean().optional(),
+      })
       .optional(),
   })
-  .refine((context) => (context.user === undefined) === (context.password === undefined), {
-    message: 'user and password must be set together',
-  })
-  .refine(({ user, token, creds }) => [user, token, creds].filter(isDefined).length <= 1, {
-    message: 'set only one of: user and password, token, creds',
-  })
-  .refine(({ tls }) => (tls?.cert === undefined) === (tls?.key === undefined), {
-    message: 'tls: cert and key must be set together',
+  .superRefine((login, context) => {
+    const message = findLoginProblem(login);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
   });
 
 const configSchema = z.strictObject({
@@ -40,10 +44,6 @@ const configSchema = z.strictObject({
 });
 export type Config = z.output<typeof configSchema>;
 export type ContextEntry = z.output<typeof contextSchema>;
-
-function isDefined(value: unknown): boolean {
-  return value !== undefined;
-}
 
 /** Throws BAD_ARGUMENT, naming each invalid key. */
 export function parseConfig(content: string, path: string): Config {

@@ -5,6 +5,7 @@
  */
 
 import { X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
 
 /** Returns the concatenated DER certificates of a PEM bundle in base64. */
@@ -20,12 +21,12 @@ export function readCaFromEnv(env: Readonly<Record<string, string | undefined>>)
 } {
   const value = env.MESOZOO_CA;
   if (!value) return {};
-  if (value.startsWith('/')) return { ca: value };
+  if (value.startsWith('/') || existsSync(value)) return { ca: value };
   const caPem = /^MI[A-Za-z0-9+/]+=*$/.test(value) ? decodeCaData(value) : undefined;
   if (caPem === undefined)
     throw new MesozooError(
       'BAD_ARGUMENT',
-      'MESOZOO_CA: expected the absolute path of a PEM file, or the value that "mesozoo whoami --env" prints',
+      'MESOZOO_CA: expected the path of a PEM file, or the value that "mesozoo whoami --env" prints',
     );
   return { caPem };
 }

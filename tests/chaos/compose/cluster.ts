@@ -173,8 +173,7 @@ export class ContainerCluster {
       url: this.natsUrl,
       role: 'client',
       name,
-      user: 'client',
-      pass: this.clientSecret,
+      credentials: { kind: 'user', user: 'client', password: this.clientSecret },
       log: createLogger({ level: 'silent', fields: {} }),
     });
     this.closers.push(() => connected.close());

@@ -59,8 +59,7 @@ async function skipTaskNumbers(): Promise<void> {
   const { transport, close } = await connectTransport({
     url: cluster.natsUrl,
     role: 'master',
-    user: 'master',
-    pass: secrets.master,
+    credentials: { kind: 'user', user: 'master', password: secrets.master },
     name: 'test',
     log: createLogger({ level: 'silent', fields: {} }),
   });

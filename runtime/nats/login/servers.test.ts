@@ -32,6 +32,8 @@ describe('addresses of NATS servers', () => {
     ['nats://a:99999', '"nats://a:99999" is not a NATS server address'],
     ['nats://me:secret@a b', '"nats://***@a b" is not a NATS server address'],
     ['http://me:secret@a', '"http://***@a" is not a NATS server address'],
+    ['nats://me:secret', '"nats://me:***" is not a NATS server address'],
+    ['nats://secret,more@a', 'a "," in the credentials must be written %2C'],
     ['nats://me:secret%@a', 'a "%" in the credentials must be written %25'],
     ['nats://me:secret@a,nats://me:other@b', 'the addresses have different credentials'],
   ])('%j is rejected without revealing a secret', (text, message) => {

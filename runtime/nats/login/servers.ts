@@ -7,16 +7,12 @@ import { MesozooError } from '#protocol/core/errors.ts';
 export type Credentials =
   | { readonly kind: 'user'; readonly user: string; readonly password: string }
   | { readonly kind: 'token'; readonly token: string }
-  /** A credentials file as written by `nsc`: a JWT and its seed. */
-  | { readonly kind: 'creds'; readonly file: string };
+  | KeyFile;
 
-/** Paths of PEM files: the CA that verifies servers, and the client's certificate and key. */
-export interface TlsFiles {
-  readonly ca?: string;
-  /** The CA certificate as PEM text, instead of a path. */
-  readonly caPem?: string;
-  readonly cert?: string;
-  readonly key?: string;
+/** A file as written by `nsc`: a JWT and its seed, or only a seed. */
+export interface KeyFile {
+  readonly kind: 'creds' | 'nkey';
+  readonly file: string;
 }
 
 export interface Servers {
@@ -35,6 +31,9 @@ const schemes = ['nats', 'tls'];
  * message never contains a password.
  */
 export function readServers(text: string, source: string): Servers {
+  // The part of a password before a comma would be taken for an address, and shown.
+  if (/(^|,)\s*\w+:\/\/[^@,]*,(?![^@]*:\/\/)[^@]*@/.test(text))
+    throw createArgumentError(source, 'a "," in the credentials must be written %2C');
   const servers = text
     .split(',')
     .map((each) => each.trim())
@@ -55,25 +54,22 @@ export function readServers(text: string, source: string): Servers {
   };
 }
 
-/** Converts credentials to the corresponding fields of `ConnectOptions`. */
-export function toLoginOptions(credentials: Credentials | undefined) {
-  switch (credentials?.kind) {
-    case undefined:
-      return {};
-    case 'user':
-      return { user: credentials.user, pass: credentials.password };
-    case 'token':
-      return { token: credentials.token };
-    case 'creds':
-      return { creds: credentials.file };
-  }
+/** Writes a password or token into each of the comma-separated URLs. */
+export function addCredentials(url: string, credentials: Credentials | undefined): string {
+  if (credentials === undefined || 'file' in credentials) return url;
+  const parts =
+    credentials.kind === 'token' ? [credentials.token] : [credentials.user, credentials.password];
+  const userInfo = parts.map(encodeURIComponent).join(':');
+  return url.replace(/(^|,)(\w+:\/\/)?/g, (start) => `${start}${userInfo}@`);
 }
 
 function readServer(text: string, source: string): Servers {
   // Greedy match: everything before the last "@" counts as credentials and is never displayed.
   const match = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(?:(.*)@)?([^@]*)$/i.exec(text);
   const [, scheme, userInfo, rest = ''] = match ?? [];
-  const redacted = `${scheme === undefined ? '' : `${scheme}://`}${userInfo === undefined ? '' : '***@'}${rest}`;
+  // If the host was forgotten, a password stands in the place of the port.
+  const shown = rest.replace(/:(?!\d{1,5}\/?$).*/s, ':***');
+  const redacted = `${scheme === undefined ? '' : `${scheme}://`}${userInfo === undefined ? '' : '***@'}${shown}`;
   const host = rest.replace(/\/$/, '');
   if (scheme !== undefined && !schemes.includes(scheme.toLowerCase()))
     throw createArgumentError(

@@ -1,0 +1,132 @@
+/**
+ * `mesozoo up --nats` and `--context`: tests the login, and saves it in the data directory. A
+ * detached supervisor or a systemd unit then gets only the address, which has no secret.
+ */
+import { MesozooError } from '#protocol/core/errors.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import {
+  formatIdentity,
+  LOGIN_VARIABLES,
+  mergeTls,
+  type NatsAddress,
+} from '#runtime/nats/login/address.ts';
+import { makeTraversable } from '#runtime/storage/traversable.ts';
+import { applySecretOverrides, type DataDirectory } from '#supervisor/config/data-directory.ts';
+import {
+  type ExternalNats,
+  readExternalNats,
+  saveExternalNats,
+} from '#supervisor/config/external-nats.ts';
+import type { Reporter } from '#supervisor/core/reporter.ts';
+import {
+  EXTERNAL_NATS_GUIDE,
+  inspectNats,
+  type NatsReport,
+} from '#supervisor/nats/external-check.ts';
+import { type AddressOptions, resolveAddress } from '../core/config/address.ts';
+
+const ROLE_VARIABLES = ['MESOZOO_COORD_SECRET', 'MESOZOO_MASTER_SECRET', 'MESOZOO_AGENT_SECRET'];
+const hasRoleVariables = () => ROLE_VARIABLES.some((name) => process.env[name]);
+
+/** Returns undefined if the options name no server. Rejects with BAD_ARGUMENT. */
+export async function resolveExternalAddress(
+  options: AddressOptions,
+): Promise<NatsAddress | undefined> {
+  if (options.nats === undefined && options.context === undefined) return undefined;
+  // Beside the roles' passwords, these variables are the login of the shell's commands.
+  const hidden = hasRoleVariables() && { MESOZOO_CREDS: '', MESOZOO_NKEY: '' };
+  const { address } = await resolveAddress(options, { ...process.env, ...hidden });
+  if (options.context !== undefined && address.cluster !== DEFAULT_CLUSTER)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `the context ${options.context} is for the cluster "${address.cluster}", but "mesozoo up" starts "${DEFAULT_CLUSTER}": use another context`,
+    );
+  return address;
+}
+
+/**
+ * Removes the login from the environment once it is saved. Rejects with UNAVAILABLE, AUTH_FAILED or
+ * NOT_ALLOWED, and then keeps the login that was saved before.
+ */
+export async function prepareExternalNats(
+  data: DataDirectory,
+  written: NatsAddress,
+  reporter: Reporter,
+): Promise<void> {
+  // Refuses the directory of a newer release.
+  data.readCluster();
+  makeTraversable(data.path);
+  const { url } = written;
+  const saved = readExternalNats(data, url);
+  const savedCredentials = hasRoleVariables() ? undefined : saved?.servers?.credentials;
+  const { servers, client, report } = await chooseLogins(data, {
+    url,
+    credentials: written.credentials ?? savedCredentials,
+    tls: mergeTls(saved?.client.tls, written.tls),
+  });
+  if (servers !== undefined && report.deniedToServers.length > 0)
+    throw new MesozooError(
+      'NOT_ALLOWED',
+      `${url} does not allow ${formatIdentity(servers)} to ${report.deniedToServers[0]}, as the servers must: grant the permissions in ${EXTERNAL_NATS_GUIDE}`,
+    );
+  const { isOptional: _, ...settings } = client.tls ?? {};
+  const tls = client.tls && report.isEncrypted ? settings : undefined;
+  saveExternalNats(data, { servers: servers && { ...servers, tls }, client: { ...client, tls } });
+  for (const name of [...LOGIN_VARIABLES, ...(servers ? ROLE_VARIABLES : [])])
+    delete process.env[name];
+  if (report.warning !== undefined) reporter.line(`warning: ${report.warning}`);
+}
+
+/** The report's warning concerns the clients' login. */
+async function chooseLogins(
+  data: DataDirectory,
+  address: NatsAddress,
+): Promise<ExternalNats & { report: NatsReport }> {
+  const useForAll = async () => {
+    const report = await inspectNats(address, DEFAULT_CLUSTER);
+    return { servers: address, client: address, report };
+  };
+  if (address.credentials !== undefined) return useForAll();
+  const secrets = applySecretOverrides(data.loadSecrets());
+  const asRole = (user: 'master' | 'client'): NatsAddress => ({
+    ...address,
+    credentials: { kind: 'user', user, password: secrets[user] },
+  });
+  const masterReport = await inspectIfAccepted(asRole('master'));
+  // A server that maps certificates to users rejects any password.
+  if (masterReport === undefined && address.tls?.cert && !hasRoleVariables()) return useForAll();
+  if (masterReport === undefined)
+    throw new MesozooError(
+      'AUTH_FAILED',
+      `the NATS server at ${address.url} rejected the cluster's credentials: give a login in the address, in MESOZOO_CREDS or with --context NAME, ` +
+        `or set the passwords of the roles (${ROLE_VARIABLES.join(', ')}, or those in ${data.secretsPath}); see ${EXTERNAL_NATS_GUIDE}`,
+    );
+  const anonymous = await inspectIfAccepted(address);
+  const client = await inspectIfAccepted(asRole('client'));
+  const warning = anonymous?.warning ?? client?.warning;
+  // A server without logins accepts any password, but commands need none there.
+  const isOpen = anonymous?.warning !== undefined && client?.warning !== undefined;
+  return {
+    servers: undefined,
+    client: client === undefined || isOpen ? address : asRole('client'),
+    report: { ...masterReport, warning },
+  };
+}
+
+async function inspectIfAccepted(address: NatsAddress): Promise<NatsReport | undefined> {
+  try {
+    return await inspectNats(address, DEFAULT_CLUSTER);
+  } catch (error) {
+    if (error instanceof MesozooError && error.code === 'AUTH_FAILED') return undefined;
+    throw error;
+  }
+}
+
+/** Replaces the options that have named the server with its bare address. */
+export function replaceAddressArguments(args: readonly string[], url: string): string[] {
+  const isOption = (word = '') => /^--(nats|context|config)$/.test(word);
+  const others = args.filter(
+    (word, index) => !isOption(word.split('=')[0]) && !isOption(args[index - 1]),
+  );
+  return [...others, '--nats', url];
+}

@@ -1,0 +1,49 @@
+/**
+ * The logins for an external NATS server, which `mesozoo up` saves in the data directory. The file
+ * has the format of the command line's configuration, so that `--config` can name it.
+ */
+import { rmSync } from 'node:fs';
+import { z } from 'zod';
+import { type NatsAddress, readAddress, toLogin } from '#runtime/nats/login/address.ts';
+import { EXTERNAL_NATS_FILE } from '../core/paths.ts';
+import type { DataDirectory } from './data-directory.ts';
+
+export interface ExternalNats {
+  /** The one login of all servers. Undefined if each has the password of its role. */
+  readonly servers: NatsAddress | undefined;
+  /** The login of commands. Its address and TLS settings apply to the roles too. */
+  readonly client: NatsAddress;
+}
+
+const context = z.looseObject({ nats: z.string() });
+const schema = z.object({ contexts: z.object({ servers: context.optional(), client: context }) });
+
+export function saveExternalNats(data: DataDirectory, { servers, client }: ExternalNats): void {
+  const toContext = (address: NatsAddress) => ({ nats: address.url, ...toLogin(address) });
+  const contexts = { servers: servers && toContext(servers), client: toContext(client) };
+  data.write(EXTERNAL_NATS_FILE, { current: 'client', contexts });
+}
+
+/** Returns undefined unless the logins were saved for `url`. Throws WRONG_DATA_DIRECTORY. */
+export function readExternalNats(
+  data: DataDirectory,
+  url: string | undefined,
+): ExternalNats | undefined {
+  if (url === undefined) return undefined;
+  const remedy = 'delete it, and give "mesozoo up" the login again';
+  const { servers, client } = data.readValid(EXTERNAL_NATS_FILE, schema, remedy)?.contexts ?? {};
+  if (client?.nats !== url) return undefined;
+  const read = ({ nats, ...login }: z.output<typeof context>) =>
+    readAddress(nats, EXTERNAL_NATS_FILE, login);
+  return { servers: servers && read(servers), client: read(client) };
+}
+
+/** Returns the address and login with which a command reaches the cluster that runs at `url`. */
+export function readClientAddress(data: DataDirectory, url: string): NatsAddress {
+  return readExternalNats(data, url)?.client ?? readAddress(url, 'processes.json');
+}
+
+/** Deletes the logins if the supervisor's own server takes over their address. */
+export function forgetExternalNats(data: DataDirectory, ownUrl: string): void {
+  if (readExternalNats(data, ownUrl) !== undefined) rmSync(data.resolve(EXTERNAL_NATS_FILE));
+}

@@ -1,0 +1,85 @@
+/** Tests what a NATS server that no supervisor manages allows a login, for `up` and `doctor`. */
+import type { NatsConnection } from 'nats';
+import { createSubjects, inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { Events, NatsError, readCertificateExpiryMs } from '#runtime/nats/internals.ts';
+import { formatIdentity, type NatsAddress } from '#runtime/nats/login/address.ts';
+import { connectWithRetries } from '#runtime/nats/nats.ts';
+
+export const EXTERNAL_NATS_GUIDE = 'docs/guides/existing-nats.md';
+const CONNECT_MS = 5_000;
+const REPLY_MS = 2_000;
+/** A user, agent and inbox that do not exist, so that no process acts on a test message. */
+const NOBODY = 'mesozoo-check';
+
+export interface NatsReport {
+  readonly version: string;
+  readonly maxPayloadBytes: number;
+  readonly isEncrypted: boolean;
+  /** What servers need and the login may not do, such as `publish to mz.task.*`. */
+  readonly deniedToServers: readonly string[];
+  /** Set if the login can send requests in the name of any user. */
+  readonly warning: string | undefined;
+}
+
+/** Rejects with AUTH_FAILED, UNAVAILABLE or BAD_ARGUMENT if it cannot connect. */
+export async function inspectNats(address: NatsAddress, cluster: string): Promise<NatsReport> {
+  const connection = await connectWithRetries({
+    ...address,
+    role: 'client',
+    name: NOBODY,
+    log: createLogger({ level: 'silent', fields: {} }),
+    firstConnectTimeoutMs: CONNECT_MS,
+  });
+  try {
+    const { version, max_payload: maxPayloadBytes } = connection.info!;
+    const isEncrypted = readCertificateExpiryMs(connection) !== undefined;
+    const asOther = createSubjects(cluster, NOBODY).user('get');
+    const denied = await listDenied(connection, cluster, asOther);
+    // Without an answer, either no master runs yet, or the account imports only its own subjects.
+    const actsAsAnyUser =
+      !denied.includes(`publish to ${asOther}`) &&
+      ((await isAnswered(connection, asOther)) ||
+        !(await isAnswered(connection, createSubjects(cluster).task('get'))));
+    const deniedToServers = denied.map((action) => action.replace(NOBODY, '*'));
+    const warning = actsAsAnyUser
+      ? `${address.url} does not tell users apart: ${formatIdentity(address)} can act as any user of mesozoo, and run commands on its hosts; see "Whom mesozoo trusts" in ${EXTERNAL_NATS_GUIDE}`
+      : undefined;
+    return { version, maxPayloadBytes, isEncrypted, deniedToServers, warning };
+  } finally {
+    await connection.close();
+  }
+}
+
+/** Tries `request` and a sample of the servers' subjects. Returns actions such as `publish to a.b`. */
+async function listDenied(connection: NatsConnection, cluster: string, request: string) {
+  const denied: string[] = [];
+  void (async () => {
+    for await (const { type, permissionContext: context } of connection.status())
+      if (type === Events.Error && context !== undefined)
+        denied.push(
+          `${context.operation === 'publish' ? 'publish' : 'subscribe'} to ${context.subject}`,
+        );
+  })();
+  const own = ['task', 'quorum.member', 'master.to', 'agent.to'].map((to) => `${cluster}.${to}`);
+  for (const prefix of [...own, inboxPrefixes.coord, inboxPrefixes.master, inboxPrefixes.agent]) {
+    connection.publish(`${prefix}.${NOBODY}`);
+    connection.subscribe(`${prefix}.${NOBODY}`, { callback: () => undefined });
+  }
+  connection.publish(`${inboxPrefixes.client}.${NOBODY}`);
+  connection.publish(request, '{}');
+  await connection.flush();
+  // The errors have arrived before the pong, but the loop above reads them asynchronously.
+  await new Promise(setImmediate);
+  return [...denied];
+}
+
+async function isAnswered(connection: NatsConnection, subject: string): Promise<boolean> {
+  try {
+    await connection.request(subject, '{}', { timeout: REPLY_MS });
+    return true;
+  } catch (error) {
+    if (!(error instanceof NatsError)) throw error;
+    return false;
+  }
+}
