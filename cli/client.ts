@@ -5,6 +5,7 @@
 
 import { EventEmitter, on } from 'node:events';
 import type { z } from 'zod';
+import { type Abortable, awaitAbortable, openAbortable } from '#actors/client/abort.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskReplies, TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
@@ -16,18 +17,20 @@ import {
   connectCluster,
   NoConnectionError,
 } from '#runtime/nats/client-connection.ts';
-import { resolveAddress } from './core/config/address.ts';
+import type { NatsLogin } from '#runtime/nats/login/address.ts';
+import type { SharingOptions } from '#runtime/nats/shared-connection.ts';
+import { DEFAULT_URL, resolveAddress } from './core/config/address.ts';
 import { listTaskPages } from './tasks/lookup.ts';
 import { killUnlessEnded, submitTask, waitForTasks } from './tasks/requests.ts';
 import { followTask, type TaskStreamOptions, watchTaskEvents } from './tasks/stream.ts';
 
 export type { ErrorCode } from '#protocol/core/errors.ts';
 export type { TaskState } from '#protocol/tasks/task-states.ts';
-export type { SubmitInput, TaskEvent, TaskSummary, TaskView };
+export type { Abortable, SubmitInput, TaskEvent, TaskSummary, TaskView };
 export { isFinal, MesozooError };
 
 /** The first four are the command line's options of the same names, and have its defaults. */
-export interface ConnectOptions {
+export interface ConnectOptions extends NatsLogin, SharingOptions, Abortable {
   /** Comma-separated URLs, such as `nats://user:password@host:4222` or `tls://…`. */
   readonly nats?: string | undefined;
   readonly cluster?: string | undefined;
@@ -43,11 +46,6 @@ export type TaskReference = string | number | { readonly taskId: string };
 export type RequestOf<Name extends TaskRequestName> = z.input<(typeof taskRequests)[Name]>;
 export type ReplyOf<Name extends TaskRequestName> = TaskReplies[Name];
 
-export interface Abortable {
-  /** Makes the call fail with the signal's reason. The task is not affected. */
-  readonly signal?: AbortSignal | undefined;
-}
-
 export interface WaitOptions extends Abortable {
   /** Default: no limit, also while no master answers. */
   readonly timeoutSeconds?: number | undefined;
@@ -59,6 +57,10 @@ export interface OutputOptions extends Abortable {
   readonly rank?: number | undefined;
 }
 
+export interface KillOptions extends Abortable {
+  readonly graceSeconds?: number;
+}
+
 export interface OutputChunk {
   readonly stream: 'stdout' | 'stderr';
   readonly data: Uint8Array;
@@ -68,12 +70,13 @@ export interface OutputChunk {
 
 /**
  * Every method fails with a MesozooError, whose `definite` is false if the request may have had its
- * effect. Aborting a call or closing the client makes it fail with an AbortError instead.
+ * effect. Such an error has the request's `idempotencyKey`. Closing the client aborts its calls. An
+ * abort does not affect the task.
  */
 export interface Client {
   /** Resolves once the task is stored. However often the request is repeated, it makes one task. */
-  submit(request: SubmitInput): Promise<ReplyOf<'submit'>>;
-  get(task: TaskReference): Promise<TaskView>;
+  submit(request: SubmitInput, options?: Abortable): Promise<ReplyOf<'submit'>>;
+  get(task: TaskReference, options?: Abortable): Promise<TaskView>;
   /** Resolves when the task has ended, in whatever state. Rejects with TIMEOUT. */
   wait(task: TaskReference, options?: WaitOptions): Promise<TaskSummary>;
   /** Like `wait`. The results are in the order of `tasks`, without duplicates. */
@@ -89,14 +92,14 @@ export interface Client {
    */
   events(task?: TaskReference, options?: Abortable): AsyncIterable<TaskEvent>;
   /** Yields all matching tasks, including archived ones. */
-  list(filter?: RequestOf<'list'>): AsyncIterable<TaskView>;
+  list(filter?: RequestOf<'list'>, options?: Abortable): AsyncIterable<TaskView>;
   /** Also resolves if the task has ended. `wait` tells when its process has. */
-  kill(task: TaskReference, options?: { readonly graceSeconds?: number }): Promise<void>;
+  kill(task: TaskReference, options?: KillOptions): Promise<void>;
   /** Sends `mz.task.<name>`. After a lost reply, only an `idempotent` request is repeated. */
   request<Name extends TaskRequestName>(
     name: Name,
     request: RequestOf<Name>,
-    options?: { readonly idempotent?: boolean },
+    options?: { readonly idempotent?: boolean } & Abortable,
   ): Promise<ReplyOf<Name>>;
   /** Tasks keep running. Until it is closed, the client keeps the process alive. */
   close(): Promise<void>;
@@ -109,10 +112,19 @@ const RETRY_SECONDS = 60;
  * BAD_ARGUMENT for an invalid option or configuration file.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
-  const { address, warnings } = await resolveAddress(options, process.env);
+  // With an existing connection, only the cluster's name is left to resolve.
+  const { address, warnings } = await (options.connection === undefined
+    ? resolveAddress(options, process.env)
+    : resolveAddress(
+        { nats: DEFAULT_URL, cluster: options.cluster },
+        { MESOZOO_CLUSTER: process.env.MESOZOO_CLUSTER },
+      ));
   for (const warning of warnings) process.emitWarning(warning);
   try {
-    return new TaskClient(await connectCluster(address), options.retrySeconds ?? RETRY_SECONDS);
+    const connection = await openAbortable(options.signal, () =>
+      connectCluster(address, undefined, options),
+    );
+    return new TaskClient(connection, options.retrySeconds ?? RETRY_SECONDS);
   } catch (cause) {
     if (!(cause instanceof NoConnectionError)) throw cause;
     throw new MesozooError('UNAVAILABLE', cause.message, { cause });
@@ -133,12 +145,12 @@ class TaskClient implements Client {
     void connection.loginRevoked?.then((error) => this.failCalls(error));
   }
 
-  submit(request: SubmitInput) {
-    return this.call((connection) => submitTask(connection, request));
+  submit(request: SubmitInput, { signal }: Abortable = {}) {
+    return this.write((connection) => submitTask(connection, request), signal);
   }
 
-  get(task: TaskReference) {
-    return this.call((connection) => getTask(connection, task));
+  get(task: TaskReference, { signal }: Abortable = {}) {
+    return this.call((connection) => getTask(connection, task), signal);
   }
 
   async wait(task: TaskReference, options?: WaitOptions) {
@@ -189,30 +201,38 @@ class TaskClient implements Client {
     );
   }
 
-  async *list(filter: RequestOf<'list'> = {}) {
-    const request = (_: string, body: object) =>
-      this.request('list', body, { idempotent: true }) as Promise<never>;
+  async *list(filter: RequestOf<'list'> = {}, { signal }: Abortable = {}) {
+    const request = (subject: string, body: object) =>
+      this.call(
+        (connection) => connection.request<never>(subject, body, { idempotent: true }),
+        signal,
+      );
     for await (const { tasks } of listTaskPages({ ...this.connection, request }, filter))
-      yield* tasks;
+      for (const task of tasks) {
+        signal?.throwIfAborted();
+        yield task;
+      }
   }
 
-  kill(task: TaskReference, options: { readonly graceSeconds?: number } = {}) {
-    return this.call((connection) => killUnlessEnded(connection, toTaskId(task), options));
+  kill(task: TaskReference, { signal, ...options }: KillOptions = {}) {
+    return this.write((connection) => killUnlessEnded(connection, toTaskId(task), options), signal);
   }
 
   request<Name extends TaskRequestName>(
     name: Name,
     request: RequestOf<Name>,
-    options: { readonly idempotent?: boolean } = {},
+    options: { readonly idempotent?: boolean } & Abortable = {},
   ) {
     // `wait` and `exec` reply only after the time that the request allows them.
     const { timeoutSeconds = 30 } = request as { timeoutSeconds?: number };
     const deadlineMs = name === 'wait' || name === 'exec' ? (timeoutSeconds + 5) * 1000 : undefined;
-    return this.call((connection) =>
-      connection.request<ReplyOf<Name>>(connection.subjects.task(name), request, {
-        ...options,
-        deadlineMs,
-      }),
+    return this.write(
+      (connection) =>
+        connection.request<ReplyOf<Name>>(connection.subjects.task(name), request, {
+          ...options,
+          deadlineMs,
+        }),
+      options.signal,
     );
   }
 
@@ -226,11 +246,23 @@ class TaskClient implements Client {
     for (const call of this.calls) call.abort(error);
   }
 
+  /** Like `write`, for a call that changes nothing: an abort rejects with its reason. */
+  private call<Result>(
+    run: (connection: Connection, signal: AbortSignal) => Promise<Result>,
+    outer?: AbortSignal,
+  ): Promise<Result> {
+    return this.write(
+      (connection, signal) =>
+        awaitAbortable(signal, (resolve, reject) => run(connection, signal).then(resolve, reject)),
+      outer,
+    );
+  }
+
   /**
    * Gives `run` a connection with this client's patience, and a signal that aborts when the call
    * has settled. The connection then refuses requests, which ends any loop that is left.
    */
-  private async call<Result>(
+  private async write<Result>(
     run: (connection: Connection, signal: AbortSignal) => Promise<Result>,
     outer?: AbortSignal,
   ): Promise<Result> {
@@ -239,19 +271,22 @@ class TaskClient implements Client {
     const call = new AbortController();
     const { signal } = call;
     const request: Connection['request'] = async (subject, body, options = {}) => {
-      signal.throwIfAborted();
+      // Not the signal's reason, which a loop could take for a transient error.
+      if (signal.aborted) throw new DOMException('the call has ended', 'AbortError');
       // A long poll repeats itself, and watches its own time limit.
       const retryTimeoutMs = options.isLongRunning ? 0 : this.retryTimeoutMs;
-      return this.connection.request(subject, body, { ...options, retryTimeoutMs });
+      return this.connection.request(subject, body, {
+        ...options,
+        retryTimeoutMs,
+        signal,
+        failIfDisconnected: true,
+      });
     };
     const abort = () => call.abort(outer?.reason);
     outer?.addEventListener('abort', abort);
     this.calls.add(call);
     try {
-      return await new Promise((resolve, reject) => {
-        signal.addEventListener('abort', () => reject(signal.reason));
-        run({ ...this.connection, request }, signal).then(resolve, reject);
-      });
+      return await run({ ...this.connection, request }, signal);
     } finally {
       outer?.removeEventListener('abort', abort);
       this.calls.delete(call);
@@ -281,7 +316,10 @@ class TaskClient implements Client {
     );
     return (async function* () {
       try {
-        for await (const [item] of items) yield item;
+        for await (const [item] of items) {
+          outer?.throwIfAborted();
+          yield item;
+        }
       } finally {
         left.abort();
       }

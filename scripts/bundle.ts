@@ -43,6 +43,7 @@ const BUILD_INPUTS = [
   'package-lock.json',
 ];
 const COMMAND_LINE = 'cli/main.ts';
+const TEST_CLUSTER = 'cli/test-cluster/main.ts';
 /** Entry points, relative to web/, of the scripts that a master serves to browsers. */
 const WEB_ENTRIES = ['/cluster/main.ts', '/main.ts'];
 /** How long outdated chunks are kept: a command that is still running may load them. */
@@ -52,7 +53,13 @@ const isOwnSource = (id: string) => id.startsWith(root) && !id.startsWith(`${roo
 
 /** Builds every program into a subdirectory of `directory`, which must be inside the repository. */
 export async function bundleAll(directory: string): Promise<void> {
-  for (const program of [COMMANDS, COMMAND_LINE, LIBRARY, ...Object.values(programSources)])
+  for (const program of [
+    COMMANDS,
+    COMMAND_LINE,
+    LIBRARY,
+    TEST_CLUSTER,
+    ...Object.values(programSources),
+  ])
     await bundleProgram(directory, program);
 }
 

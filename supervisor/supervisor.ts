@@ -212,6 +212,8 @@ export class Supervisor {
         masters,
         agents,
         portOffset,
+        // `mesozoo/testing` reserves a range for each agent.
+        taskPorts: process.env.MESOZOO_TASK_PORTS?.split(','),
         logLevel,
         coords: data.readCoords().present,
         prefersFirstMaster: true,

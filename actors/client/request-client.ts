@@ -6,14 +6,19 @@ import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Ports } from '../ports/actor.ts';
-import { type Outcome, RequestMultiplexer } from './request-multiplexer.ts';
+import { type Abortable, awaitAbortable } from './abort.ts';
+import { type Call, type Outcome, RequestMultiplexer } from './request-multiplexer.ts';
 
 export interface RequestClient {
   /**
    * Rejects with a MesozooError: the server's error, UNAVAILABLE if there are no responders, or
-   * TIMEOUT.
+   * TIMEOUT. An abort rejects with the signal's reason.
    */
-  request(subject: string, request: object, options?: { deadlineMs?: number }): Promise<ReplyBody>;
+  request(
+    subject: string,
+    request: object,
+    options?: { deadlineMs?: number } & Abortable,
+  ): Promise<ReplyBody>;
   close(): void;
 }
 export type ReplyBody = Record<string, unknown>;
@@ -24,19 +29,19 @@ export function createRequestClient(
 ): RequestClient {
   const requests = new RequestMultiplexer(ports);
   return {
-    request: (subject, request, options = {}) =>
-      new Promise((resolve, reject) => {
-        const settle = (outcome: Outcome) => {
-          if (outcome.kind === 'reply') resolve(outcome.value);
-          else reject(toError(outcome, subject));
-        };
-        try {
-          const deadlineMs = options.deadlineMs ?? limits.requestDeadlineMs;
-          requests.request(subject, encode(request, format), deadlineMs, settle);
-        } catch (error) {
-          reject(error);
-        }
-      }),
+    request: (subject, request, { deadlineMs = limits.requestDeadlineMs, signal } = {}) => {
+      let call: Call | undefined;
+      return awaitAbortable(
+        signal,
+        (resolve, reject) => {
+          call = requests.request(subject, encode(request, format), deadlineMs, (outcome) => {
+            if (outcome.kind === 'reply') resolve(outcome.value);
+            else reject(toError(outcome, subject));
+          });
+        },
+        () => call?.end(),
+      );
+    },
     close: () => requests.close(),
   };
 }

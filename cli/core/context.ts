@@ -69,6 +69,17 @@ export interface WorkingDirectory {
 
 export type Interrupt = 'SIGINT' | 'SIGTERM';
 
+/** The reason with which an interrupt aborts a request. */
+export class InterruptError extends Error {
+  override readonly name = 'InterruptError';
+  readonly signal: Interrupt;
+
+  constructor(signal: Interrupt) {
+    super(`interrupted by ${signal}; the request had no effect`);
+    this.signal = signal;
+  }
+}
+
 export interface Context extends Platform {
   readonly json: boolean;
   readonly connection: Connection;

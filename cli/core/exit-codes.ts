@@ -1,7 +1,8 @@
 /** Exit codes of the command line, and the error messages that go with them. */
 import { CommanderError, InvalidArgumentError } from 'commander';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { AbortedError, IndefiniteError, MesozooError } from '#protocol/core/errors.ts';
 import { NoConnectionError } from '#runtime/nats/client-connection.ts';
+import { InterruptError } from './context.ts';
 
 export const exitCodes = { ok: 0, failed: 1, usage: 2, noConnection: 3, degraded: 4 } as const;
 
@@ -42,6 +43,8 @@ export function signalToExitCode(signal: string): number {
 
 export function errorToExitCode(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
+  if (error instanceof AbortedError) return errorToExitCode(error.cause);
+  if (error instanceof InterruptError) return signalToExitCode(error.signal);
   if (error instanceof NoConnectionError) return exitCodes.noConnection;
   if (error instanceof MesozooError && error.code === 'BAD_ARGUMENT') return exitCodes.usage;
   return exitCodes.failed;
@@ -52,15 +55,21 @@ export function formatError(error: unknown): string | undefined {
   // Commander prints an InvalidArgumentError only from an option's parser, and then throws its own.
   if (error instanceof CommanderError && !(error instanceof InvalidArgumentError)) return undefined;
   if (error instanceof MesozooError) {
-    const hint = hints[error.code];
-    return `${error.message}${hint === undefined ? '' : ` (${hint})`}`;
+    const notes = [describeOutcome(error), hints[error.code]].filter((note) => note !== undefined);
+    return notes.length === 0 ? error.message : `${error.message} (${notes.join('; ')})`;
   }
   return error instanceof Error ? error.message : String(error);
 }
 
+function describeOutcome(error: MesozooError): string | undefined {
+  const { code, idempotencyKey } = error;
+  const isUnknown =
+    error instanceof IndefiniteError || code === 'TIMEOUT' || code === 'CONNECTION_LOST';
+  const key = idempotencyKey === undefined ? '' : `, with the idempotency key ${idempotencyKey}`;
+  return isUnknown ? `the request may have been carried out${key}` : undefined;
+}
+
 const hints: Partial<Record<string, string>> = {
-  TIMEOUT: 'the request may have been carried out',
-  CONNECTION_LOST: 'the request may have been carried out',
   UNAVAILABLE: 'run mesozoo status to see which components respond',
   NO_SCHEDULE: 'mesozoo cron ls lists the schedules',
   NO_SERVICE: 'mesozoo service ls lists the services',

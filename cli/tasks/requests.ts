@@ -8,6 +8,7 @@ import type { TaskSummary, WaitReply } from '#protocol/tasks/task-completion.ts'
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { readRandomBytes } from '#runtime/basics/entropy.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
+import { type Context, InterruptError } from '../core/context.ts';
 
 /**
  * Allows for a leader election. Resending after a lost reply is safe because of the idempotency
@@ -39,6 +40,20 @@ export function submitTask(
     request.idempotencyKey === undefined ? { ...request, idempotencyKey: createRunKey() } : request,
     options,
   );
+}
+
+/** Like `submitTask`. After an interrupt, the user learns whether the task may exist, and its key. */
+export async function submitUnlessInterrupted(
+  { connection, onInterrupt }: Pick<Context, 'connection' | 'onInterrupt'>,
+  request: SubmitInput,
+): Promise<TaskReplies['submit']> {
+  const interrupted = new AbortController();
+  const listener = onInterrupt((name) => interrupted.abort(new InterruptError(name)));
+  try {
+    return await submitTask(connection, request, { ...SUBMIT, signal: interrupted.signal });
+  } finally {
+    listener.stop();
+  }
 }
 
 /** Returns a random idempotency key. For a job it is the common prefix of the tasks' keys. */

@@ -1,10 +1,16 @@
 """Against the cluster at MESOZOO_NATS: `python3 -m unittest` in this directory."""
 
+import asyncio
 import contextlib
+import json
 import os
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
+
+from nats.errors import ConnectionClosedError, MaxPayloadError
+from nats.errors import TimeoutError as NatsTimeoutError
 
 import mesozoo
 
@@ -70,3 +76,14 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
         impatient = mesozoo.Cluster(self.cluster.connection, retry_seconds=0.3)
         with self.assertRaisesRegex(mesozoo.MesozooError, "UNAVAILABLE"):
             await impatient.request("task.unheard", {})
+
+    async def test_unknown_outcome(self) -> None:
+        cluster = mesozoo.Cluster(self.cluster.connection, retry_seconds=600)
+        for failure in (MaxPayloadError(), ConnectionClosedError(), asyncio.CancelledError()):
+            send = mock.AsyncMock(side_effect=[NatsTimeoutError(), failure])
+            with mock.patch.object(cluster.connection, "request", send):
+                with self.assertRaises((mesozoo.MesozooError, type(failure))) as caught:
+                    await cluster.submit(name="lost", command="true")
+            key = json.loads(send.call_args.args[1])["idempotencyKey"]
+            self.assertIs(vars(caught.exception)["definite"], False)
+            self.assertEqual(vars(caught.exception)["idempotency_key"], key)

@@ -46,6 +46,10 @@ export const errorCatalogue = {
     meaning: 'the connection was lost before the reply; the request may have been applied',
     zookeeper: -4,
   },
+  ABORTED: {
+    definite: false,
+    meaning: 'the caller aborted the call before the reply; the request may have been applied',
+  },
   INTERNAL: { definite: false, meaning: 'internal error; see the server log', zookeeper: -1 },
   // znodes
   NO_NODE: { definite: true, meaning: 'the znode does not exist', zookeeper: -101 },
@@ -324,10 +328,12 @@ export interface ErrorBody extends ErrorDetails {
 }
 
 export class MesozooError extends Error {
-  override readonly name = 'MesozooError';
+  override readonly name: string = 'MesozooError';
   readonly code: ErrorCode;
   readonly field: ErrorDetails['field'];
   readonly missing: ErrorDetails['missing'];
+  /** On an indefinite error of a request with a key: repeating it with this key is safe. */
+  declare readonly idempotencyKey?: string | undefined;
 
   constructor(code: ErrorCode, message?: string, options?: { cause?: unknown } & ErrorDetails) {
     super(message ?? errorCatalogue[code].meaning, options);
@@ -358,6 +364,51 @@ export class MesozooError extends Error {
       },
     );
   }
+}
+
+/** An error of a call that may have had its effect, whatever its code normally means. */
+export class IndefiniteError extends MesozooError {
+  override readonly idempotencyKey: string | undefined;
+
+  constructor(
+    code: ErrorCode,
+    message?: string,
+    options?: { cause?: unknown; idempotencyKey?: string | undefined } & ErrorDetails,
+  ) {
+    super(code, message, options);
+    this.idempotencyKey = options?.idempotencyKey;
+  }
+
+  override get definite(): boolean {
+    return false;
+  }
+}
+
+/** The abort of a call that may have had its effect. It has the name of Node's own abort errors. */
+export class AbortedError extends IndefiniteError {
+  override readonly name = 'AbortError';
+
+  constructor(reason: unknown, idempotencyKey?: string) {
+    super('ABORTED', 'the call was aborted before its outcome was known', {
+      cause: reason,
+      idempotencyKey,
+    });
+  }
+}
+
+/** Returns the error with which a call fails after one of its attempts had an unknown outcome. */
+export function toIndefinite(cause: unknown, idempotencyKey?: string): MesozooError {
+  if (!(cause instanceof MesozooError))
+    return new IndefiniteError('INTERNAL', String(cause), { cause, idempotencyKey });
+  if (!cause.definite && idempotencyKey === undefined) return cause;
+  const { code, message, field, missing } = cause;
+  return new IndefiniteError(code, message, { cause, field, missing, idempotencyKey });
+}
+
+/** Returns an error with another message, which is as definite as its cause and has its key. */
+export function rewordError(cause: MesozooError, message: string): MesozooError {
+  const error = new MesozooError(cause.code, message, { cause });
+  return cause.definite ? error : toIndefinite(error, cause.idempotencyKey);
 }
 
 /** A violated invariant, which is always a bug. The actor's host logs it and exits the process. */

@@ -3,12 +3,13 @@
  * retries them while there is no leader.
  */
 
+import { type Abortable, awaitAbortable, isAbortOf } from '#actors/client/abort.ts';
 import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
 import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import type { Ports, Timer } from '#actors/ports/actor.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { AbortedError, MesozooError, toIndefinite } from '#protocol/core/errors.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
@@ -16,6 +17,7 @@ import { silentLog } from '../basics/silent-log.ts';
 import { version } from '../process/version.ts';
 import type { NatsAddress } from './login/address.ts';
 import { formatConnectFailure } from './nats.ts';
+import { type SharingOptions, shareConnection } from './shared-connection.ts';
 import { connectUser, readRequestedOwner } from './user-connection.ts';
 
 export interface ClusterAddress extends NatsAddress {
@@ -35,16 +37,19 @@ export interface Connection {
    */
   readonly login?: Login | undefined;
   /**
-   * Resolves with the error when the server stops accepting the login. From then on, `request`
-   * rejects with that error.
+   * Resolves with the error when the server stops accepting the login, or the application closes a
+   * shared connection. From then on, `request` rejects with that error.
    */
   readonly loginRevoked?: Promise<MesozooError>;
-  /** Sends a request, and retries while there is no leader. Rejects with MesozooError. */
+  /**
+   * Sends a request, and retries while there is no leader. Rejects with MesozooError. After an
+   * attempt with an unknown outcome, the error is indefinite and has the request's key.
+   */
   request<Reply>(subject: string, request: object, options?: RequestOptions): Promise<Reply>;
   close(): Promise<void>;
 }
 
-export interface RequestOptions {
+export interface RequestOptions extends Abortable {
   /** Timeout of each attempt. */
   readonly deadlineMs?: number;
   /** Total time for retries, for example while there is no leader. */
@@ -54,6 +59,8 @@ export interface RequestOptions {
    * themselves.
    */
   readonly failIfBusy?: boolean;
+  /** While NATS is disconnected, an attempt fails at once with UNAVAILABLE instead of timing out. */
+  readonly failIfDisconnected?: boolean;
   /** The request is idempotent, so it is also retried after a timeout or a lost connection. */
   readonly idempotent?: boolean;
   /** The reply is expected to take long, so the "no answer yet" notice is suppressed. */
@@ -76,12 +83,12 @@ const SLOW_NOTICE_MS = 2_000;
 
 /**
  * Throws NoConnectionError if no server answers, and MesozooError AUTH_FAILED if the credentials are
- * rejected.
+ * rejected. With `options.connection`, only the cluster's name is taken from the address.
  */
 export async function connectCluster(
   address: ClusterAddress,
   notify?: (text: string) => void,
-  options: { readonly timeoutMs?: number } = {},
+  options: { readonly timeoutMs?: number } & Abortable & SharingOptions = {},
 ): Promise<Connection> {
   const { url, cluster, credentials, tls } = address;
   // `mesozoo/client` also runs on Node 20, which lacks Promise.withResolvers.
@@ -89,26 +96,29 @@ export async function connectCluster(
   const loginRevoked = new Promise<MesozooError>((resolve) => {
     revokeLogin = resolve;
   });
-  const connected = await connectUser({
-    url,
-    credentials,
-    requestedOwner: readRequestedOwner(process.env),
-    // Ignore the first rejection. A configuration reload rejects clients that are reconnecting, as
-    // all are when the first host joins.
-    onAuthRejected: (error, times) => times > 1 && revokeLogin(error),
-    name: 'mesozoo-cli',
-    log: silentLog,
-    firstConnectTimeoutMs: options.timeoutMs ?? CONNECT_TIMEOUT_MS,
-    version,
-    ...(tls !== undefined && { tls }),
-  }).catch((cause: unknown) => {
-    if (cause instanceof MesozooError && cause.code === 'UNAVAILABLE')
-      throw new NoConnectionError(
-        `No cluster answers at ${url}${formatConnectFailure(cause.cause)}: ${process.env.MESOZOO_TASK_ID ? HINT_INSIDE_TASK : 'start one with "npm start", or name another with --nats URL'}.`,
-        { cause },
-      );
-    throw cause;
-  });
+  const connected =
+    shareConnection(options, silentLog, revokeLogin) ??
+    (await connectUser({
+      signal: options.signal,
+      url,
+      credentials,
+      requestedOwner: readRequestedOwner(process.env),
+      // Ignore the first rejection. A configuration reload rejects clients that are reconnecting, as
+      // all are when the first host joins.
+      onAuthRejected: (error, times) => times > 1 && revokeLogin(error),
+      name: 'mesozoo-cli',
+      log: silentLog,
+      firstConnectTimeoutMs: options.timeoutMs ?? CONNECT_TIMEOUT_MS,
+      version,
+      ...(tls !== undefined && { tls }),
+    }).catch((cause: unknown) => {
+      if (cause instanceof MesozooError && cause.code === 'UNAVAILABLE')
+        throw new NoConnectionError(
+          `No cluster answers at ${url}${formatConnectFailure(cause.cause)}: ${process.env.MESOZOO_TASK_ID ? HINT_INSIDE_TASK : 'start one with "npm start", or name another with --nats URL'}.`,
+          { cause },
+        );
+      throw cause;
+    }));
   const ports: Ports = {
     clock: systemClock,
     random: { next: Math.random, bytes: readRandomBytes },
@@ -131,9 +141,12 @@ export async function connectCluster(
     request: (subject, request, requestOptions) =>
       new Promise((resolve, reject) => {
         if (authError !== undefined) return reject(authError);
-        pendingRejects.add(reject);
+        // The server may have passed the request on before it rejected the login.
+        const fail = (error: MesozooError) =>
+          reject(requestOptions?.isLongRunning ? error : toIndefinite(error, readKey(request)));
+        pendingRejects.add(fail);
         const reply = connection.request<never>(subject, request, requestOptions);
-        void reply.then(resolve, reject).finally(() => pendingRejects.delete(reject));
+        void reply.then(resolve, reject).finally(() => pendingRejects.delete(fail));
       }),
   };
 }
@@ -191,17 +204,39 @@ async function requestWithRetries(
   request: object,
   options: RequestOptions,
 ): Promise<Record<string, unknown>> {
-  const { deadlineMs = DEADLINE_MS, retryTimeoutMs = RETRY_TIMEOUT_MS } = options;
+  const { deadlineMs = DEADLINE_MS, retryTimeoutMs = RETRY_TIMEOUT_MS, signal } = options;
   const untilMs = ports.clock.monotonicMs() + retryTimeoutMs;
-  for (;;) {
-    try {
-      return await client.request(subject, request, { deadlineMs });
-    } catch (error) {
-      if (!(error instanceof MesozooError) || !mayRetry(error, options)) throw error;
-      if (ports.clock.monotonicMs() + RETRY_DELAY_MS > untilMs) throw error;
+  let mayHaveEffect = false;
+  try {
+    for (;;) {
+      signal?.throwIfAborted();
+      try {
+        if (options.failIfDisconnected && !ports.transport.isConnected())
+          throw new MesozooError(
+            'UNAVAILABLE',
+            `no connection to NATS for a request on ${subject}`,
+          );
+        return await client.request(subject, request, { deadlineMs, signal });
+      } catch (error) {
+        mayHaveEffect ||=
+          isAbortOf(signal, error) || (error instanceof MesozooError && !error.definite);
+        if (!(error instanceof MesozooError) || !mayRetry(error, options)) throw error;
+        if (ports.clock.monotonicMs() + RETRY_DELAY_MS > untilMs) throw error;
+      }
+      await awaitAbortable<void>(signal, (resolve) => ports.clock.after(RETRY_DELAY_MS, resolve));
     }
-    await new Promise<void>((resolve) => ports.clock.after(RETRY_DELAY_MS, resolve));
+  } catch (error) {
+    if (!mayHaveEffect) throw error;
+    // A client that has lost its login or connection aborts its calls with that error.
+    const isAbort = isAbortOf(signal, error) && !(error instanceof MesozooError);
+    throw isAbort
+      ? new AbortedError(error, readKey(request))
+      : toIndefinite(error, readKey(request));
   }
+}
+
+function readKey(request: { readonly idempotencyKey?: string }): string | undefined {
+  return request.idempotencyKey;
 }
 
 function mayRetry({ code }: MesozooError, { idempotent, failIfBusy }: RequestOptions): boolean {

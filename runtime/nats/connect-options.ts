@@ -40,6 +40,10 @@ export interface ConnectOptions extends NatsAddress {
   onAuthRejected?(error: MesozooError, count: number): void;
   /** Never fails over to other servers that this server advertises. */
   readonly ignoreClusterUpdates?: boolean;
+  /** The connection belongs to an application, so the transport never moves it. */
+  readonly isShared?: boolean;
+  /** Ends the attempts of the first connect. */
+  readonly signal?: AbortSignal | undefined;
   /** The connection does not receive its own messages. */
   readonly noEcho?: boolean;
   /**

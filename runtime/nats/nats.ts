@@ -94,6 +94,7 @@ export async function connectWithRetries(
   let waitedMs = 0;
   let violations = 0;
   for (let attempts = 1; ; attempts += 1) {
+    options.signal?.throwIfAborted();
     const startedMs = performance.now();
     try {
       return await connectWithSocketTransport({

@@ -72,7 +72,7 @@ export class NatsTransport implements Transport {
       options.role === 'client' ? new PermissionViolations(formatIdentity(options)) : undefined;
     this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
     // Coords and masters stay: their elections find a leader that has the routes it needs.
-    const mayMove = options.role === 'client' || options.role === 'agent';
+    const mayMove = !options.isShared && (options.role === 'client' || options.role === 'agent');
     this.servers = mayMove
       ? createServerPool(connection, options.log, () => this.holdMessages())
       : undefined;

@@ -13,6 +13,7 @@ import {
 /** The async wrappers for users of the client and of the framework SDK. */
 const isAsyncApi = (path: string) =>
   [
+    'actors/client/abort.ts',
     'actors/client/request-client.ts',
     'actors/client/session/async.ts',
     'actors/client/recipes/async.ts',

@@ -5,11 +5,13 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, createServer, type Server } from 'node:net';
+import { connect } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import { SINGLE_PORTS, tryReservePorts } from '#cli/test-cluster/ports.ts';
 import { ports } from '#supervisor/cluster/cluster.ts';
-import { BLOCKED_PORTS } from '#supervisor/config/http-ports.ts';
 import { buildNatsServerCommand, ensureNatsServer } from '#supervisor/nats/nats-server.ts';
+
+export { reservePortRange } from '#cli/test-cluster/ports.ts';
 
 const OFFSET_STEP = 10;
 const MAX_OFFSET = 10_000;
@@ -18,8 +20,6 @@ const MAX_OFFSET = 10_000;
  * their servers use neither the ports without an offset nor those of the examples, from 8700.
  */
 const LOW_OFFSETS = [210, 510] as const;
-/** Below the task ports and the kernel's ephemeral ports. */
-const SINGLE_PORTS = [20_000, 30_000] as const;
 
 export const testSecrets = {
   coord: 's_coord',
@@ -45,18 +45,6 @@ export async function reservePort(): Promise<number> {
   for (;;) {
     const port = randomInt(...SINGLE_PORTS);
     if (await tryReservePorts([port])) return port;
-  }
-}
-
-/**
- * Returns a range such as `20010-20017`, for tasks that listen. With a port offset, the default range
- * lies among the ephemeral ports, where any outgoing connection can make a task's bind fail.
- */
-export async function reservePortRange(count: number): Promise<string> {
-  for (;;) {
-    const first = randomInt(SINGLE_PORTS[0], SINGLE_PORTS[1] - count);
-    const range = Array.from({ length: count }, (_, index) => first + index);
-    if (await tryReservePorts(range)) return `${first}-${first + count - 1}`;
   }
 }
 
@@ -97,30 +85,6 @@ async function reserveOffset(
     const release = await tryReservePorts(basePorts.map((port) => port + offset));
     if (release !== undefined) return { offset, release };
   }
-}
-
-/** Reserves all of the ports or none. Resolves with the function that releases them. */
-async function tryReservePorts(wanted: readonly number[]): Promise<(() => void) | undefined> {
-  const locks = await Promise.all(wanted.map(tryLockPort));
-  const release = () => {
-    for (const lock of locks) lock?.close();
-  };
-  if (!locks.includes(undefined)) return release;
-  release();
-  return undefined;
-}
-
-/**
- * Locks a free port among concurrent test processes with an abstract socket, which is released when
- * the process exits.
- */
-async function tryLockPort(port: number): Promise<Server | undefined> {
-  if (BLOCKED_PORTS.has(port) || (await isListening(port))) return undefined;
-  return new Promise((resolve) => {
-    const lock = createServer().unref();
-    lock.once('error', () => resolve(undefined));
-    lock.listen(`\0mesozoo-test-port-${port}`, () => resolve(lock));
-  });
 }
 
 export async function startNatsServer(

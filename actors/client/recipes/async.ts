@@ -1,13 +1,14 @@
 /**
- * Promise-based wrappers around the recipes; they add no logic. Promises reject with a
- * MesozooError, or with the reason of the abort signal that was passed in.
+ * Promise-based wrappers around the recipes. Promises reject with a MesozooError, or as `Abortable`
+ * describes. A signal also stops the watch or the membership that its call has started.
  */
-import type { z } from 'zod';
-import type { MesozooError } from '#protocol/core/errors.ts';
+import { AbortedError, type MesozooError, toIndefinite } from '#protocol/core/errors.ts';
 import type { Zxid } from '#protocol/core/ids.ts';
-import type { Ports } from '../../ports/actor.ts';
-import type { ElectionOptions, Result } from '../contract.ts';
+import type { Ports, Timer } from '../../ports/actor.ts';
+import { type Abortable, awaitAbortable, awaitWrite, stopOnAbort } from '../abort.ts';
+import type { CoordClient, ElectionOptions, Result } from '../contract.ts';
 import type { CoordSession } from '../session/async.ts';
+import { writeNames } from '../session/validation.ts';
 import { Barrier, DoubleBarrier, type DoubleBarrierOptions } from './barrier.ts';
 import { CachedTree, type CachedTreeOptions, type CacheEvent } from './cached-tree.ts';
 import type { RecipeDeps } from './common.ts';
@@ -19,7 +20,7 @@ import type { PresenceHandlers } from './presence.ts';
 import { Queue } from './queue.ts';
 import { createSemaphore } from './semaphore.ts';
 import { discover, Registration, type ServiceInstance } from './services.ts';
-import { type ConfigHandlers, SharedConfig } from './shared-config.ts';
+import { type ConfigHandlers, type ConfigSchema, SharedConfig } from './shared-config.ts';
 
 /**
  * An acquired lock, semaphore lease or leadership. Valid until `release` is called or `lost` is
@@ -36,15 +37,19 @@ export interface Lease {
   readonly lost: AbortSignal;
   /** Self-fencing check: true if the lease is held and the session cannot have expired yet. */
   isHeld(): boolean;
-  release(): Promise<void>;
+  /** The signal ends only the wait for the confirmation: the lease is given up in any case. */
+  release(options?: Abortable): Promise<void>;
 }
 
 export interface Acquirable {
   /** Waits until acquired, or until the signal is aborted. */
-  acquire(options?: { readonly signal?: AbortSignal }): Promise<Lease>;
+  acquire(options?: Abortable): Promise<Lease>;
   /** Resolves to undefined if not acquired within `waitMs`. */
-  tryAcquire(waitMs: number): Promise<Lease | undefined>;
+  tryAcquire(waitMs: number, options?: Abortable): Promise<Lease | undefined>;
 }
+
+/** How long an aborted `take` or `poll` waits for a removal in flight, whose entry would be lost. */
+const REMOVAL_GRACE_MS = 2_000;
 
 export type Recipes = ReturnType<typeof createRecipes>;
 
@@ -64,158 +69,210 @@ export function createRecipes(
       acquirable(createSemaphore(path, leases, data)),
     election: (options: ElectionOptions, data?: string | Uint8Array) =>
       acquirable(createElection(options, data)),
-    counter: (path: string) => {
-      const counter = new Counter(deps, path);
-      return {
-        get: () => awaitResult<number>((done) => counter.get(done)),
-        add: (delta: number) => awaitResult<number>((done) => counter.add(delta, done)),
-      };
-    },
-    barrier: (path: string) => {
-      const barrier = new Barrier(deps, path);
-      return {
-        raise: () => awaitCompletion((done) => barrier.raise(done)),
-        lift: () => new Promise<void>((resolve) => barrier.lift(resolve)),
-        wait: (options: { readonly signal?: AbortSignal } = {}) =>
-          awaitAbortable<void>((resolve) => barrier.wait(() => resolve(undefined)), options.signal),
-      };
-    },
+    counter: (path: string) => ({
+      get: (options?: Abortable) =>
+        runSteps<number>(deps, options, (steps, done) => new Counter(steps, path).get(done)),
+      add: (delta: number, options?: Abortable) =>
+        runSteps<number>(deps, options, (steps, done) => new Counter(steps, path).add(delta, done)),
+    }),
+    barrier: (path: string) => wrapBarrier(deps, path),
     doubleBarrier: (options: DoubleBarrierOptions) => {
       const barrier = new DoubleBarrier(deps, options);
+      const pass = (step: 'enter' | 'leave', { signal }: Abortable = {}) =>
+        awaitAbortable<void>(
+          signal,
+          (resolve, reject) => barrier[step]((error) => (error ? reject(error) : resolve())),
+          () => barrier.withdraw(),
+        );
       return {
-        enter: () => awaitCompletion((done) => barrier.enter(done)),
-        leave: () => awaitCompletion((done) => barrier.leave(done)),
+        enter: (abortable?: Abortable) => pass('enter', abortable),
+        leave: (abortable?: Abortable) => pass('leave', abortable),
       };
     },
-    queue: (path: string) => {
-      const queue = new Queue(deps, path);
-      return {
-        put: (data: string | Uint8Array, options: { readonly priority?: number } = {}) =>
-          awaitCompletion((done) => queue.put(data, done, options.priority)),
-        poll: () => awaitResult<Uint8Array | undefined>((done) => queue.poll(done)),
-        take: () => awaitResult<Uint8Array>((done) => queue.take(done)),
-      };
-    },
+    queue: (path: string) => wrapQueue(deps, path),
     group: (path: string) => ({
       join: (
         member: { readonly name: string; readonly data?: string | Uint8Array },
-        handlers?: PresenceHandlers,
-      ) => joinGroup(deps, path, member, handlers),
-      watch: (handler: (members: ReadonlyMap<string, Uint8Array>) => void) =>
-        watchGroup(client, path, handler),
+        options?: PresenceHandlers & Abortable,
+      ) => stopOnAbort(options?.signal, 'stop', () => joinGroup(deps, path, member, options)),
+      watch: (handler: (members: ReadonlyMap<string, Uint8Array>) => void, options?: Abortable) =>
+        stopOnAbort(options?.signal, 'stop', () => watchGroup(client, path, handler)),
     }),
     /** Resolves once the initial contents have been loaded. */
     cachedTree: (
-      options: CachedTreeOptions,
+      { signal, ...options }: CachedTreeOptions & Abortable,
       handler: (event: CacheEvent) => void = () => undefined,
     ) =>
-      new Promise<CachedTree>((resolve) => {
-        const tree: CachedTree = new CachedTree(client, options, (event) => {
+      awaitAbortable<CachedTree>(signal, (resolve) => {
+        const onEvent = (event: CacheEvent): void => {
           handler(event);
           if (event.type === 'ready') resolve(tree);
-        });
+        };
+        const tree = stopOnAbort(signal, 'stop', () => new CachedTree(client, options, onEvent));
       }),
-    register: (service: string, instance: ServiceInstance, handlers?: PresenceHandlers) =>
-      new Registration(deps, service, instance, handlers),
-    discover: (service: string, handler: (instances: readonly ServiceInstance[]) => void) =>
-      discover(client, service, handler),
-    config: <Schema extends z.ZodType>(path: string, schema: Schema) => {
-      const config = new SharedConfig(deps, path, schema);
-      return {
-        watch: (handlers: ConfigHandlers<z.output<Schema>>) => config.watch(handlers),
-        set: (value: z.input<Schema>, options: { readonly version?: number } = {}) =>
-          awaitResult<number>((done) => config.set(value, done, options.version)),
-      };
-    },
+    register: (
+      service: string,
+      instance: ServiceInstance,
+      options?: PresenceHandlers & Abortable,
+    ) =>
+      stopOnAbort(
+        options?.signal,
+        'withdraw',
+        () => new Registration(deps, service, instance, options),
+      ),
+    discover: (
+      service: string,
+      handler: (instances: readonly ServiceInstance[]) => void,
+      options?: Abortable,
+    ) => stopOnAbort(options?.signal, 'stop', () => discover(client, service, handler)),
+    config: <Schema extends ConfigSchema>(path: string, schema: Schema) => ({
+      watch: (handlers: ConfigHandlers<Schema['_output']>, options?: Abortable) =>
+        stopOnAbort(options?.signal, 'stop', () =>
+          new SharedConfig(deps, path, schema).watch(handlers),
+        ),
+      set: (value: Schema['_input'], options?: { readonly version?: number } & Abortable) =>
+        runSteps<number>(deps, options, (steps, done) =>
+          new SharedConfig(steps, path, schema).set(value, done, options?.version),
+        ),
+    }),
+  };
+}
+
+function wrapBarrier(deps: RecipeDeps, path: string) {
+  const run = (step: 'raise' | 'lift' | 'wait', options?: Abortable) =>
+    runSteps<void>(deps, options, (steps, done) =>
+      new Barrier(steps, path)[step](toCompletion(done)),
+    );
+  return {
+    raise: (options?: Abortable) => run('raise', options),
+    lift: (options?: Abortable) => run('lift', options),
+    wait: (options?: Abortable) => run('wait', options),
+  };
+}
+
+function wrapQueue(deps: RecipeDeps, path: string) {
+  return {
+    put: (data: string | Uint8Array, options?: { readonly priority?: number } & Abortable) =>
+      runSteps<void>(deps, options, (steps, done) =>
+        new Queue(steps, path).put(data, toCompletion(done), options?.priority),
+      ),
+    poll: ({ signal }: Abortable = {}) =>
+      runSteps<Uint8Array | undefined>(deps, { signal, graceMs: REMOVAL_GRACE_MS }, (steps, done) =>
+        new Queue(steps, path).poll(done),
+      ),
+    take: ({ signal }: Abortable = {}) =>
+      runSteps<Uint8Array>(deps, { signal, graceMs: REMOVAL_GRACE_MS }, (steps, done) =>
+        new Queue(steps, path).take(done),
+      ),
   };
 }
 
 function toAcquirable(deps: RecipeDeps, factory: ContenderFactory): Acquirable {
   return {
     acquire: ({ signal } = {}) => acquire(deps, factory, signal),
-    tryAcquire: (waitMs) => {
-      const abort = new AbortController();
-      const timer = deps.clock.after(waitMs, () => abort.abort(abort));
-      return acquire(deps, factory, abort.signal)
+    tryAcquire: (waitMs, { signal } = {}) => {
+      const giveUp = new AbortController();
+      const timer = deps.clock.after(waitMs, () => giveUp.abort(giveUp));
+      // Not AbortSignal.any, whose timeout signals Node 20 may garbage-collect before they fire.
+      const abort = () => giveUp.abort(signal?.reason);
+      if (signal?.aborted) abort();
+      signal?.addEventListener('abort', abort);
+      return acquire(deps, factory, giveUp.signal)
         .catch((error) => {
-          if (error !== abort) throw error;
+          if (error !== giveUp) throw error;
           return undefined;
         })
-        .finally(() => timer.cancel());
+        .finally(() => {
+          timer.cancel();
+          signal?.removeEventListener('abort', abort);
+        });
     },
   };
 }
 
+/** An abort rejects at once. The contender's znode is deleted as soon as the quorum is reachable. */
 function acquire(
   deps: RecipeDeps,
   factory: ContenderFactory,
   signal?: AbortSignal,
 ): Promise<Lease> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted) {
-      reject(signal.reason);
-      return;
-    }
-    const lost = new AbortController();
-    // Rejects immediately. The contender's znode is deleted as soon as the quorum is reachable.
+  const lost = new AbortController();
+  let contender: ReturnType<ContenderFactory>;
+  const isHeld = () => contender.isHolding;
+  const release = (options?: Abortable) => {
+    const released = new Promise<void>((resolve) => contender.leave(resolve));
+    return awaitWrite<void>(options?.signal, (resolve) => released.then(resolve));
+  };
+  return awaitAbortable(
+    signal,
+    (resolve, reject) => {
+      contender = factory(deps, {
+        onAcquired: ({ path, token }) =>
+          resolve({ path, token, lost: lost.signal, isHeld, release }),
+        onLost: (error) => {
+          reject(error);
+          lost.abort(error);
+        },
+      });
+    },
+    () => contender.leave(),
+  );
+}
+
+/**
+ * Runs an operation of several requests. `start` gets a client that sends no request after an abort,
+ * and whose listeners end with the call. After a write with an unknown outcome, any error is
+ * indefinite. An abort waits up to `graceMs` for such a write, which may still complete the call.
+ */
+function runSteps<Value>(
+  deps: RecipeDeps,
+  options: (Abortable & { readonly graceMs?: number }) | undefined,
+  start: (steps: RecipeDeps, done: (result: Result<Value>) => void) => void,
+): Promise<Value> {
+  const { signal, graceMs = 0 } = options ?? {};
+  const { client, clock } = deps;
+  const listeners: { stop(): void }[] = [];
+  const track = (listener: { stop(): void }) => {
+    listeners.push(listener);
+    return listener;
+  };
+  let unknownWrites = 0;
+  let grace: Timer | undefined;
+  return new Promise<Value>((resolve, reject) => {
+    signal?.throwIfAborted();
+    const giveUp = () =>
+      reject(unknownWrites > 0 ? new AbortedError(signal?.reason) : signal?.reason);
     const abort = () => {
-      contender.leave();
-      reject(signal?.reason);
+      if (unknownWrites > 0 && graceMs > 0) grace = clock.after(graceMs, giveUp);
+      else giveUp();
     };
-    const contender = factory(deps, {
-      onAcquired: ({ path, token }) => {
-        signal?.removeEventListener('abort', abort);
-        resolve({
-          path,
-          token,
-          lost: lost.signal,
-          isHeld: () => contender.isHolding,
-          release: () => new Promise((released) => contender.leave(released)),
+    signal?.addEventListener('abort', abort);
+    track({ stop: () => signal?.removeEventListener('abort', abort) });
+    const overrides: Pick<CoordClient, 'request' | 'follow' | 'onState'> = {
+      request: (name, request, done) => {
+        if (signal?.aborted) return giveUp();
+        if (!writeNames.has(name)) return client.request(name, request, done);
+        unknownWrites += 1;
+        client.request(name, request, (result) => {
+          if (result.ok || result.error.definite) unknownWrites -= 1;
+          done(result);
+          if (signal?.aborted) giveUp();
         });
       },
-      onLost: (error) => {
-        signal?.removeEventListener('abort', abort);
-        reject(error);
-        lost.abort(error);
-      },
-    });
-    signal?.addEventListener('abort', abort);
-  });
-}
-
-function awaitResult<Value>(
-  start: (done: (result: Result<Value>) => void) => void,
-): Promise<Value> {
-  return new Promise((resolve, reject) =>
-    start((result) => (result.ok ? resolve(result.value) : reject(result.error))),
-  );
-}
-
-function awaitCompletion(
-  start: (done: (error: MesozooError | undefined) => void) => void,
-): Promise<void> {
-  return new Promise((resolve, reject) =>
-    start((error) => (error === undefined ? resolve() : reject(error))),
-  );
-}
-
-function awaitAbortable<Value>(
-  begin: (resolve: (value: Value) => void) => { stop(): void },
-  signal: AbortSignal | undefined,
-): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted) {
-      reject(signal.reason);
-      return;
-    }
-    const stop = () => {
-      waiting.stop();
-      reject(signal?.reason);
+      follow: (kind, path, handler) => track(client.follow(kind, path, handler)),
+      onState: (handler) => track(client.onState(handler)),
     };
-    const waiting = begin((value) => {
-      signal?.removeEventListener('abort', stop);
-      resolve(value);
+    start({ ...deps, client: Object.assign(Object.create(client), overrides) }, (result) => {
+      if (result.ok) resolve(result.value);
+      else reject(unknownWrites > 0 ? toIndefinite(result.error) : result.error);
     });
-    signal?.addEventListener('abort', stop);
+  }).finally(() => {
+    grace?.cancel();
+    for (const listener of listeners) listener.stop();
   });
+}
+
+function toCompletion(done: (result: Result<void>) => void): (error?: MesozooError) => void {
+  return (error) =>
+    done(error === undefined ? { ok: true, value: undefined } : { ok: false, error });
 }

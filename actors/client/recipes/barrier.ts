@@ -60,6 +60,7 @@ export class DoubleBarrier {
   private stateListener: { stop(): void } | undefined;
   /** Callback of the `enter` or `leave` in progress. */
   private done: Done | undefined;
+  private hasOwnNode = false;
 
   constructor(deps: RecipeDeps, options: DoubleBarrierOptions) {
     this.deps = deps;
@@ -78,6 +79,19 @@ export class DoubleBarrier {
   leave(done: Done): void {
     this.begin(done);
     this.leaveOrWait();
+  }
+
+  /** Gives up the `enter` or `leave` in progress without calling back, and removes this member. */
+  withdraw(): void {
+    this.done = undefined;
+    this.settle(undefined);
+    if (!this.hasOwnNode) return;
+    this.hasOwnNode = false;
+    deleteNode(this.deps, this.ownPath);
+    listChildren(this.deps, this.options.path, (names) => {
+      const wasLast = names.ok && names.value.length === 1 && names.value[0] === READY;
+      if (wasLast) deleteNode(this.deps, this.readyPath);
+    });
   }
 
   private get ownPath(): string {
@@ -103,8 +117,9 @@ export class DoubleBarrier {
 
   private createOwnNode(): void {
     createEphemeral(this.deps, { path: this.ownPath, data: '' }, (result) => {
-      if (this.done === undefined) return;
-      if (result.ok) this.waitForOthers();
+      this.hasOwnNode = result.ok;
+      if (this.done === undefined) this.withdraw();
+      else if (result.ok) this.waitForOthers();
       else this.settle(result.error);
     });
   }
@@ -157,6 +172,7 @@ export class DoubleBarrier {
   }
 
   private follow(path: string, shouldExist: boolean, handler: () => void): void {
+    this.stopFollowing();
     const following = this.deps.client.follow('exists', path, (result) => {
       if (this.following !== following || !result.ok || result.value.kind !== 'exists') return;
       if (result.value.exists !== shouldExist) return;

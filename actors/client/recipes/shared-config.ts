@@ -9,6 +9,17 @@ import { parentPath } from '#protocol/znodes/paths.ts';
 import type { Result } from '../contract.ts';
 import { ensurePath, type RecipeDeps, toBytes, toText } from './common.ts';
 
+/** What the recipe needs of a zod schema, which may come from any version of zod. */
+export interface ConfigSchema {
+  readonly _input: unknown;
+  readonly _output: unknown;
+  safeParse(
+    value: unknown,
+  ):
+    | { success: true; data: unknown }
+    | { success: false; error: { issues: readonly { message: string }[] } };
+}
+
 export interface ConfigHandlers<Value> {
   /** `version` is the znode's version. Pass it to `set` for a compare-and-set. */
   changed(value: Value, version: number): void;
@@ -16,7 +27,7 @@ export interface ConfigHandlers<Value> {
   invalid?(message: string): void;
 }
 
-export class SharedConfig<Schema extends z.ZodType> {
+export class SharedConfig<Schema extends ConfigSchema> {
   private readonly deps: RecipeDeps;
   private readonly path: string;
   private readonly schema: Schema;
@@ -27,7 +38,7 @@ export class SharedConfig<Schema extends z.ZodType> {
     this.schema = schema;
   }
 
-  watch(handlers: ConfigHandlers<z.output<Schema>>): { stop(): void } {
+  watch(handlers: ConfigHandlers<Schema['_output']>): { stop(): void } {
     return this.deps.client.follow('get', this.path, (result) => {
       if (!result.ok) {
         if (result.error.code === 'NO_NODE') handlers.invalid?.(`${this.path} does not exist`);
@@ -46,7 +57,7 @@ export class SharedConfig<Schema extends z.ZodType> {
    * with its ancestors.
    */
   set(
-    value: z.input<Schema>,
+    value: Schema['_input'],
     done: (result: Result<number>) => void,
     version: number | undefined = undefined,
   ): void {
@@ -66,7 +77,7 @@ export class SharedConfig<Schema extends z.ZodType> {
   }
 
   private create(
-    value: z.input<Schema>,
+    value: Schema['_input'],
     data: Uint8Array,
     done: (result: Result<number>) => void,
   ): void {
@@ -83,7 +94,7 @@ export class SharedConfig<Schema extends z.ZodType> {
     });
   }
 
-  private read(data: Uint8Array): Result<z.output<Schema>> {
+  private read(data: Uint8Array): Result<Schema['_output']> {
     try {
       const parsed = this.schema.safeParse(JSON.parse(toText(data)));
       if (parsed.success) return { ok: true, value: parsed.data };

@@ -2,7 +2,7 @@
  * What the read queue and the write queue share: their view of the session, and the classification
  * of errors.
  */
-import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import type { ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Logger } from '../../ports/actor.ts';
 import type { Result } from '../contract.ts';
@@ -52,14 +52,4 @@ export const READS_IN_FLIGHT_MAX = 256;
 /** 1×, 2×, then 4× the base. */
 export function backoffMs(baseMs: number, attempts: number): number {
   return baseMs * Math.min(4, 2 ** Math.max(0, attempts - 1));
-}
-
-/**
- * An error for a request that may have been applied, even though its code normally means that it
- * was not.
- */
-export class IndefiniteError extends MesozooError {
-  override get definite(): boolean {
-    return false;
-  }
 }

@@ -14,7 +14,7 @@ import {
   sessionEffects,
   sessionMachine,
 } from '#machines/quorum/session.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { IndefiniteError, MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId } from '#protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import type {
@@ -41,7 +41,7 @@ import { decodeSessionEvent } from './decode.ts';
 import { GracefulClose } from './graceful-close.ts';
 import { OwnerConnection } from './owner-connection.ts';
 import { RequestPipeline } from './request-pipeline.ts';
-import { IndefiniteError, type Settle } from './request-queue.ts';
+import type { Settle } from './request-queue.ts';
 import { Ticker } from './ticker.ts';
 import { validateRequest } from './validation.ts';
 

@@ -45,6 +45,34 @@ async function firstOffers(framework: Framework): Promise<readonly Offer[]> {
   return (await settled(framework.offers().next())).value as readonly Offer[];
 }
 
+describe('a signal', () => {
+  test('ends a subscription that waits for a leader, and cleans up', async () => {
+    master.kill();
+    const abort = new AbortController();
+    const call = Framework.subscribe(world.ports('f1'), {
+      info: { name: 'a' },
+      signal: abort.signal,
+    });
+    abort.abort('enough');
+    await expect(call).rejects.toBe('enough');
+    expect(world.listSubjects('f1')).toEqual([]);
+  });
+
+  test('ends loops and calls, but not the framework', async () => {
+    const framework = await subscribe();
+    const abort = new AbortController();
+    const { signal } = abort;
+    const calls = [framework.updates({ signal }).next(), framework.revive([], { signal })];
+    abort.abort('enough');
+    expect(await Promise.allSettled([...calls, framework.teardown({ signal })])).toMatchObject([
+      { reason: 'enough' },
+      { reason: { code: 'ABORTED', definite: false } },
+      { reason: 'enough' },
+    ]);
+    expect(await firstOffers(framework)).toHaveLength(1);
+  });
+});
+
 describe('subscribing', () => {
   test('resolves when a master accepts the subscription', async () => {
     const framework = await subscribe();

@@ -11,21 +11,21 @@
  *   }
  * ```
  */
-import type { z } from 'zod';
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import {
   type CallReply,
   type Filters,
-  type frameworkInfo,
   getFrameworkRoles,
 } from '#protocol/frameworks/framework-api.ts';
 import type { ExecutorMessage, Offer, TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { FrameworkInfoInput } from '#protocol/frameworks/framework-info.ts';
-import type { OfferConstraints } from '#protocol/frameworks/offer-constraints.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
+import { type Abortable, awaitAbortable } from '../../client/abort.ts';
 import type { Ports } from '../../ports/actor.ts';
+import type { Handlers, OutputRange, SubscribeOptions } from './async-options.ts';
 import { NatsLink } from './nats-link.ts';
+import { promisify, promisifyRead } from './promisify.ts';
 import {
   type ExecutorReference,
   type Operation,
@@ -34,32 +34,8 @@ import {
   type TaskGroup,
   type TaskInfoInput,
 } from './scheduler.ts';
-import type { SchedulerHandlers } from './scheduler-handlers.ts';
 
-export interface SubscribeOptions {
-  /** Only `name` is required. Pass the `id` of an earlier run to take over its tasks. */
-  readonly info: Partial<z.input<typeof frameworkInfo>> & { readonly name: string };
-  /** Roles of `info` that get no offers until `revive` is called. */
-  readonly suppressedRoles?: readonly string[];
-  /** Restricts, per role, which agents are offered. Default: all agents. */
-  readonly offerConstraints?: OfferConstraints;
-  /** The first token of every subject. Default: `mz`. */
-  readonly cluster?: string;
-  /** Timeout for the first subscription. Resubscriptions are retried indefinitely. */
-  readonly deadlineMs?: number;
-  /** Handlers for messages from the framework's executors and for their termination. */
-  readonly executors?: Pick<SchedulerHandlers, 'message' | 'executorEnded'>;
-}
-
-export interface Handlers {
-  /**
-   * Offers that the handler neither accepts nor declines stay outstanding until the master rescinds
-   * them.
-   */
-  offers(offers: readonly Offer[]): void | Promise<void>;
-  /** The update is acknowledged after the handler returns. */
-  update?(status: TaskStatus): void | Promise<void>;
-}
+export type { Handlers, SubscribeOptions };
 
 /** Maps each final state of a subscription that ended involuntarily to an error code. */
 const errorCodeByState: Readonly<Record<string, ErrorCode>> = {
@@ -76,14 +52,14 @@ export class Framework {
   private readonly closed: () => Promise<void>;
   private info: FrameworkInfoInput;
   /** The currently suppressed roles; they also apply to resubscriptions. */
-  private suppressedRoles: ReadonlySet<string>;
+  private suppressedRoles: Set<string>;
   private openOffers = new Map<string, Offer>();
   /** Undelivered updates, keyed by task and uuid so that redeliveries are deduplicated. */
   private readonly waitingUpdates = new Map<string, TaskStatus>();
-  private waiters: (() => void)[] = [];
+  private readonly waiters = new Set<() => void>();
   private end: { readonly error?: MesozooError } | undefined;
   private isTearingDown = false;
-  private onFirstSubscribed: () => void = () => undefined;
+  private subscriptionCount = 0;
 
   /**
    * Rejects with the master's error (BAD_REQUEST, or NO_FRAMEWORK for an id that was torn down), or
@@ -96,7 +72,7 @@ export class Framework {
   ): Promise<Framework> {
     const framework = new Framework(ports, options, closed);
     try {
-      await framework.firstSubscription(ports, options.deadlineMs ?? limits.requestDeadlineMs);
+      await framework.firstSubscription(ports, options);
     } catch (error) {
       await framework.close();
       throw error;
@@ -118,7 +94,8 @@ export class Framework {
       ...options.executors,
       subscribed: () => {
         this.openOffers.clear();
-        this.onFirstSubscribed();
+        this.subscriptionCount += 1;
+        this.wake();
       },
       offers: (offers) => {
         for (const offer of offers) this.openOffers.set(offer.id.value, offer);
@@ -142,8 +119,8 @@ export class Framework {
    * Yields batches of the outstanding offers. Ends after `close` or `teardown`; throws if the
    * subscription fails.
    */
-  async *offers(): AsyncGenerator<readonly Offer[], void, undefined> {
-    while (await this.waitForItems(() => this.openOffers.size)) {
+  async *offers({ signal }: Abortable = {}): AsyncGenerator<readonly Offer[], void, undefined> {
+    while (await this.waitForItems(() => this.openOffers.size, signal)) {
       const batch = [...this.openOffers.values()];
       this.openOffers.clear();
       yield batch;
@@ -156,9 +133,9 @@ export class Framework {
    * at a time, and ends like `offers`.
    */
   async *updates(
-    options: { acknowledge?: boolean } = {},
+    options: { acknowledge?: boolean } & Abortable = {},
   ): AsyncGenerator<TaskStatus, void, undefined> {
-    while (await this.waitForItems(() => this.waitingUpdates.size)) {
+    while (await this.waitForItems(() => this.waitingUpdates.size, options.signal)) {
       const [key, status] = this.waitingUpdates.entries().next().value!;
       // The update stays in the map while it is handled, so that a redelivery in the meantime is
       // ignored.
@@ -173,12 +150,12 @@ export class Framework {
    * Consumes offers and updates concurrently. Resolves after `close` or `teardown`; rejects if a
    * handler throws or the subscription fails.
    */
-  async run(handlers: Handlers): Promise<void> {
+  async run(handlers: Handlers, { signal }: Abortable = {}): Promise<void> {
     const offers = async () => {
-      for await (const batch of this.offers()) await handlers.offers(batch);
+      for await (const batch of this.offers({ signal })) await handlers.offers(batch);
     };
     const updates = async () => {
-      for await (const status of this.updates()) await handlers.update?.(status);
+      for await (const status of this.updates({ signal })) await handlers.update?.(status);
     };
     // The handlers run concurrently, so one's teardown cuts off the other's calls.
     const ignoreIfTornDown = (error: unknown) => {
@@ -195,89 +172,113 @@ export class Framework {
     offers: readonly Pick<Offer, 'id'>[],
     tasks: readonly TaskInfoInput[],
     filters?: Filters,
+    { signal }: Abortable = {},
   ): Promise<CallReply<'ACCEPT'>> {
-    return promisify((callback) => this.scheduler.launch(offers, tasks, filters, callback));
+    return promisify(signal, (callback) => this.scheduler.launch(offers, tasks, filters, callback));
   }
 
   launchGroup(
     offers: readonly Pick<Offer, 'id'>[],
     group: TaskGroup,
     filters?: Filters,
+    { signal }: Abortable = {},
   ): Promise<CallReply<'ACCEPT'>> {
-    return promisify((callback) => this.scheduler.launchGroup(offers, group, filters, callback));
+    return promisify(signal, (callback) =>
+      this.scheduler.launchGroup(offers, group, filters, callback),
+    );
   }
 
-  message(message: ExecutorMessage): Promise<CallReply<'MESSAGE'>> {
-    return promisify((callback) => this.scheduler.message(message, callback));
+  message(message: ExecutorMessage, { signal }: Abortable = {}): Promise<CallReply<'MESSAGE'>> {
+    return promisify(signal, (callback) => this.scheduler.message(message, callback));
   }
 
-  shutdown(executor: ExecutorReference): Promise<CallReply<'SHUTDOWN'>> {
-    return promisify((callback) => this.scheduler.shutdown(executor, callback));
+  shutdown(
+    executor: ExecutorReference,
+    { signal }: Abortable = {},
+  ): Promise<CallReply<'SHUTDOWN'>> {
+    return promisify(signal, (callback) => this.scheduler.shutdown(executor, callback));
   }
 
   accept(
     offers: readonly Pick<Offer, 'id'>[],
     operations: readonly Operation[],
     filters?: Filters,
+    { signal }: Abortable = {},
   ): Promise<CallReply<'ACCEPT'>> {
-    return promisify((callback) => this.scheduler.accept(offers, operations, filters, callback));
+    return promisify(signal, (callback) =>
+      this.scheduler.accept(offers, operations, filters, callback),
+    );
   }
 
-  decline(offers: readonly Pick<Offer, 'id'>[], filters?: Filters): Promise<CallReply<'DECLINE'>> {
-    return promisify((callback) => this.scheduler.decline(offers, filters, callback));
+  decline(
+    offers: readonly Pick<Offer, 'id'>[],
+    filters?: Filters,
+    { signal }: Abortable = {},
+  ): Promise<CallReply<'DECLINE'>> {
+    return promisify(signal, (callback) => this.scheduler.decline(offers, filters, callback));
   }
 
   /**
    * Resumes offers and clears decline filters for these roles (default: all roles of the
    * framework).
    */
-  async revive(roles: readonly string[] = []): Promise<CallReply<'REVIVE'>> {
-    const reply = await promisify<CallReply<'REVIVE'>>((callback) =>
-      this.scheduler.revive(callback, roles),
-    );
-    const revived = this.resolveRoles(roles);
-    const remaining = [...this.suppressedRoles].filter((role) => !revived.includes(role));
-    this.suppressedRoles = new Set(remaining);
-    return reply;
+  revive(roles: readonly string[] = [], { signal }: Abortable = {}): Promise<CallReply<'REVIVE'>> {
+    const record = () => {
+      for (const role of this.resolveRoles(roles)) this.suppressedRoles.delete(role);
+    };
+    return promisify(signal, (callback) => this.scheduler.revive(callback, roles), record);
   }
 
   /** Stops offers for these roles (default: all) until `revive` is called. */
-  async suppress(roles: readonly string[] = []): Promise<CallReply<'SUPPRESS'>> {
-    const reply = await promisify<CallReply<'SUPPRESS'>>((callback) =>
-      this.scheduler.suppress(callback, roles),
-    );
-    this.suppressedRoles = new Set([...this.suppressedRoles, ...this.resolveRoles(roles)]);
-    return reply;
+  suppress(
+    roles: readonly string[] = [],
+    { signal }: Abortable = {},
+  ): Promise<CallReply<'SUPPRESS'>> {
+    const record = () => {
+      for (const role of this.resolveRoles(roles)) this.suppressedRoles.add(role);
+    };
+    return promisify(signal, (callback) => this.scheduler.suppress(callback, roles), record);
   }
 
   /**
    * Updates the given fields of the framework's `info`, such as its roles, failover timeout or
    * name.
    */
-  async update(
+  update(
     change: Partial<SubscribeOptions['info']>,
     suppressedRoles: readonly string[] = [],
+    { signal }: Abortable = {},
   ): Promise<CallReply<'UPDATE_FRAMEWORK'>> {
     const info = { ...this.info, ...change };
-    const reply = await promisify<CallReply<'UPDATE_FRAMEWORK'>>((callback) =>
-      this.scheduler.updateFramework(info, suppressedRoles, callback),
+    return promisify(
+      signal,
+      (callback) => this.scheduler.updateFramework(info, suppressedRoles, callback),
+      () => {
+        this.info = info;
+        this.suppressedRoles = new Set(suppressedRoles.map(normalizeRole));
+      },
     );
-    this.info = info;
-    this.suppressedRoles = new Set(suppressedRoles.map(normalizeRole));
-    return reply;
   }
 
-  kill(taskId: string, options: { graceSeconds?: number } = {}): Promise<CallReply<'KILL'>> {
-    return promisify((callback) => this.scheduler.kill({ value: taskId }, options, callback));
+  kill(
+    taskId: string,
+    { signal, ...options }: { graceSeconds?: number } & Abortable = {},
+  ): Promise<CallReply<'KILL'>> {
+    return promisify(signal, (callback) =>
+      this.scheduler.kill({ value: taskId }, options, callback),
+    );
   }
 
-  acknowledge(status: TaskStatus): Promise<CallReply<'ACKNOWLEDGE'>> {
+  acknowledge(status: TaskStatus, { signal }: Abortable = {}): Promise<CallReply<'ACKNOWLEDGE'>> {
     if (status.uuid === undefined) return Promise.resolve({});
-    return promisify((callback) => this.scheduler.acknowledge(status, callback));
+    return promisify(signal, (callback) => this.scheduler.acknowledge(status, callback));
   }
 
-  reconcile(taskIds: readonly string[] = []): Promise<CallReply<'RECONCILE'>> {
-    return promisify((callback) =>
+  reconcile(
+    taskIds: readonly string[] = [],
+    { signal }: Abortable = {},
+  ): Promise<CallReply<'RECONCILE'>> {
+    return promisify(signal, (callback) =>
       this.scheduler.reconcile(
         taskIds.map((value) => ({ value })),
         callback,
@@ -288,13 +289,17 @@ export class Framework {
   request(
     requests: readonly RequestInput[],
     withdraw: readonly string[] = [],
+    { signal }: Abortable = {},
   ): Promise<CallReply<'REQUEST'>> {
-    return promisify((callback) => this.scheduler.request(requests, withdraw, callback));
+    return promisify(signal, (callback) => this.scheduler.request(requests, withdraw, callback));
   }
 
-  explain(of: { requestId: string } | { taskId: string }): Promise<CallReply<'EXPLAIN'>> {
+  explain(
+    of: { requestId: string } | { taskId: string },
+    { signal }: Abortable = {},
+  ): Promise<CallReply<'EXPLAIN'>> {
     const target = 'taskId' in of ? { taskId: { value: of.taskId } } : of;
-    return promisify((callback) => this.scheduler.explain(target, callback));
+    return promisifyRead(signal, (callback) => this.scheduler.explain(target, callback));
   }
 
   /**
@@ -303,18 +308,18 @@ export class Framework {
    */
   readOutput(
     task: string | Pick<TaskStatus, 'task_id' | 'agent_id'>,
-    range: { stream?: 'stdout' | 'stderr'; offset?: number; length?: number } = {},
+    { signal, ...range }: OutputRange & Abortable = {},
   ): Promise<CallReply<'READ_OUTPUT'>> {
     const { task_id, agent_id } =
       typeof task === 'string' ? { task_id: { value: task }, agent_id: undefined } : task;
     const of = { taskId: task_id, ...(agent_id && { agentId: agent_id }), ...range };
-    return promisify((callback) => this.scheduler.readOutput(of, callback));
+    return promisifyRead(signal, (callback) => this.scheduler.readOutput(of, callback));
   }
 
   /** Removes the framework permanently, kills its tasks and closes the connection. */
-  async teardown(): Promise<void> {
+  async teardown({ signal }: Abortable = {}): Promise<void> {
     this.isTearingDown = true;
-    await promisify((callback) => this.scheduler.teardown(callback)).catch((error) => {
+    await promisify(signal, (callback) => this.scheduler.teardown(callback)).catch((error) => {
       // The refusal of a later call may have overtaken the reply.
       if (this.link.state() === 'tornDown') return;
       this.isTearingDown = false;
@@ -337,36 +342,35 @@ export class Framework {
     return roles.length === 0 ? getFrameworkRoles(this.info) : roles.map(normalizeRole);
   }
 
-  private firstSubscription(ports: Ports, deadlineMs: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const deadline = ports.clock.after(deadlineMs, () =>
-        reject(
-          new MesozooError(
-            'UNAVAILABLE',
-            'no master accepted the subscription before the deadline',
-          ),
-        ),
-      );
-      this.onFirstSubscribed = () => {
-        deadline.cancel();
-        resolve();
-      };
-      this.waiters.push(() => {
-        if (this.end?.error === undefined) return;
-        deadline.cancel();
-        reject(this.end.error);
-      });
+  private async firstSubscription(ports: Ports, options: SubscribeOptions): Promise<void> {
+    const { deadlineMs = limits.requestDeadlineMs, signal } = options;
+    signal?.throwIfAborted();
+    const message = 'no master accepted the subscription before the deadline';
+    const deadline = ports.clock.after(deadlineMs, () =>
+      this.finish(new MesozooError('UNAVAILABLE', message)),
+    );
+    try {
       this.link.open();
-    });
+      await this.waitForItems(() => this.subscriptionCount, signal);
+    } finally {
+      deadline.cancel();
+    }
   }
 
   /**
    * Waits until `count` is positive (true) or the framework is closed (false). Throws if the
    * subscription failed.
    */
-  private async waitForItems(count: () => number): Promise<boolean> {
-    while (count() === 0 && this.end === undefined)
-      await new Promise<void>((resolve) => this.waiters.push(resolve));
+  private async waitForItems(count: () => number, signal?: AbortSignal): Promise<boolean> {
+    signal?.throwIfAborted();
+    while (count() === 0 && this.end === undefined) {
+      let waiter: () => void;
+      const wait = (resolve: () => void) => {
+        waiter = resolve;
+        this.waiters.add(waiter);
+      };
+      await awaitAbortable<void>(signal, wait, () => this.waiters.delete(waiter));
+    }
     if (this.end?.error !== undefined) throw this.end.error;
     return this.end === undefined;
   }
@@ -377,16 +381,7 @@ export class Framework {
   }
 
   private wake(): void {
-    for (const waiter of this.waiters.splice(0)) waiter();
+    for (const waiter of this.waiters) waiter();
+    this.waiters.clear();
   }
-}
-
-function promisify<Reply>(
-  call: (
-    callback: (result: { ok: true; reply: Reply } | { ok: false; error: MesozooError }) => void,
-  ) => void,
-): Promise<Reply> {
-  return new Promise((resolve, reject) => {
-    call((result) => (result.ok ? resolve(result.reply) : reject(result.error)));
-  });
 }

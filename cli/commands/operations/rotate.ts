@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { RotationView } from '#protocol/cluster/host-api.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { MesozooError, rewordError } from '#protocol/core/errors.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
@@ -78,7 +78,7 @@ async function waitForRotation(context: Context): Promise<RotationView> {
       if (!(cause instanceof MesozooError)) throw cause;
       const hint =
         'A rotation that has begun continues: run "mesozoo rotate --wait" on a host with a coord or master';
-      throw new MesozooError(cause.code, `${cause.message}. ${hint}`, { cause });
+      throw rewordError(cause, `${cause.message}. ${hint}`);
     });
     if (rotation === undefined)
       throw new MesozooError(

@@ -63,7 +63,7 @@ import {
 } from '../../tasks/options/start-options.ts';
 import { createSubmitEnvironment } from '../../tasks/options/submit-environment.ts';
 import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
-import { submitTask } from '../../tasks/requests.ts';
+import { submitUnlessInterrupted } from '../../tasks/requests.ts';
 import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
 import { abbreviateExplanation, formatPlan } from './explain.ts';
 import { type JobOptions, submitFile } from './submit-job.ts';
@@ -274,7 +274,9 @@ async function submitAndFollow(
   await warnOfUnenforcedLimits(context, [request]);
   if (options.dryRun === true)
     return runDryRun(context, request).finally(submitEnvironment.cleanUp);
-  const submitted = await submitTask(connection, request).finally(submitEnvironment.cleanUp);
+  const submitted = await submitUnlessInterrupted(context, request).finally(
+    submitEnvironment.cleanUp,
+  );
   const number = formatTaskNumber(submitted);
   // In an MPI gang, rank 0 has the output of all.
   const ranks = described.gang?.mpi ? 1 : (request.gang?.ranks ?? 1);

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { toJsonData } from '#protocol/core/codec.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { MesozooError, rewordError } from '#protocol/core/errors.ts';
 import type {
   StatBody,
   ZnodeReplies,
@@ -182,7 +182,7 @@ export function requestZnode<Name extends ZnodeRequestName>(
 function addPathToError(error: unknown, path: string | undefined): unknown {
   if (!(error instanceof MesozooError) || path === undefined || error.message.includes(path))
     return error;
-  return new MesozooError(error.code, `${path}: ${error.message}`, { cause: error });
+  return rewordError(error, `${path}: ${error.message}`);
 }
 
 async function list(context: Context, options: ZkOptions, path = '/'): Promise<number> {

@@ -6,7 +6,7 @@
 
 import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { MesozooError, toIndefinite } from '#protocol/core/errors.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
@@ -53,6 +53,8 @@ class JobSubmission {
   private readonly run: string;
   private readonly deps: SubmitDeps;
   private readonly submitted = new Map<string, SubmittedTask>();
+  /** The keys of the tasks that may exist although no reply says so, by name. */
+  private readonly uncertain = new Map<string, string | undefined>();
   /**
    * Tasks with a key from the job file. Such a key may conflict with another request, so their
    * dependents wait for the reply.
@@ -124,6 +126,8 @@ class JobSubmission {
       });
       this.onAccepted(task, { name: task.name, ...reply });
     } catch (error) {
+      if (error instanceof MesozooError && !error.definite)
+        this.uncertain.set(task.name, error.idempotencyKey);
       const code = error instanceof MesozooError && error.code;
       // NO_DEPENDENCY is transient if this task overtook a dependency that was rejected or lost in
       // a failover.
@@ -136,6 +140,7 @@ class JobSubmission {
 
   private onAccepted(task: JobTask, submitted: SubmittedTask): void {
     this.submitted.set(task.name, submitted);
+    this.uncertain.delete(task.name);
     this.pauseMs = PAUSE_MIN_MS;
     if (!this.paused) this.outstandingMax = Math.min(OUTSTANDING_MAX, this.outstandingMax + 1);
   }
@@ -161,13 +166,15 @@ class JobSubmission {
       remaining === 0
         ? 'all of them were killed'
         : `${remaining} of them may still run; see mesozoo ps`;
-    const before =
-      size === 0
-        ? 'no task was submitted'
-        : `${size} other tasks were already submitted; ${outcome}`;
-    return new MesozooError(error.code, `"${task.name}": ${error.message}; ${before}`, {
-      cause: error,
-    });
+    const parts = [`"${task.name}": ${error.message}`];
+    if (size > 0) parts.push(`${size} other tasks were already submitted; ${outcome}`);
+    if (this.uncertain.size > 0)
+      parts.push(`${this.uncertain.size} unconfirmed tasks may run; see mesozoo ps`);
+    else if (size === 0) parts.push('no task was submitted');
+    const failure = new MesozooError(error.code, parts.join('; '), { cause: error });
+    return this.uncertain.size === 0
+      ? failure
+      : toIndefinite(failure, this.uncertain.get(task.name));
   }
 
   /**

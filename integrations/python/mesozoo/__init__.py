@@ -156,12 +156,16 @@ class Task(Summary):
 
 
 class MesozooError(Exception):
-    """`code` is listed in docs/reference/errors.md. If `definite`, the request had no effect."""
+    """`code` is listed in docs/reference/errors.md. If `definite`, the request had no effect.
+
+    Otherwise, repeating the request with `idempotency_key` is safe, if it has one.
+    """
 
     def __init__(self, code: str, message: str, definite: bool) -> None:
         super().__init__(f"{code}: {message}")
         self.code = code
         self.definite = definite
+        self.idempotency_key: str | None = None
 
 
 _REJECTED = {"UNAVAILABLE", "NOT_LEADER", "TOO_MANY_REQUESTS"}
@@ -287,20 +291,33 @@ class Cluster:
         self, subject: str, request: Mapping[str, object], *, idempotent: bool = False
     ) -> dict[str, Any]:
         """Sends any request, such as "task.change". Set `idempotent` if it is safe to repeat."""
+        # os.environ is a Mapping, but not a dict.
+        payload = json.dumps(request, default=dict).encode()
         until = time.monotonic() + self.retry_seconds
-        definite = True
-        while True:
-            try:
-                return await self._request_once(f"{self.name}.{subject}", request)
-            except MesozooError as error:
-                # An earlier attempt whose reply was lost may have taken effect.
-                error.definite = definite = definite and error.definite
-                retryable = error.code in _REJECTED or (idempotent and error.code in _INDEFINITE)
-                if error.code in ("UNAVAILABLE", "TIMEOUT"):
-                    await self._leave_server_without_leader()
-                if not retryable or time.monotonic() >= until:
-                    raise
-            await asyncio.sleep(0.2)
+        unknown_attempts = 0
+        try:
+            while True:
+                unknown_attempts += 1
+                try:
+                    return await self._request_once(f"{self.name}.{subject}", payload)
+                except MesozooError as error:
+                    if error.definite:
+                        unknown_attempts -= 1
+                    code = error.code
+                    retryable = code in _REJECTED or (idempotent and code in _INDEFINITE)
+                    if code in ("UNAVAILABLE", "TIMEOUT"):
+                        await self._leave_server_without_leader()
+                    if not retryable or time.monotonic() >= until:
+                        raise
+                await asyncio.sleep(0.2)
+        except BaseException as error:
+            # The error keeps its type, because asyncio must recognize a cancellation.
+            if unknown_attempts > 0:
+                key = request.get("idempotencyKey")
+                vars(error).update(definite=False, idempotency_key=key)
+                if key is not None:
+                    error.add_note(f"The request may have been carried out, with the key {key}")
+            raise
 
     async def _leave_server_without_leader(self) -> None:
         """Reconnects if the leader does not answer here, because this server may lack a route."""
@@ -312,9 +329,7 @@ class Cluster:
         except (nats.errors.NoRespondersError, nats.errors.TimeoutError):
             await self.connection.force_reconnect()
 
-    async def _request_once(self, subject: str, request: Mapping[str, object]) -> dict[str, Any]:
-        # os.environ is a Mapping, but not a dict.
-        payload = json.dumps(request, default=dict).encode()
+    async def _request_once(self, subject: str, payload: bytes) -> dict[str, Any]:
         async with self._login_lock:
             # The password may have been rotated.
             if not self.connection.is_connected and self.log_in_again:

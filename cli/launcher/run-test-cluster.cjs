@@ -1,0 +1,5 @@
+/** Runs the process behind `mesozoo/testing` from its bundle. Requires Node 24. */
+const { join } = require('node:path');
+const { runProgram } = require('./bundle-loader.cjs');
+
+runProgram(join(__dirname, '../test-cluster/main.ts'));

@@ -1,0 +1,33 @@
+export interface TestClusterOptions {
+  /** The numbers of processes. Each defaults to 1. */
+  readonly coords?: number | undefined;
+  readonly masters?: number | undefined;
+  readonly agents?: number | undefined;
+  /** Further options of `mesozoo up`, such as `['--resources', 'licence:2']`. */
+  readonly args?: readonly string[] | undefined;
+  /** Settings of the servers. They inherit no `MESOZOO_…` variable from this process. */
+  readonly env?: Readonly<Record<string, string>> | undefined;
+  /** Aborts the start. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The first four fields are options of the client, so `connect(cluster)` works. */
+export interface TestCluster {
+  /** Such as `nats://127.0.0.1:7342`. */
+  readonly nats: string;
+  readonly cluster: string;
+  readonly user: string;
+  readonly password: string;
+  /** The variables with which a program or the command line finds this cluster and logs in. */
+  readonly env: { readonly MESOZOO_NATS: string; readonly MESOZOO_CLUSTER: string };
+  /** The servers' logs are in its subdirectory `logs`. */
+  readonly dataDirectory: string;
+  /** Kills the tasks, stops the servers and deletes the data. It may be called again. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts a cluster on free loopback ports, and resolves when it can run tasks. The cluster also
+ * stops when this process ends, in whatever way. Rejects with the output of a start that fails.
+ */
+export function startCluster(options?: TestClusterOptions): Promise<TestCluster>;
