@@ -5,6 +5,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
 import { readCredentials, resolveCredentialsPath } from '#runtime/auth/credentials.ts';
 import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import type { ConnectedTransport } from '#runtime/nats/nats.ts';
@@ -251,6 +252,8 @@ export class Supervisor {
       // Check the external NATS server first; otherwise the children would wait for it
       // indefinitely.
       this.connection = await this.connect(cluster.natsUrl, secrets);
+      const refusal = checkPayloadLimit(this.connection.transport.maxPayloadBytes);
+      if (refusal !== undefined) throw refusal;
       writeHttpLoginFiles(data, secrets, cluster.httpPorts.masters[0]);
     }
     await host.prepare(cluster, server, secrets, this.logins);

@@ -208,7 +208,9 @@ export class Host<P extends HostedPorts> {
       inbox: transport.inbox,
       replyPrefixes: transport.replyPrefixes,
       owner: transport.owner,
-      maxPayloadBytes: transport.maxPayloadBytes,
+      get maxPayloadBytes() {
+        return transport.maxPayloadBytes;
+      },
       publish: (subject, payload, options) => transport.publish(subject, payload, options),
       isConnected: () => transport.isConnected(),
       servers: transport.servers && this.wrapServers(transport.servers),

@@ -1,14 +1,17 @@
 /** Requests that fit in a message but expand in the master must not crash or depose it. */
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
+import { pack } from '#protocol/core/codec.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { OWN_PAYLOAD_BYTES, PAYLOAD_BYTES_MIN } from '#protocol/nats/payload-sizes.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
-function started() {
-  const cluster = new SmallCluster();
+function started(clusterVersion?: string) {
+  const cluster = new SmallCluster(clusterVersion);
   const master = cluster.master('m1');
+  master.transport.maxPayloadBytes = PAYLOAD_BYTES_MIN;
   cluster.lead(master);
   const stateBytes = (id: string) =>
     cluster.coord.nodes.get(treePaths.taskState(id as TaskId))!.data!.length;
@@ -80,3 +83,47 @@ test('an array cannot depend element-wise on thousands of other arrays', () => {
     /depend on whole arrays/,
   );
 });
+
+/** A held task that is stored in about this many bytes, six times as many as its request has. */
+function buildEscaped(bytes: number) {
+  const argv = Array(5).fill('\u0001'.repeat(bytes / 30));
+  return { name: 'large', argv, dependsOn: [], held: true };
+}
+
+test.each([
+  ['1.2', 780_000, 810_000],
+  ['1.1', 540_000, 570_000],
+])('the limit of a record follows max_payload at the cluster version %s', (version, fits, more) => {
+  const { cluster, master } = started(version);
+  const epoch = master.actor.epoch();
+  const task = buildEscaped(more);
+  expect(cluster.ask('task.submit', buildEscaped(fits), 'msgpack')).toHaveProperty('taskId');
+  for (const [name, request] of Object.entries({
+    'task.submit': task,
+    'cron.add': { schedule: '@daily', task: { ...task, held: false } },
+    'service.apply': { name: 'large', argv: task.argv },
+  }))
+    expect(cluster.refusal(name, request, 'msgpack').message).toMatch(/would be stored in/);
+  master.transport.maxPayloadBytes = OWN_PAYLOAD_BYTES;
+  expect(cluster.ask('task.submit', task, 'msgpack')).toHaveProperty('taskId');
+  expect(master.actor.epoch()).toBe(epoch);
+});
+
+test.each(['PAYLOAD_TOO_LARGE', 'NODE_EXISTS'] as const)(
+  'no multi is committed behind one that is rejected with %s',
+  (code) => {
+    const { cluster } = started();
+    cluster.submit({ name: 'first' });
+    const { refuse, nodes } = cluster.coord;
+    const listTasks = () => [...nodes.keys()].filter((path) => path.startsWith(treePaths.tasks));
+    const before = listTasks();
+    let multis = 0;
+    cluster.coord.refuse = (name, ...rest) =>
+      name === 'multi' && ++multis === 1 ? code : refuse(name, ...rest);
+    const { transport } = cluster.world.ports('sender');
+    for (const bytes of [420_000, 450_000])
+      transport.publish('mz.task.submit', pack(buildEscaped(bytes)));
+    cluster.world.runUntil(() => multis >= 2);
+    expect(listTasks()).toEqual(before);
+  },
+);

@@ -131,6 +131,7 @@ export interface Transport {
   readonly owner?: string | undefined;
   /** For a server's connection: the prefixes of reply subjects that the operator has added. */
   readonly replyPrefixes?: readonly string[] | undefined;
+  /** The `max_payload` that the server has announced. It can change at any time. */
   readonly maxPayloadBytes: number;
   /**
    * Throws PAYLOAD_TOO_LARGE. Does not throw while disconnected: the message is lost or sent later,

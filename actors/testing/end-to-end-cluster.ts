@@ -5,8 +5,8 @@
 
 import { readAgentMessage, readMasterMessage } from '#protocol/agents/messages.ts';
 import { encode } from '#protocol/core/codec.ts';
-import { limits } from '#protocol/core/limits.ts';
 import { EXECUTOR_PATH } from '#protocol/frameworks/executor-api.ts';
+import { OWN_PAYLOAD_BYTES } from '#protocol/nats/payload-sizes.ts';
 import { hostInboxPrefix, inboxPrefixes } from '#protocol/nats/subjects.ts';
 import { AgentActor } from '../agent/agent.ts';
 import { relayThroughLeader } from '../agent/master/presence.ts';
@@ -51,7 +51,7 @@ export class EndToEndCluster {
       if (subject.startsWith('mz.master.to.')) type = readAgentMessage(payload).type;
       // The sender halves a list that the transport refuses.
       const isList = type === 'batch' || type === 'statuses';
-      if (/^(m1|agent)/.test(from) && payload.length > limits.natsPayloadBytes && !isList)
+      if (/^(m1|agent)/.test(from) && payload.length > OWN_PAYLOAD_BYTES && !isList)
         throw new RangeError(`${payload.length} bytes to ${subject}`);
       return 'deliver';
     };

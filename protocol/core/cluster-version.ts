@@ -22,6 +22,7 @@ const features = {
   receipts: { since: '1.1', name: 'retaining task requests through a failover' },
   lending: { since: '1.1', name: 'lending idle cpus' },
   serviceFields: { since: '1.1', name: 'this setting' },
+  fragments: { since: '1.2', name: 'a log entry that may not fit into one message' },
   autoValues: { since: '1.2', name: 'a record of a service version that contains "auto"' },
   entryBallots: { since: '1.2', name: 'a log entry that carries its ballot' },
 } as const satisfies Record<string, { since: string; name: string }>;

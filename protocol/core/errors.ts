@@ -107,7 +107,7 @@ export const errorCatalogue = {
   },
   REPLY_EXPIRED: {
     definite: false,
-    meaning: 'the write was applied, but its reply is no longer stored',
+    meaning: 'the write was applied, but its reply is no longer stored or too large',
   },
   AUTH_FAILED: {
     definite: true,

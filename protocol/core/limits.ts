@@ -3,11 +3,9 @@
  * defined there. Names end in the unit, unless the value is a count.
  */
 export const limits = {
-  /** nats-server's `max_payload` in infra/nats.conf: no message may be larger. */
-  natsPayloadBytes: 2 * 1024 * 1024,
-  /**
-   * Consensus messages stay well below the payload limit, so that headers and framing always fit.
-   */
+  /** The encoded items of one page of a list: less than half of the lowest `max_payload`. */
+  pageBytes: 480 * 1024,
+  /** A message between coords. protocol/nats/payload-sizes.ts lowers it to fit `max_payload`. */
   quorumMessageBytes: 1280 * 1024,
   /**
    * The data of one znode. Slightly more than fits into a frame of ZooKeeper's default
@@ -123,7 +121,7 @@ export const limits = {
   /** One chunk of a file over HTTP, which is also the most that is resent after a failure. */
   fileChunkBytes: 2 * 1024 * 1024,
   /** Fits into a message even as JSON text, where one byte may take six characters. */
-  fileChunkOverNatsBytes: 256 * 1024,
+  fileChunkOverNatsBytes: 160 * 1024,
   /** Concurrent file requests at one agent; each holds a chunk in memory. */
   concurrentFileRequests: 32,
   /** The lifetime of a file access grant, and the longest that a transfer may take. */
@@ -300,7 +298,7 @@ export const limits = {
   agentInfoBytes: 16 * 1024,
   /**
    * A stored task, including sealed files and variables. It is written together with its first
-   * state.
+   * state. protocol/nats/payload-sizes.ts lowers it to fit `max_payload`.
    */
   storedTaskBytes: 960 * 1024,
   /** Occurrences of the placeholder `{}` in one request; each is substituted for each element. */

@@ -1,5 +1,6 @@
 /** Builds and serializes nats-server's configuration, for infra/nats.conf and for `npm start`. */
-import { limits } from '../core/limits.ts';
+
+import { OWN_PAYLOAD_BYTES } from './payload-sizes.ts';
 import { type Permissions, rolePermissions } from './permissions.ts';
 import type { Role } from './subjects.ts';
 
@@ -42,7 +43,7 @@ export const serverSettings: NatsSettings = {
   host: '127.0.0.1',
   port: 4222,
   server_name: 'mesozoo',
-  max_payload: limits.natsPayloadBytes,
+  max_payload: OWN_PAYLOAD_BYTES,
   // A slow consumer is disconnected after `write_deadline` or at `max_pending`, and reconnects when
   // it can. At three quarters of `max_pending` the server throttles the publishers, so a paused
   // coord under full load must be disconnected before that. An idle paused coord is evicted by the

@@ -11,6 +11,7 @@ export const treePaths = {
   root: '/mesozoo',
   agents: '/mesozoo/agents',
   tasks: '/mesozoo/tasks',
+  /** The leading master increments its version with each multi. */
   frameworks: '/mesozoo/frameworks',
   /** Settings made by operators. Created on first use. */
   roles: '/mesozoo/roles',

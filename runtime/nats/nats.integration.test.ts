@@ -2,7 +2,7 @@ import { connect, type NatsConnection, RequestStrategy } from 'nats';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
-import { limits } from '#protocol/core/limits.ts';
+import { OWN_PAYLOAD_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Role } from '#protocol/nats/subjects.ts';
 import { taskRequests } from '#protocol/tasks/task-api.ts';
 import { startNatsServer, type TestNatsServer, testSecrets } from '#tests/support/nats-server.ts';
@@ -121,10 +121,10 @@ describe('transport over NATS', () => {
 
   it("rejects a payload above the server's limit", async () => {
     const client = await join('client');
-    expect(client.maxPayloadBytes).toBe(limits.natsPayloadBytes);
-    expect(() =>
-      client.publish('mz.task.submit', new Uint8Array(limits.natsPayloadBytes + 1)),
-    ).toThrow(expect.objectContaining({ code: 'PAYLOAD_TOO_LARGE' }) as Error);
+    expect(client.maxPayloadBytes).toBe(OWN_PAYLOAD_BYTES);
+    expect(() => client.publish('mz.task.submit', new Uint8Array(OWN_PAYLOAD_BYTES + 1))).toThrow(
+      expect.objectContaining({ code: 'PAYLOAD_TOO_LARGE' }) as Error,
+    );
   });
 
   it('does not receive its own messages with noEcho', async () => {

@@ -64,6 +64,8 @@ export async function connectTransport(options: ConnectOptions): Promise<Connect
   void followLameDuckMode(connection, options, () => transport.holdMessages());
   transport.onConnection((connected) => (connected ? keepalive.start() : keepalive.stop()));
   keepalive.start();
+  // The server announces the payload limit of an account or user only after its first pong.
+  if (options.role !== 'client') await ignoreNatsErrors(() => connection.flush());
   return {
     transport,
     certificateExpiryMs: () => readCertificateExpiryMs(connection),

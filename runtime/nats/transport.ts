@@ -14,7 +14,7 @@ import type {
 } from '#actors/ports/actor.ts';
 import { originToken } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { limits } from '#protocol/core/limits.ts';
+import { HEADROOM_BYTES, PAYLOAD_BYTES_MIN, refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import { parseTraceContext, type TraceContext } from '#protocol/tasks/trace-context.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { type ConnectOptions, chooseInboxPrefix } from './connect-options.ts';
@@ -43,7 +43,6 @@ export class NatsTransport implements Transport {
   readonly inbox: string;
   readonly replyPrefixes: readonly string[] | undefined;
   readonly owner: string | undefined;
-  readonly maxPayloadBytes: number;
   readonly servers: ServerPool | undefined;
   private readonly connection: NatsConnection;
   private readonly log: Logger;
@@ -57,6 +56,7 @@ export class NatsTransport implements Transport {
   private held: { readonly sends: (() => void)[]; readonly timer: NodeJS.Timeout } | undefined;
   /** Consecutive rejections of the login. */
   authRejectionCount = 0;
+  private announcedBytes = PAYLOAD_BYTES_MIN;
   private connected = true;
   private isCloseExpected = false;
 
@@ -70,7 +70,6 @@ export class NatsTransport implements Transport {
     this.replyPrefixes = options.replyPrefixes;
     this.violations =
       options.role === 'client' ? new PermissionViolations(formatIdentity(options)) : undefined;
-    this.maxPayloadBytes = connection.info?.max_payload ?? limits.natsPayloadBytes;
     // Coords and masters stay: their elections find a leader that has the routes it needs.
     const mayMove = !options.isShared && (options.role === 'client' || options.role === 'agent');
     this.servers = mayMove
@@ -89,15 +88,23 @@ export class NatsTransport implements Transport {
     void this.watchClose();
   }
 
+  get maxPayloadBytes(): number {
+    // The package forgets the server's limit while it reconnects.
+    this.announcedBytes = this.connection.info?.max_payload ?? this.announcedBytes;
+    return this.announcedBytes;
+  }
+
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): void {
-    if (payload.length > this.maxPayloadBytes)
-      throw new MesozooError(
-        'PAYLOAD_TOO_LARGE',
-        `the message for ${subject} has ${payload.length} bytes; the server's limit is ${this.maxPayloadBytes}`,
-      );
+    // Headers count toward the limit.
+    const bytes = payload.length + (options?.error || options?.trace ? HEADROOM_BYTES : 0);
+    if (bytes > this.maxPayloadBytes)
+      throw refuseMessage(`the message for ${subject}`, bytes, this.maxPayloadBytes);
     if (this.held !== undefined) {
       const copy = Uint8Array.from(payload);
-      this.held.sends.push(() => this.publish(subject, copy, options));
+      this.held.sends.push(() => {
+        // The next server may have a lower limit. The message is then lost, as in any reconnect.
+        if (bytes <= this.maxPayloadBytes) this.publish(subject, copy, options);
+      });
       return;
     }
     this.services.onPublish(subject, options?.error?.code);

@@ -4,8 +4,9 @@
  */
 
 import { Host, type HostedPorts } from '#actors/core/host.ts';
-import type { Actor } from '#actors/ports/actor.ts';
+import type { Actor, Transport } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
 import { systemClock } from '../basics/clock.ts';
 import { raisePriority } from '../basics/cpu-priority.ts';
 import { createLogger, type ProcessLogger } from '../basics/log.ts';
@@ -57,6 +58,7 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
   try {
     const prepared = await Promise.race([options.prepare(config, log), signalled]);
     if (typeof prepared === 'string') return process.exit(0);
+    requirePayloadLimit(prepared.ports.transport, log);
     const inspection = new ProcessInspection({
       transport: prepared.ports.transport,
       clock: systemClock,
@@ -105,6 +107,16 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
   } catch (error) {
     crash(log, error);
   }
+}
+
+/** Exits if the current NATS server, or a later one, has too low a limit. A restart tries again. */
+function requirePayloadLimit(transport: Transport, log: ProcessLogger): void {
+  const check = () => {
+    const refusal = checkPayloadLimit(transport.maxPayloadBytes);
+    if (refusal !== undefined) crash(log, refusal);
+  };
+  check();
+  transport.onConnection(check);
 }
 
 /**

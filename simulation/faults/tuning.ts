@@ -6,12 +6,15 @@
 import type { AgentTiming } from '#actors/agent/model/options.ts';
 import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import type { CoordTiming } from '#actors/coord/config/timing.ts';
-import type { MasterTiming } from '#actors/master/config/options.ts';
+import type { MasterLimits, MasterTiming } from '#actors/master/config/options.ts';
+import { OWN_PAYLOAD_BYTES, PAYLOAD_BYTES_MIN } from '#protocol/nats/payload-sizes.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Tuning } from '../world/world.ts';
 import { type Profile, toleratesDelays } from './profile.ts';
 
 type Choices<Settings> = { readonly [Name in keyof Settings]?: readonly Settings[Name][] };
+
+const PAYLOAD_LIMITS = [PAYLOAD_BYTES_MIN, PAYLOAD_BYTES_MIN, OWN_PAYLOAD_BYTES, 8 * 1024 ** 2];
 
 /** Always drawn, because no run would reach a snapshot with the defaults. */
 const storageLimits: Choices<CoordLimits> = {
@@ -56,8 +59,11 @@ const masterTiming: Choices<MasterTiming> = {
   tickMs: [100],
   resendMs: [300, 1000],
   standbyScanMs: [700, 20_000],
+};
+
+const masterLimits: Choices<MasterLimits> = {
   sliceWorkMax: [1, 4],
-  multiOperationsMax: [2, 5],
+  multiOperationsMax: [3, 6],
 };
 
 /** Drawn together, because a fault must outlast two of them before a master gives up an attempt. */
@@ -90,6 +96,7 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
     // A coord then splits even a write of moderate size into parts.
     ...(profile.masters === 0 &&
       random.fork('payload').chance(0.3) && { maxPayloadBytes: 96 * 1024 }),
+    ...(profile.masters > 0 && { maxPayloadBytes: random.fork('payload').pick(PAYLOAD_LIMITS) }),
     coordLimits: {
       ...draw(random, testsQuorum ? storageLimits : cheapStorageLimits, 1),
       ...draw(random, batchingLimits, chance),
@@ -102,6 +109,7 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
       ...draw(random, agentLossTiming, timingChance > 0 ? 1 : 0),
       ...profile.masterTiming,
     },
+    masterLimits: draw(random.fork('master'), masterLimits, timingChance),
     agentTiming: draw(random.fork('agent'), agentTiming, timingChance),
   };
 }

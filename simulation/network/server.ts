@@ -7,7 +7,7 @@
  */
 import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
 import type { ErrorBody } from '#protocol/core/errors.ts';
-import { limits } from '#protocol/core/limits.ts';
+import { OWN_PAYLOAD_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';
@@ -67,7 +67,8 @@ export class SimulatedServer {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
   readonly trace: Pick<Trace, 'record'>;
-  readonly maxPayloadBytes: number;
+  /** A change applies to the connections that are opened afterwards. */
+  maxPayloadBytes: number;
   readonly routes: Routes<ServerSubscription>;
   settings: NetworkSettings = GOOD_NETWORK;
   /** Returns the hosts to whose servers a node can connect. */
@@ -87,7 +88,7 @@ export class SimulatedServer {
     this.scheduler = options.scheduler;
     this.random = options.random;
     this.trace = options.trace;
-    this.maxPayloadBytes = options.maxPayloadBytes ?? limits.natsPayloadBytes;
+    this.maxPayloadBytes = options.maxPayloadBytes ?? OWN_PAYLOAD_BYTES;
     this.isUnreliable = options.isUnreliable ?? (() => false);
     this.describe = options.describe ?? (() => '');
     this.routes = new Routes({

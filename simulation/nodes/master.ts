@@ -69,6 +69,7 @@ export function makeMasterNode(
           ),
           // Short enough for the warm standby to scan during a run of a few seconds.
           timing: { standbyScanMs: 2_500, ...world.tuning.masterTiming, ...timing },
+          limits: world.tuning.masterLimits,
         });
       },
     }),

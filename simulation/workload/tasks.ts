@@ -104,7 +104,7 @@ export class TaskWorkload implements Workload {
         nowMs: () => world.nowMs,
         latestWallMs: () => Math.max(...clockErrors.map((error) => toWallMs(world.nowMs, error))),
       },
-      world.tuning.masterTiming?.multiOperationsMax !== undefined,
+      world.tuning.masterLimits?.multiOperationsMax !== undefined,
     );
     this.cleanup = new Cleanup(this.checker.tasks);
     const taskOracle = new TaskOracle(violations, AGENT, this.checker);

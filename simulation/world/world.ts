@@ -6,7 +6,7 @@
 import type { AgentTiming } from '#actors/agent/model/options.ts';
 import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import type { CoordTiming } from '#actors/coord/config/timing.ts';
-import type { MasterTiming } from '#actors/master/config/options.ts';
+import type { MasterLimits, MasterTiming } from '#actors/master/config/options.ts';
 import { ProtocolEvents } from '../core/events.ts';
 import { SeededRandom } from '../core/random.ts';
 import { Scheduler } from '../core/scheduler.ts';
@@ -24,6 +24,7 @@ export interface Tuning {
   readonly maxPayloadBytes?: number;
   readonly coordLimits?: Partial<CoordLimits>;
   readonly coordTiming?: Partial<CoordTiming>;
+  readonly masterLimits?: Partial<MasterLimits>;
   readonly masterTiming?: Partial<MasterTiming>;
   readonly agentTiming?: Partial<AgentTiming>;
 }

@@ -7,6 +7,7 @@ import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Delivery, Transport } from '#actors/ports/actor.ts';
 import type { Inspection } from '#actors/ports/inspection.ts';
+import { publishReply } from '#actors/shared/replies.ts';
 import type { HostReplies, HostRequest, HostRequestName } from '#protocol/cluster/host-api.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -256,12 +257,12 @@ export class LocalHost {
       const isAlone = name === 'list' && this.controller === undefined;
       const result = isAlone ? EMPTY_HOST_LIST : await (await controller())[name](request);
       const warning = name === 'invite' ? describeMultiHostRisk(this.server!) : undefined;
-      transport.publish(reply, encode({ ...result, ...(warning && { warning }) }, 'msgpack'));
+      publishReply(transport, reply, encode({ ...result, ...(warning && { warning }) }, 'msgpack'));
     } catch (thrown) {
       const isExpected = thrown instanceof MesozooError;
       if (!isExpected) this.reporter.error((thrown as Error).stack ?? String(thrown));
       const error = (isExpected ? thrown : new MesozooError('INTERNAL', String(thrown))).toBody();
-      transport.publish(reply, encode({ error }, 'msgpack'), { error });
+      publishReply(transport, reply, encode({ error }, 'msgpack'), { error });
     }
   }
 

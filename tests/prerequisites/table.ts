@@ -130,6 +130,7 @@ const table = {
     suites: [
       'tests/hosts/',
       'tests/workloads/mpi/two-hosts.',
+      'tests/nats-sizes.',
       'tests/operations/rotation/rotation.w',
     ],
     explainMissing: explainMissingGo,

@@ -125,7 +125,9 @@ export function relayThroughLeader(transport: Transport, cluster: string, host: 
     inbox: transport.inbox,
     replyPrefixes: transport.replyPrefixes,
     servers: transport.servers,
-    maxPayloadBytes: transport.maxPayloadBytes,
+    get maxPayloadBytes() {
+      return transport.maxPayloadBytes;
+    },
     publish: (subject, payload, options) => {
       const isEvent =
         options?.reply === undefined &&

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { pack } from '#protocol/core/codec.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { PAYLOAD_BYTES_MIN } from '#protocol/nats/payload-sizes.ts';
 import { silentLog } from '../../testing/silent-log.ts';
 import { readIdentity } from '../checkpoint/identity.ts';
 import { AgentWorld, launchMessage, master, total } from '../testing/world.ts';
@@ -218,7 +219,7 @@ describe('registration', () => {
       const attemptId = `${taskId}.${'s'.repeat(16)}.${'1'.repeat(16)}`;
       return { attemptId, state: 'TASK_STARTING', resources, unacknowledged: [] };
     });
-    expect(pack({ type: 'register', attempts }).length).toBeLessThan(0.9 * limits.natsPayloadBytes);
+    expect(pack({ type: 'register', attempts }).length).toBeLessThan(0.9 * PAYLOAD_BYTES_MIN);
   });
 
   it('survives an invalid message', () => {

@@ -7,6 +7,7 @@
 import Denque from 'denque';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Call, Outcome } from '../request-multiplexer.ts';
 import type { NodeEvent } from '../watches/watch-table.ts';
@@ -26,7 +27,7 @@ interface Read {
   readonly settle: (result: Parameters<Settle>[0], overtakenBy: readonly NodeEvent[]) => void;
   /** The read waits until all writes up to this number are answered. */
   readonly after: number;
-  readonly deadlineAtMs: number;
+  deadlineAtMs: number;
   payload: Uint8Array | undefined;
   call: Call | undefined;
   sentAtMs: number;
@@ -165,6 +166,14 @@ export class ReadQueue {
     if (subject === undefined || mayTakeEffect(read)) return;
     const nowMs = this.session.nowMs();
     read.payload ??= this.session.encode(read.name, read.request);
+    const { payloadBytesMax } = this.session;
+    if (read.payload.length > payloadBytesMax) {
+      // The next tick fails the read, because a result is never delivered within its request.
+      read.lastError = refuseMessage('the request', read.payload.length, payloadBytesMax);
+      read.sentAtMs = nowMs;
+      read.deadlineAtMs = nowMs;
+      return;
+    }
     if (read.call === undefined) {
       read.sentAtMs = nowMs;
       read.call = this.session.requests.open((outcome) => this.receive(read, outcome), {

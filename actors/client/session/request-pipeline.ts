@@ -135,7 +135,9 @@ export class RequestPipeline {
         return owner.timing.resendMs;
       },
       log,
-      payloadBytesMax: ports.transport.maxPayloadBytes,
+      get payloadBytesMax() {
+        return ports.transport.maxPayloadBytes;
+      },
       nowMs: () => ports.clock.monotonicMs(),
       subject: (name) => owner.subject(name),
       encode: (_name, request, number) =>

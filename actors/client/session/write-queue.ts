@@ -13,6 +13,7 @@
 import Denque from 'denque';
 import { assert, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Call, Outcome } from '../request-multiplexer.ts';
 import {
@@ -177,15 +178,13 @@ export class WriteQueue {
     const subject = this.session.subject(write.name);
     if (subject === undefined) return;
     const nowMs = this.session.nowMs();
+    const wasSent = write.payload !== undefined;
     write.payload ??= this.session.encode(write.name, write.request, write.number);
-    if (write.payload.length > this.session.payloadBytesMax) {
-      this.fillGap(
-        write,
-        new MesozooError(
-          'PAYLOAD_TOO_LARGE',
-          `the request has ${write.payload.length} bytes, more than ${this.session.payloadBytesMax}`,
-        ),
-      );
+    const { payloadBytesMax } = this.session;
+    if (write.payload.length > payloadBytesMax) {
+      const error = refuseMessage('the request', write.payload.length, payloadBytesMax);
+      // A copy that was sent under a higher limit may have been applied.
+      this.fillGap(write, wasSent ? new MesozooError('CONNECTION_LOST', error.message) : error);
       return;
     }
     if (write.call === undefined) {

@@ -119,6 +119,8 @@ export interface BundledDeps {
   readonly afterCommit: (effect: () => void) => void;
   /** Returns the number of pending effects, for admission control. */
   readonly backlog: () => number;
+  /** Returns the current size limit of a stored task, schedule or service version. */
+  readonly getRecordBytesMax: () => number;
   /** Spreads large changes over several commits. */
   readonly slicer: CommitSlicer;
   /** Encrypts data that only agents may read. */

@@ -256,9 +256,11 @@ export class FakeCoord {
     let path = String(request.path);
     const node = this.nodes.get(path);
     if (name === 'multi') {
-      for (const operation of request.operations as Body[])
-        this.apply(String(operation.op), operation, owner);
-      return { results: [], zxid };
+      const results = (request.operations as Body[]).map((operation) => ({
+        op: operation.op,
+        ...this.apply(String(operation.op), operation, owner),
+      }));
+      return { results, zxid };
     }
     if (name === 'create') {
       const parent = this.nodes.get(parentPath(path));

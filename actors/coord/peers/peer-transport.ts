@@ -1,7 +1,9 @@
 /** Peer transport: encodes messages and publishes them on the other members' subjects. */
 import type { MemberId } from '#protocol/core/ids.ts';
+import { PAYLOAD_BYTES_MIN } from '#protocol/nats/payload-sizes.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Transport } from '../../ports/actor.ts';
+import { publishInFragments } from '../../shared/fragments.ts';
 import {
   encodePeerMessage,
   type PeerMessage,
@@ -14,7 +16,6 @@ import {
  * and 32 MB).
  */
 const PADDING_BYTES = 16 * 1024 * 1024;
-const PADDING_PIECE_BYTES = 1024 * 1024;
 
 export class PeerTransport {
   private readonly transport: Transport;
@@ -32,14 +33,19 @@ export class PeerTransport {
 
   /** If `reply` is given and the receiver is not subscribed, NATS sends "no responders" there. */
   send(to: MemberId | 'all', message: PeerMessage, reply?: string): void {
-    const subject = to === 'all' ? this.subjects.quorumAll() : this.subjects.quorumMember(to);
     const bytes = encodePeerMessage(message);
-    this.transport.publish(subject, bytes, reply === undefined ? {} : { reply });
+    if (reply === undefined) this.sendEncoded(to, bytes);
+    else this.transport.publish(this.getSubject(to), bytes, { reply });
+  }
+
+  sendEncoded(to: MemberId | 'all', bytes: Uint8Array, isBulk = false): void {
+    if (isBulk && to !== 'all') publishInFragments(this.bulk, this.subjects.quorumBulk(to), bytes);
+    else publishInFragments(this.transport, this.getSubject(to), bytes);
   }
 
   /** Sends over the bulk connection. */
   sendBulk(to: MemberId, message: SnapshotRead | SnapshotPiece): void {
-    this.bulk.publish(this.subjects.quorumBulk(to), encodePeerMessage(message));
+    this.sendEncoded(to, encodePeerMessage(message), true);
   }
 
   /**
@@ -50,12 +56,15 @@ export class PeerTransport {
    * delay heartbeats.
    */
   evictStalledMember(to: MemberId, from: MemberId): void {
-    // An external server may have a lower `max_payload` than ours.
     const bytes = new Uint8Array(
-      Math.min(PADDING_PIECE_BYTES, Math.floor(this.bulk.maxPayloadBytes / 2)),
+      Math.floor(Math.min(PAYLOAD_BYTES_MIN, this.bulk.maxPayloadBytes) / 2),
     );
     const message = encodePeerMessage({ type: 'padding', from, bytes });
     for (let sentBytes = 0; sentBytes < PADDING_BYTES; sentBytes += bytes.length)
       this.bulk.publish(this.subjects.quorumMember(to), message);
+  }
+
+  private getSubject(to: MemberId | 'all'): string {
+    return to === 'all' ? this.subjects.quorumAll() : this.subjects.quorumMember(to);
   }
 }

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Ballot, MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { computeMessageBytesMax, OWN_PAYLOAD_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
 import { valueBytes } from '../paxos/model/log-view.ts';
 import type { Forward } from '../peers/peer-messages.ts';
@@ -13,7 +14,7 @@ import {
 } from '../peers/peer-messages.ts';
 import { decodeEntry, encodeFramedEntry } from '../znodes/codec/entry-codec.ts';
 import { encodeFrames } from '../znodes/codec/operation-frames.ts';
-import { computeMessageBytesMax, Outbox } from './forwarding.ts';
+import { Outbox } from './forwarding.ts';
 import { Inbox } from './inbox.ts';
 
 const one = 1 as MemberId;
@@ -103,7 +104,7 @@ describe('the stream from a session owner to the leader', () => {
     ).toEqual([]);
   });
 
-  it.each([limits.natsPayloadBytes, 1024 * 1024, 100_000])(
+  it.each([OWN_PAYLOAD_BYTES, 1024 * 1024, 100_000])(
     'limits operations to fit a server whose max_payload is %i bytes',
     (payloadBytesMax) => {
       const outbox = new Outbox(one, 'run', 0, computeMessageBytesMax(payloadBytesMax));
@@ -150,7 +151,7 @@ describe('the stream from a session owner to the leader', () => {
     const forwards = outbox.takeForwards();
     expect(forwards.map(({ operations }) => operations.count)).toEqual([2, 2, 1]);
     for (const forward of forwards)
-      expect(encodePeerMessage(forward).length).toBeLessThan(limits.natsPayloadBytes);
+      expect(encodePeerMessage(forward).length).toBeLessThan(OWN_PAYLOAD_BYTES);
   });
 
   it('is full at its limit, at the owner and at the leader', () => {

@@ -10,6 +10,7 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Ballot, MemberId, SessionId, Zxid } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { ENTRY_HEADROOM_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Operation, OperationResult } from '#protocol/znodes/operations.ts';
 import type { Forward, Resend } from '../peers/peer-messages.ts';
 import { encodeTagged } from '../znodes/codec/operation-codec.ts';
@@ -69,12 +70,20 @@ export class Outbox {
     );
   }
 
-  /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
-  submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void {
+  /**
+   * `allowsFragments` tells whether every member accepts an operation that may not fit into one
+   * message. Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE.
+   */
+  submit(
+    operation: Omit<Operation, 'tag'>,
+    done: OperationDone,
+    allowsFragments = () => false,
+  ): void {
     this.assertCapacity();
     const tag = this.takeTag();
     const bytes = encodeTagged(operation, tag);
-    assertSize(bytes, this.operationBytesMax);
+    if (bytes.length > this.operationBytesMax)
+      assertSize(bytes, allowsFragments() ? limits.multiBytes : this.operationBytesMax);
     this.addEncoded(operation, tag, bytes, done);
   }
 
@@ -282,15 +291,5 @@ function encodeRuns(group: readonly PendingOperation[]): number[] {
   return runs;
 }
 
-/**
- * Size limit of values, forwards and chunks, given the NATS server's `max_payload`, which may be
- * lower on an external server than on ours.
- */
-export function computeMessageBytesMax(payloadBytesMax: number): number {
-  return Math.min(limits.quorumMessageBytes, Math.floor(payloadBytesMax * 0.75));
-}
-
-/** Overhead of an entry around its operations. */
-export const ENTRY_HEADROOM_BYTES = 64;
 /** Overhead of one operation in a message: sequence number and length. */
 const FRAMING_BYTES = 16;

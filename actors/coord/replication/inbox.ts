@@ -1,12 +1,12 @@
 /** The leader's side of forwarding (forwarding.ts). */
 import { limits } from '#protocol/core/limits.ts';
+import { ENTRY_HEADROOM_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Forward } from '../peers/peer-messages.ts';
 import {
   encodeFrames,
   type OperationFrames,
   splitFrames,
 } from '../znodes/codec/operation-frames.ts';
-import { ENTRY_HEADROOM_BYTES } from './forwarding.ts';
 
 /** Most streams tracked. The oldest belong to owners that have since restarted. */
 const STREAMS_MAX = 256;

@@ -250,9 +250,7 @@ export class CoordActor implements Actor {
       const payload = encodeQuorumMessage(message);
       // Keeps out an older coord with an empty disk, which no file refuses.
       if (components.log.identity.clusterVersion !== undefined) setLatestProtocol(payload);
-      if (to === 'all') this.ports.transport.publish(this.subjects.quorumAll(), payload);
-      else if (bulk) this.ports.bulk.publish(this.subjects.quorumBulk(to), payload);
-      else this.ports.transport.publish(this.subjects.quorumMember(to), payload);
+      this.peers.sendEncoded(to, payload, bulk);
     }
     if (output.records.length > 0 || output.token !== undefined) {
       components.log.append(output.records, output.token);
@@ -295,7 +293,9 @@ export class CoordActor implements Actor {
   /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
   private submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void {
     this.components.quiescence.unquiesce();
-    this.components.outbox.submit(operation, done);
+    this.components.outbox.submit(operation, done, () =>
+      isFeatureEnabled('fragments', readClusterVersion(this.tree())),
+    );
   }
 
   // ── Time ────────────────────────────────────────────────────────────────────────────────────────────────────

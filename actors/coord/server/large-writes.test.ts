@@ -1,6 +1,7 @@
-/** Writes that need a raised `jute.maxbuffer`, and are replicated in parts. */
+/** Writes that are replicated in parts or fragments, because they do not fit into a message. */
 import { expect, test } from 'vitest';
 import { limits } from '#protocol/core/limits.ts';
+import { PAYLOAD_BYTES_MIN } from '#protocol/nats/payload-sizes.ts';
 import { multi } from '#tests/zookeeper/wire/multi.ts';
 import { create, exists, setData } from '#tests/zookeeper/wire/requests.ts';
 import { Cluster, SYSTEM_DIGEST, subjects } from '../testing/cluster.ts';
@@ -59,4 +60,39 @@ test('parts survive a snapshot, end with their incarnation, and may be garbage',
   driver.state = znodeStates.restore(chunks);
   expect(session.outcome(last)).toBe('created');
   expect(driven.toText(driver.state.get('/a', []).data)).toBe('abc');
+});
+
+test('a member catches up on an entry that was written under a higher max_payload', () => {
+  const cluster = new Cluster().ready();
+  const behind = cluster.follower();
+  behind.process.crash('process');
+  cluster.run(1000);
+  const request = { path: '/a', data: data.slice(1) };
+  expect(cluster.client().request(subjects.znode('create'), request).path).toBe('/a');
+  for (const { process } of cluster.members) if (process.isRunning) process.crash('process');
+  cluster.world.server.maxPayloadBytes = PAYLOAD_BYTES_MIN;
+  for (const { process } of cluster.members) process.start();
+  cluster.until(
+    'all serve',
+    () => cluster.running().filter(({ isServing }) => isServing).length === 3,
+  );
+  expect(cluster.client().request(subjects.znode('get'), { path: '/a' }).error).toMatchObject({
+    code: 'PAYLOAD_TOO_LARGE',
+    message: expect.stringContaining('max_payload'),
+  });
+  cluster.waitForAgreement();
+  expect(behind.process.actor!.tree().get('/a', []).data.length).toBe(limits.znodeDataBytes);
+});
+
+test.each([
+  ['1.2', { path: '/a' }],
+  ['1.1', { error: { code: 'PAYLOAD_TOO_LARGE' } }],
+])('a write that fills a message, at the cluster version %s', (clusterVersion, expected) => {
+  const cluster = new Cluster({ clusterVersion });
+  cluster.world.server.maxPayloadBytes = PAYLOAD_BYTES_MIN;
+  const request = { path: '/a', data: '' };
+  request.data = 'x'.repeat(PAYLOAD_BYTES_MIN - JSON.stringify(request).length);
+  expect(cluster.ready().client().request(subjects.znode('create'), request)).toMatchObject(
+    expected,
+  );
 });

@@ -6,6 +6,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import { isReplySubject } from '#protocol/nats/subjects.ts';
 import type { Delivery, Transport } from '../../ports/actor.ts';
+import { publishReply } from '../../shared/replies.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 import type { Components } from './components.ts';
@@ -53,10 +54,10 @@ export function replyWithState(
   if (reply === undefined || !isReplySubject(reply, transport.replyPrefixes)) return;
   try {
     const { format } = decode(payload);
-    transport.publish(reply, encode(describe(), format));
+    publishReply(transport, reply, encode(describe(), format));
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     const body = error.toBody();
-    transport.publish(reply, encode({ error: body }, detectFormat(payload)), { error: body });
+    publishReply(transport, reply, encode({ error: body }, detectFormat(payload)), { error: body });
   }
 }

@@ -1,6 +1,7 @@
 /** Decodes messages from peers and dispatches each to the component that handles it. */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
+import { FragmentAssembler } from '../../shared/fragments.ts';
 import { decodeQuorumMessage, type QuorumMessage } from '../paxos/model/messages.ts';
 import {
   decodePeerMessage,
@@ -37,6 +38,7 @@ export class PeerDispatcher {
   private readonly peers: PeerTransport;
   private readonly leaderTracker: LeaderTracker;
   private readonly tree: PeerDispatcherDeps['tree'];
+  private readonly fragments = new FragmentAssembler();
 
   constructor(
     components: Components,
@@ -75,7 +77,9 @@ export class PeerDispatcher {
   }
 
   /** A malformed message, or one of another protocol version, is logged and dropped. */
-  receive(payload: Uint8Array): void {
+  receive(received: Uint8Array): void {
+    const payload = this.fragments.receive(received);
+    if (payload === undefined) return;
     try {
       if (isPeerMessage(payload)) this.receivePeerMessage(decodePeerMessage(payload));
       else this.receiveQuorumMessage(decodeQuorumMessage(payload));

@@ -1,6 +1,7 @@
 /** Wiring: constructs the components of a coord and connects them. */
 
 import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
+import { computeMessageBytesMax } from '#protocol/nats/payload-sizes.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
 import { expiryGraceMs, urgentReportAfterMs } from '../../core/session-margins.ts';
@@ -24,7 +25,7 @@ import { DigestChecker } from '../peers/digest-check.ts';
 import { LeaderProbe } from '../peers/leader-probe.ts';
 import { LeadershipTransfer } from '../peers/leadership-transfer.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
-import { computeMessageBytesMax, type OperationDone, Outbox } from '../replication/forwarding.ts';
+import { type OperationDone, Outbox } from '../replication/forwarding.ts';
 import { GroupCommit } from '../replication/group-commit.ts';
 import { Inbox } from '../replication/inbox.ts';
 import { ReadIndex } from '../replication/read-index.ts';

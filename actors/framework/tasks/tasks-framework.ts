@@ -186,7 +186,13 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     // why.
     const submit = (submission: Submission) =>
       submitTask(
-        { ...deps.ports, taskStore, lifecycle: this.lifecycle, explainImpossible: () => undefined },
+        {
+          ...deps.ports,
+          taskStore,
+          lifecycle: this.lifecycle,
+          getRecordBytesMax: deps.getRecordBytesMax,
+          explainImpossible: () => undefined,
+        },
         submission,
       );
     const authorizeAndSubmit = (submission: Submission) => {

@@ -49,7 +49,6 @@ const RESEND_MS = 500;
 const REFRESH_MS = 30_000;
 /** One broken proxy must not fail every deployment. */
 const APPLY_TIMEOUT_MS = 10_000;
-const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
 export class CatalogPublisher implements ServiceCatalog {
   listener: ServiceListener | undefined;
@@ -146,7 +145,7 @@ export class CatalogPublisher implements ServiceCatalog {
     for (const published of this.entries.values()) {
       if (published.revision <= since) continue;
       bytes += published.json.length;
-      if (bytes > PAGE_BYTES && changed.length > 0) {
+      if (bytes > limits.pageBytes && changed.length > 0) {
         revision = published.revision - 1;
         progress.partialRevision = Math.max(revision, progress.partialRevision ?? 0);
         break;

@@ -44,6 +44,7 @@ export interface MasterOptions {
   /** Called with each new session, before the master joins the election in it. */
   readonly onSessionOpened?: (session: SessionCredentials) => void;
   readonly timing?: Partial<MasterTiming>;
+  readonly limits?: Partial<MasterLimits>;
   /** Settings of the HTTP server on `port`. Without them the master serves no HTTP. */
   readonly http?: Omit<HttpSettings, 'port'> | undefined;
   /**
@@ -122,6 +123,10 @@ export interface MasterTiming {
   readonly shutdownTimeoutMs: number;
   /** How often a warm standby reads the changed znodes. */
   readonly standbyScanMs: number;
+}
+
+/** Limits that only tests and the simulator lower. */
+export interface MasterLimits {
   /** The work of one slice of a long job (commit-slicer.ts). */
   readonly sliceWorkMax: number;
   /** A turn's writes are split into multis of at most this many operations. */
@@ -146,6 +151,9 @@ export const defaultTiming: MasterTiming = {
   coordStatusWaitMs: 250,
   shutdownTimeoutMs: 1_000,
   standbyScanMs: 20_000,
+};
+
+export const defaultLimits: MasterLimits = {
   sliceWorkMax: SLICE_WORK_MAX,
   multiOperationsMax: limits.multiOperations,
 };

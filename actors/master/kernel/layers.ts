@@ -22,6 +22,7 @@ import type { SecretReplica } from '../auth/secrets/replica.ts';
 import { SecretManager } from '../auth/secrets/secret-manager.ts';
 import { UserStore } from '../auth/user-store.ts';
 import {
+  defaultLimits,
   defaultOffers,
   defaultTiming,
   type MasterOptions,
@@ -106,6 +107,7 @@ export function createBaseLayer(deps: KernelDeps) {
   const epoch = candidate.token as number as Epoch;
   const log = ports.log.child({ epoch });
   const timing: MasterTiming = { ...defaultTiming, ...options.timing };
+  const masterLimits = { ...defaultLimits, ...options.limits };
   const settings: OfferSettings = { ...defaultOffers, ...options.offers };
   const seal = new Seal(digest);
   const writes = new WriteBatcher(
@@ -114,7 +116,7 @@ export function createBaseLayer(deps: KernelDeps) {
     (error) =>
       master.onLeadershipLost(`write to the quorum failed: ${error.code}: ${error.message}`),
     () => clock.monotonicMs(),
-    timing.multiOperationsMax,
+    masterLimits.multiOperationsMax,
   );
   return {
     clock,
@@ -127,12 +129,13 @@ export function createBaseLayer(deps: KernelDeps) {
     cluster,
     epoch,
     timing,
+    masterLimits,
     settings,
     subjects: createSubjects(cluster),
     leader: new LeaderStatus(clock, transport, master),
     skipped: new SkippedRecords(log),
     writes,
-    slicer: new CommitSlicer(clock, () => writes.backlog(), timing.sliceWorkMax),
+    slicer: new CommitSlicer(clock, () => writes.backlog(), masterLimits.sliceWorkMax),
     clusterVersion: new ClusterVersionStore(),
     users: new UserStore({ clock, random, digest, localAccount }),
     audit: new AuditLog(clock, log),

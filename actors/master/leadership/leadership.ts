@@ -7,6 +7,7 @@
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { computeRecordBytesMax } from '#protocol/nats/payload-sizes.ts';
 import {
   type BundledFramework,
   concatWriteGroups,
@@ -103,6 +104,8 @@ export class Leadership implements ServingLeadership {
       getCredentialVersion: (name) => users.getCredentialVersion(name),
       afterCommit,
       backlog: () => writes.backlog(),
+      getRecordBytesMax: () =>
+        computeRecordBytesMax(transport.maxPayloadBytes, this.kernel.clusterVersion.current),
       slicer: this.kernel.slicer,
       seal,
       secrets: this.kernel.secrets,

@@ -2,13 +2,15 @@
 import { describe, expect, test } from 'vitest';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { BATCHED_MULTI_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { CoordClient, Result } from '../../client/contract.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import { splitIntoMultis, WriteBatcher } from './write-batcher.ts';
 
 const set = (path: string, bytes = 0): Write => ({ op: 'set', path, data: new Uint8Array(bytes) });
 
-function started() {
+/** Unless it `isNew`, the batcher has committed one multi, which has left the version 7. */
+function started({ isNew = false } = {}) {
   const sent: { operations: readonly Write[]; answer: (answer: Result<never>) => void }[] = [];
   const failures: string[] = [];
   const client = {
@@ -18,9 +20,18 @@ function started() {
   const writes = new WriteBatcher(client, '/mesos/candidate', (error) => failures.push(error.code));
   const effects: string[] = [];
   const addEffect = (word: string) => writes.afterCommit(() => effects.push(word));
-  const decide = (index: number) => sent[index]!.answer({ ok: true, value: {} as never });
+  const decide = (index: number, version = 7) =>
+    sent[index]!.answer({
+      ok: true,
+      value: { results: [{}, { op: 'set', stat: { version } }] } as never,
+    });
   const refuse = (index: number) =>
     sent[index]!.answer({ ok: false, error: new MesozooError('NO_NODE') });
+  if (!isNew) {
+    writes.send([[set('/first')]]);
+    decide(0);
+    sent.length = 0;
+  }
   return { writes, sent, effects, addEffect, decide, refuse, failures };
 }
 
@@ -29,7 +40,7 @@ describe('writes', () => {
     const { writes, sent } = started();
     writes.send([[set('/a'), set('/b')], [set('/c')]]);
     expect(sent.map(({ operations }) => operations.map(({ op, path }) => `${op} ${path}`))).toEqual(
-      [['check /mesos/candidate', 'set /a', 'set /b', 'set /c']],
+      [['check /mesos/candidate', 'set /mesozoo/frameworks', 'set /a', 'set /b', 'set /c']],
     );
   });
 
@@ -45,6 +56,21 @@ describe('writes', () => {
     expect(effects).toEqual([]);
     decide(0);
     expect(effects).toEqual(['1', '2', '3']);
+  });
+
+  test('a multi is pipelined only if it can expect the version that its predecessor leaves', () => {
+    const { writes, sent, decide } = started({ isNew: true });
+    const listVersions = () =>
+      sent.map(({ operations }) => (operations[1] as { version: number }).version);
+    const highest = 2 ** 31 - 1;
+    for (const path of ['/a', '/b', '/c', '/d']) writes.send([[set(path)]]);
+    expect(listVersions()).toEqual([-1]);
+    decide(0, highest - 1);
+    expect(listVersions()).toEqual([-1, highest - 1, highest]);
+    decide(1);
+    expect(sent).toHaveLength(3);
+    decide(2);
+    expect(listVersions().at(-1)).toBe(-1);
   });
 
   test('with nothing to write and nothing in flight, effects run at once', () => {
@@ -105,10 +131,11 @@ describe('cut', () => {
   test.each([
     ['nothing', groups(0, 1), []],
     ['one turn', groups(3, 2), [6]],
-    ['as many as fit beside the check', groups(limits.multiOperations - 1, 1), [999]],
-    ['one more', groups(limits.multiOperations, 1), [999, 1]],
+    ['as many as fit beside the guards', groups(limits.multiOperations - 2, 1), [998]],
+    ['one more', groups(limits.multiOperations - 1, 1), [998, 1]],
     ['groups stay whole', groups(500, 2), [998, 2]],
-    ['bytes', groups(3, 1, Math.floor(limits.multiBytes * 0.4)), [2, 1]],
+    ['bytes', groups(3, 1, Math.floor(BATCHED_MULTI_BYTES * 0.4)), [2, 1]],
+    ['text counts as UTF-8', Array(2).fill([{ ...set('/x'), data: '€'.repeat(200_000) }]), [1, 1]],
   ])('%s', (_, given, expected) => {
     expect([...splitIntoMultis(given)].map((operations) => operations.length)).toEqual(expected);
   });

@@ -6,10 +6,15 @@
  * after its session has ended. External effects (replies, events, agent messages) are registered
  * with `afterCommit` and run once all earlier changes are committed. A failed or uncertain write
  * ends the leadership: `onFailure` is called once, and no further effect runs.
+ *
+ * Each multi also increments the version of one znode, and expects the version that its predecessor
+ * leaves. So whoever rejects a multi, and for whatever reason, the one behind it fails too.
  */
 
 import type { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { BATCHED_MULTI_BYTES } from '#protocol/nats/payload-sizes.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import { Durations } from '../../shared/durations.ts';
@@ -37,6 +42,10 @@ const IN_FLIGHT_MAX = 2;
 const PIPELINING_EFFECTS_MIN = 200;
 /** Estimated size of an operation's framing and ACL, in addition to its path and data. */
 const OPERATION_OVERHEAD_BYTES = 256;
+/** Its version chains the multis. Every release has this znode, and none reads or watches its data. */
+const CHAIN_PATH = treePaths.frameworks;
+/** The check of the candidate, and the write to `CHAIN_PATH`. */
+const GUARD_OPERATIONS = 2;
 
 export class WriteBatcher {
   private readonly client: CoordClient;
@@ -49,6 +58,11 @@ export class WriteBatcher {
   /** Effects of the batch that is being collected. */
   private pendingEffects: (() => void)[] = [];
   private ended = false;
+  /**
+   * The version of `CHAIN_PATH` after the multis in flight. It is negative before the first reply
+   * and after an overflow. No request can expect such a version, so multis are then not pipelined.
+   */
+  private chainVersion = -1;
   /** Committed multis and operations. */
   readonly counts = { multis: 0, operations: 0 };
   /** Commit latencies. */
@@ -79,7 +93,7 @@ export class WriteBatcher {
 
   /** Whether a batch can be sent now. If not, changes continue to accumulate. */
   canSend(): boolean {
-    const inFlightMax = this.pendingEffects.length < PIPELINING_EFFECTS_MIN ? 1 : IN_FLIGHT_MAX;
+    const inFlightMax = this.pendingEffects.length < PIPELINING_EFFECTS_MIN ? 1 : this.depth;
     return this.batches.length === 0 && this.inFlight.length < inFlightMax;
   }
 
@@ -111,8 +125,12 @@ export class WriteBatcher {
     this.inFlight.length = 0;
   }
 
+  private get depth(): number {
+    return this.chainVersion < 0 ? 1 : IN_FLIGHT_MAX;
+  }
+
   private sendPending(): void {
-    while (this.batches.length > 0 && this.inFlight.length < IN_FLIGHT_MAX) {
+    while (this.batches.length > 0 && this.inFlight.length < this.depth) {
       const { multis, effects } = this.batches[0]!;
       const next = multis.next();
       if (!next.done) {
@@ -130,8 +148,11 @@ export class WriteBatcher {
     const multi: InFlightMulti = { effects: [], isCommitted: false };
     this.inFlight.push(multi);
     const check: Write = { op: 'check', path: this.candidate, version: -1 };
+    const version = Math.max(-1, this.chainVersion);
+    const link: Write = { op: 'set', path: CHAIN_PATH, version };
+    if (version >= 0) this.chainVersion = (version + 1) | 0;
     const sentMs = this.nowMs();
-    this.client.request('multi', { operations: [check, ...operations] }, (answer) => {
+    this.client.request('multi', { operations: [check, link, ...operations] }, (answer) => {
       if (this.ended) return;
       if (!answer.ok) {
         this.end();
@@ -139,6 +160,8 @@ export class WriteBatcher {
         return;
       }
       multi.isCommitted = true;
+      const [, linked] = answer.value.results;
+      if (version < 0 && linked?.op === 'set') this.chainVersion = linked.stat.version;
       this.durations.add(this.nowMs() - sentMs);
       this.counts.multis += 1;
       this.counts.operations += operations.length;
@@ -162,20 +185,20 @@ function run(effects: readonly (() => void)[]): void {
 
 /**
  * Splits writes into multis within the size limits, never inside a group. Leaves room for the
- * fencing check, and for `reserved`.
+ * guard operations, and for `reserved`.
  */
 export function* splitIntoMultis(
   groups: Iterable<WriteGroup>,
   multiOperationsMax: number = limits.multiOperations,
   reserved = { operations: 0, bytes: 0 },
 ): Generator<Write[]> {
-  const operationsMax = multiOperationsMax - 1 - reserved.operations;
+  const operationsMax = multiOperationsMax - GUARD_OPERATIONS - reserved.operations;
   let operations: Write[] = [];
   let bytes = 0;
   for (const group of groups) {
     const size = group.reduce((sum, write) => sum + estimateSize(write), 0);
     const tooMany = operations.length + group.length > operationsMax;
-    if (operations.length > 0 && (tooMany || bytes + size > limits.multiBytes - reserved.bytes)) {
+    if (operations.length > 0 && (tooMany || bytes + size > BATCHED_MULTI_BYTES - reserved.bytes)) {
       yield operations;
       operations = [];
       bytes = 0;
@@ -187,6 +210,6 @@ export function* splitIntoMultis(
 }
 
 function estimateSize(write: Write): number {
-  const data = 'data' in write ? (write.data?.length ?? 0) : 0;
-  return write.path.length + data + OPERATION_OVERHEAD_BYTES;
+  const data = 'data' in write ? Buffer.byteLength(write.data ?? '') : 0;
+  return Buffer.byteLength(write.path) + data + OPERATION_OVERHEAD_BYTES;
 }

@@ -3,6 +3,7 @@ import { splitMasterMessage } from '#protocol/agents/batches.ts';
 import { type MasterMessageBody, readMasterMessage } from '#protocol/agents/messages.ts';
 import type { AgentId, AttemptId, Epoch, MasterId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { OWN_PAYLOAD_BYTES } from '#protocol/nats/payload-sizes.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
@@ -70,7 +71,7 @@ test('a kill does not overtake a launch', () => {
 });
 
 test('a batch that is too large or too long is divided', () => {
-  const large = repeat(4, (index) => launch(index, `${index}`.repeat(limits.natsPayloadBytes / 3)));
+  const large = repeat(4, (index) => launch(index, `${index}`.repeat(OWN_PAYLOAD_BYTES / 3)));
   expect(sendInOneTurn(large)).toHaveLength(2);
   expect(sendInOneTurn(repeat(limits.agentBatchItems + 1, acknowledge))).toHaveLength(2);
 });

@@ -4,6 +4,7 @@
  * So a leader that has no such request, and has handled none meanwhile, has missed them.
  */
 import { limits } from '#protocol/core/limits.ts';
+import { HEADROOM_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { Messages } from './messages.ts';
 import { countBytes, type Retained } from './retained-requests.ts';
@@ -28,9 +29,9 @@ export function* listForwards(
   }
   for (const [digest, copies] of Map.groupBy(overdue, ({ digest }) => digest)) {
     const { subject, reply, payload, messageId, isTruncated } = copies[0]!;
-    // Such a request is far above the size limit, and would not fit with the other fields.
+    // Such a request is above the size limit, and would not fit with the other fields.
     const content =
-      countBytes(copies[0]!) > transport.maxPayloadBytes / 2
+      countBytes(copies[0]!) > transport.maxPayloadBytes - 2 * HEADROOM_BYTES
         ? { payload: payload.subarray(0, 1), isTruncated: true }
         : { payload, messageId, isTruncated };
     const tally = { position, count: copies.length, isCertain: true, isOverdue: true };

@@ -114,7 +114,7 @@ export class SubmissionServer implements SubmissionSink {
   /** Adds the receipts of this turn to its changes. Call it just before they are sent. */
   addReceipts(changes: Iterable<WriteGroup>, acl: AclEntry[]): Iterable<WriteGroup> {
     const { handled, writer } = this;
-    const { writes, timing } = this.deps.kernel;
+    const { writes, masterLimits } = this.deps.kernel;
     this.handled = [];
     if (writer === undefined) {
       if (handled.length > 0) writes.afterCommit(() => this.release(handled));
@@ -126,7 +126,7 @@ export class SubmissionServer implements SubmissionSink {
     writes.afterCommit(() => this.onCommitted(written));
     return concatWriteGroups([
       writer.takeDeletions(),
-      writer.addTo(changes, handled, acl, written, timing.multiOperationsMax),
+      writer.addTo(changes, handled, acl, written, masterLimits.multiOperationsMax),
     ]);
   }
 

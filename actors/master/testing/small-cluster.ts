@@ -221,7 +221,7 @@ export class SmallCluster {
   private validateMulti(operations: readonly Operation[]) {
     const made = new Set<string>();
     const gone = new Set<string>();
-    for (const { op, path } of operations) {
+    for (const { op, path, version = -1 } of operations) {
       const exists = (this.coord.nodes.has(path) && !gone.has(path)) || made.has(path);
       if (op === 'create') {
         if (exists) return 'NODE_EXISTS' as const;
@@ -229,6 +229,8 @@ export class SmallCluster {
           return 'NO_NODE' as const;
         made.add(path);
       } else if (!exists) return 'NO_NODE' as const;
+      if (version !== -1 && version !== this.coord.nodes.get(path)?.stat.version)
+        return 'BAD_VERSION' as const;
       if (op !== 'delete') continue;
       const isParent = (each: string) => parentPath(each) === path && !gone.has(each);
       if ([...this.coord.nodes.keys(), ...made].some(isParent)) return 'NOT_EMPTY' as const;
@@ -242,6 +244,7 @@ export class SmallCluster {
 interface Operation {
   readonly op: string;
   readonly path: string;
+  readonly version?: number;
 }
 
 export { subjects };

@@ -12,6 +12,7 @@ import { RetentionClock } from '#actors/core/retention-clock.ts';
 import type { HttpResponse, Ports, Subscription } from '#actors/ports/actor.ts';
 import type { AttemptExit, TaskFiles, Transfer } from '#actors/ports/task-files.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
+import { publishReply } from '#actors/shared/replies.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { detectFormat } from '#protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
@@ -154,7 +155,7 @@ export class LocalTaskFiles implements TaskFiles {
       if (reply === undefined || !isReplySubject(reply, transport.replyPrefixes)) return;
       server
         .handleBytes(payload, 'nats')
-        .then(({ body, error }) => transport.publish(reply, body, { error }))
+        .then(({ body, error }) => publishReply(transport, reply, body, { error }))
         .catch(this.warn);
     });
     const retentionClock = new RetentionClock(systemClock);

@@ -125,6 +125,12 @@ const features = {
   notification: () => ({ notify: 'http://localhost/ended' }),
 } satisfies Record<string, Feature>;
 
+/** Two such requests do not fit into one multi, and three not into a message of 1 MB. */
+const addLargeVariables: Feature = (_, { env, array, gang }) => {
+  const variables = [...'ABCDEFG'].map((letter) => [`LARGE_${letter}`, letter.repeat(55_000)]);
+  return !array && !gang && { env: { ...env, ...Object.fromEntries(variables) } };
+};
+
 /** The probability that a request has each feature. */
 export type FeatureMix = ReadonlyMap<Feature, number>;
 
@@ -134,6 +140,8 @@ export function drawFeatureMix(random: SeededRandom): FeatureMix {
   for (const feature of Object.values(features)) mix.set(feature, random.pick([0, 0, 0.1, 0.3]));
   mix.set(features.small, random.pick([0.3, 0.9]));
   mix.set(features.array, random.pick([0, 0.2, 0.5]));
+  // Few seeds have them, because they make a run slow.
+  if (random.fork('large').chance(0.04)) mix.set(addLargeVariables, 0.5);
   return mix.set(features.elementWise, 0.3);
 }
 

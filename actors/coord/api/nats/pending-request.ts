@@ -7,13 +7,11 @@
  */
 
 import type { Delivery, Transport } from '#actors/ports/actor.ts';
+import { publishReply } from '#actors/shared/replies.ts';
 import { decodeUtf8, encode, type PayloadFormat } from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { isReplySubject } from '#protocol/nats/subjects.ts';
-
-/** Space reserved in a message for the subject and headers. */
-const HEADROOM_BYTES = 4096;
 
 export class PendingRequest {
   readonly name: string;
@@ -56,15 +54,18 @@ export class PendingRequest {
   /** Replies with a body that depends on the caller's encoding. */
   answerPerEncoding(build: (format: PayloadFormat) => object): void {
     this.settle((reply, format) =>
-      this.publish(reply, format, encode(this.withEvents(build(format)), format)),
+      this.publish(reply, encode(this.withEvents(build(format)), format)),
     );
   }
 
   answerData(data: Uint8Array, body: object): void {
-    if (data.length > this.bytesMax) {
+    if (data.length > this.transport.maxPayloadBytes) {
       const reason = `the znode's ${data.length} bytes do not fit into a NATS message`;
       this.fail(
-        new MesozooError('PAYLOAD_TOO_LARGE', `${reason}: read it with a ZooKeeper client`),
+        new MesozooError(
+          'PAYLOAD_TOO_LARGE',
+          `${reason}: read it with a ZooKeeper client, or raise the NATS server's max_payload`,
+        ),
       );
       return;
     }
@@ -72,7 +73,7 @@ export class PendingRequest {
     this.settle((reply, format) => {
       const isPacked = format === 'msgpack';
       const payload = isPacked ? encode({ data, ...rest }, format) : this.jsonWithData(data, rest);
-      this.publish(reply, format, payload);
+      this.publish(reply, payload);
     });
   }
 
@@ -82,7 +83,7 @@ export class PendingRequest {
 
   failWith(error: ErrorBody, extra: object = {}): void {
     const body = this.withEvents({ error, ...extra });
-    this.settle((reply, format) => this.transport.publish(reply, encode(body, format), { error }));
+    this.settle((reply, format) => this.publish(reply, encode(body, format), error));
   }
 
   expire(): void {
@@ -112,18 +113,9 @@ export class PendingRequest {
     this.counter = undefined;
   }
 
-  private publish(reply: string, format: PayloadFormat, payload: Uint8Array): void {
-    if (payload.length <= this.bytesMax) {
-      this.transport.publish(reply, payload);
-      return;
-    }
-    const size = `its reply of ${payload.length} bytes does not fit into a message`;
-    const error = (
-      this.isSubmitted
-        ? new MesozooError('REPLY_EXPIRED', `the request was applied, but ${size}`)
-        : new MesozooError('PAYLOAD_TOO_LARGE', `the request changed nothing, and ${size}`)
-    ).toBody();
-    this.transport.publish(reply, encode(this.withEvents({ error }), format), { error });
+  private publish(reply: string, payload: Uint8Array, error?: ErrorBody): void {
+    const options = { error, isApplied: this.isSubmitted, fields: this.withEvents({}) };
+    publishReply(this.transport, reply, payload, options);
   }
 
   /**
@@ -134,13 +126,9 @@ export class PendingRequest {
     const text = decodeUtf8(data);
     if (text !== undefined) {
       const payload = encode({ data: text, ...rest }, 'json');
-      if (payload.length <= this.bytesMax) return payload;
+      if (payload.length <= this.transport.maxPayloadBytes) return payload;
     }
     return encode({ dataBase64: Buffer.from(data).toString('base64'), ...rest }, 'json');
-  }
-
-  private get bytesMax(): number {
-    return this.transport.maxPayloadBytes - HEADROOM_BYTES;
   }
 }
 

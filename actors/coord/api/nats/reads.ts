@@ -42,9 +42,7 @@ export interface ReadBulk {
  * Limit on the data in one reply, except for its first znode. JSON needs up to six characters per
  * byte.
  */
-const DATA_BYTES_MAX = limits.natsPayloadBytes / 8;
-/** Limit on the names in one reply. It fits into a message in either encoding. */
-const NAMES_BYTES_MAX = limits.quorumMessageBytes / 2;
+const DATA_BYTES_MAX = limits.pageBytes / 3;
 
 /** Returns whether the read may run now. For `children` it first sorts, as long as the slice lasts. */
 export function prepareRead(
@@ -164,7 +162,7 @@ function countThatFits(names: readonly string[]): number {
   let bytes = 0;
   for (let index = 0; index < names.length; index++) {
     bytes += Buffer.byteLength(names[index]!) + 8;
-    if (bytes > NAMES_BYTES_MAX) return Math.max(1, index);
+    if (bytes > limits.pageBytes) return Math.max(1, index);
   }
   return names.length;
 }

@@ -119,10 +119,6 @@ export function freeSlots(context: Context): number {
 export function propose(context: Context, value: Value): boolean {
   const { leadership } = context.state;
   if (leadership === undefined || freeSlots(context) === 0) return false;
-  assert(
-    valueBytes(value) <= context.options.messageBytesMax,
-    'a proposed value is larger than a message',
-  );
   if (value.kind === 'configuration') {
     leadership.barrier = leadership.nextSlot;
     leadership.waitingConfiguration = value;

@@ -113,7 +113,7 @@ export function listObstacles(
   const shared = volumes.filter(({ sizeMiB }) => sizeMiB === undefined);
   const checks = [
     () => checkName(deps, name),
-    () => checkSize(definition),
+    () => checkSize(definition, deps.getRecordBytesMax()),
     () => checkRelations(deps, definition, lookUp),
     () => checkConfigSize(deps, definition),
     ...listProxiedPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
@@ -177,12 +177,12 @@ function checkAgents(deps: RolloutDeps, definition: Definition): void {
 }
 
 /** A write that the tree rejects would make the leader step down. */
-function checkSize(definition: Definition): void {
+function checkSize(definition: Definition, bytesMax: number): void {
   const bytes = Buffer.byteLength(JSON.stringify(definition));
-  if (bytes > limits.storedTaskBytes)
+  if (bytes > bytesMax)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `the service would be stored in ${bytes} bytes, more than ${limits.storedTaskBytes}: send fewer files or variables`,
+      `the service would be stored in ${bytes} bytes, more than ${bytesMax}: send fewer files or variables`,
     );
 }
 

@@ -27,7 +27,7 @@ export function createCronHandlers({
         const prepareNext = () => {
           const next = job[prepared.length];
           if (next === undefined) {
-            validateJobSize(prepared);
+            validateJobSize(prepared, deps.getRecordBytesMax());
             respond(schedules.add(request, prepared, caller));
             return;
           }
@@ -37,7 +37,10 @@ export function createCronHandlers({
             (directoryAgents, ...search) => {
               requireDirectoryFound(next.task.cwd, directoryAgents, ...search);
               const onSealed = (sealed: SealedRequest) => {
-                validateSize({ ...submission, ...sealed, directoryAgents });
+                validateSize(
+                  { ...submission, ...sealed, directoryAgents },
+                  deps.getRecordBytesMax(),
+                );
                 prepared.push({ ...sealed, directoryAgents, dependsOn: next.dependsOn });
                 prepareNext();
               };

@@ -80,6 +80,7 @@ export function createTaskHandlers(
         random,
         taskStore,
         lifecycle,
+        getRecordBytesMax: deps.getRecordBytesMax,
         checkVolumes: deps.checkVolumes,
         explainImpossible: (checked) => {
           const found = askMaster(scheduler, {

@@ -42,7 +42,6 @@ const LATE_MS = 60_000;
 const CORRECTION_MS = 3 * 3_600_000;
 /** Keeps a turn short when many schedules are due at once, for example at midnight. */
 const TASKS_PER_TICK = 50;
-const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
 export class CronScheduler {
   readonly store: ScheduleStore;
@@ -167,7 +166,7 @@ export class CronScheduler {
     for (const id of ids.slice(0, limit)) {
       const view = this.get(id, caller);
       bytes += Buffer.byteLength(JSON.stringify(view));
-      if (schedules.length > 0 && bytes > PAGE_BYTES) break;
+      if (schedules.length > 0 && bytes > limits.pageBytes) break;
       schedules.push(view);
     }
     return { schedules, more: schedules.length < ids.length };

@@ -16,6 +16,7 @@ import {
   type HistorySummary,
   type Watermark,
 } from '#actors/ports/history-store.ts';
+import { FragmentAssembler, publishInFragments } from '#actors/shared/fragments.ts';
 import { pack, unpack } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { assertMessageFormat, formatVersions } from '#protocol/core/formats.ts';
@@ -39,7 +40,6 @@ const PRUNE_MS = 60_000;
 /** A disk whose write takes longer than this is considered failed. */
 const WRITE_TIMEOUT_MS = 30_000;
 const PAGE_RECORDS = 500;
-const PAGE_BYTES = limits.natsPayloadBytes / 2;
 
 const text = z.string();
 const number = z.number();
@@ -102,6 +102,7 @@ export class HistoryReplica {
   private readonly peers = new Map<MasterId, ReplicaStatus & { readonly lastSeenAtMs: number }>();
   /** The start times of the pending writes. All times in this class are monotonic. */
   private readonly writes: number[] = [];
+  private readonly fragments = new FragmentAssembler();
   private readonly repairing = new Set<string>();
   /** When each damaged record was first announced. */
   private damagedSinceMs = new Map<string, number>();
@@ -215,7 +216,9 @@ export class HistoryReplica {
       this.write([], undefined, () => undefined);
   }
 
-  private receive(payload: Uint8Array): void {
+  private receive(received: Uint8Array): void {
+    const payload = this.fragments.receive(received);
+    if (payload === undefined) return;
     let read: Message;
     try {
       const value = unpack(payload);
@@ -316,7 +319,7 @@ export class HistoryReplica {
       // A concurrent write has removed or replaced the record.
       if (record?.epoch !== epoch) continue;
       bytes += estimateRecordBytes(record);
-      if (bytes > PAGE_BYTES && records.length > 0) return { records, more: true };
+      if (bytes > limits.pageBytes && records.length > 0) return { records, more: true };
       records.push(record);
     }
     return { records, more: ids.length === PAGE_RECORDS };
@@ -332,7 +335,8 @@ export class HistoryReplica {
   }
 
   private send(subject: string, outgoing: Message): void {
-    this.ports.transport.publish(
+    publishInFragments(
+      this.ports.transport,
       subject,
       pack({ ...outgoing, format: formatVersions.masterProtocol }),
     );

@@ -21,8 +21,6 @@ interface Examined {
   readonly until?: ListPosition | undefined;
 }
 
-/** A reply must fit into one NATS message, so a page of large tasks is cut short. */
-const PAGE_BYTES = limits.natsPayloadBytes / 2;
 /** The history is read on the main thread, so one query examines at most this many tasks. */
 const ARCHIVED_PER_STEP = 2000;
 /** Few enough for a name pattern that takes 10 µs per task. */
@@ -50,8 +48,8 @@ export function* listTasks(
     // The task may have changed since its slice. The last one stays, as the cursor of the next page.
     if (!matches(toColumns(task)) && !(more && id === page.at(-1)!.id)) continue;
     const view = toAuthorizedView(caller, task);
-    bytes += JSON.stringify(view).length;
-    if (tasks.length > 0 && bytes > PAGE_BYTES) return { tasks, more: true };
+    bytes += Buffer.byteLength(JSON.stringify(view));
+    if (tasks.length > 0 && bytes > limits.pageBytes) return { tasks, more: true };
     tasks.push(view);
   }
   return { tasks, more: tasks.length > 0 && more };

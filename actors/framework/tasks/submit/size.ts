@@ -12,15 +12,15 @@ import { listElementWise } from '../model/request.ts';
 import type { Submission } from '../model/submission.ts';
 
 /** Throws PAYLOAD_TOO_LARGE. */
-export function validateSize(submission: Submission): void {
+export function validateSize(submission: Submission, bytesMax: number): void {
   const { request } = submission;
   // Inherited artifact locations count twice, because they are also stored in the growing state
   // znode.
   const bytes = measureJson(submission) + measureJson(submission.artifacts ?? {});
-  if (bytes > limits.storedTaskBytes)
+  if (bytes > bytesMax)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `the task would be stored in ${bytes} bytes, more than ${limits.storedTaskBytes}: ${
+      `the task would be stored in ${bytes} bytes, more than ${bytesMax}: ${
         request.labels?.retryOf === undefined
           ? 'send fewer files, variables or values'
           : 'retry its elements in smaller ranges'
@@ -31,12 +31,12 @@ export function validateSize(submission: Submission): void {
 }
 
 /** Checks the tasks of a schedule, which share one znode. Throws PAYLOAD_TOO_LARGE. */
-export function validateJobSize(tasks: readonly object[]): void {
+export function validateJobSize(tasks: readonly object[], bytesMax: number): void {
   const bytes = measureJson(tasks);
-  if (bytes > limits.storedTaskBytes)
+  if (bytes > bytesMax)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
-      `the schedule would be stored in ${bytes} bytes, more than ${limits.storedTaskBytes}: send fewer tasks, files or variables`,
+      `the schedule would be stored in ${bytes} bytes, more than ${bytesMax}: send fewer tasks, files or variables`,
     );
 }
 

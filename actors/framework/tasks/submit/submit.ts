@@ -24,6 +24,7 @@ export interface SubmitDeps {
   readonly random: Random;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
+  readonly getRecordBytesMax: BundledDeps['getRecordBytesMax'];
   /** Throws if a volume does not exist. Without this check, such a task fails at launch. */
   readonly checkVolumes?: BundledDeps['checkVolumes'];
   /**
@@ -56,7 +57,10 @@ export function submitTask(
   // from its own key.
   if (normalizeDependencies(request).some(({ taskId }) => taskId === id))
     throw new MesozooError('DEPENDENCY_CYCLE', `the task ${id} would depend on itself`);
-  validateSize({ owner, request, payload, directoryAgents, artifacts, trace });
+  validateSize(
+    { owner, request, payload, directoryAgents, artifacts, trace },
+    deps.getRecordBytesMax(),
+  );
   validateDependencies(taskStore, request);
   lifecycle.leases.requireLive({ request });
   if (request.volumes !== undefined) deps.checkVolumes?.(request.volumes, owner);

@@ -91,9 +91,10 @@ test('requests beyond the limit of pending requests are rejected', () => {
 });
 
 test('a reply that is larger than a message becomes an error', () => {
-  const { send, waiting, answers } = createDispatcher(100);
+  const { send, waiting, answers, commit } = createDispatcher(100);
   send();
   waiting[0]!({ text: 'x'.repeat(100) });
+  commit();
   expect(answers).toMatchObject([{ error: { code: 'PAYLOAD_TOO_LARGE' } }]);
 });
 

@@ -9,6 +9,7 @@
 
 import type { Clock, Delivery, Logger, Subscription, Transport } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
+import { publishReply } from '#actors/shared/replies.ts';
 import type {
   DeferredHandler,
   EndpointHandlers,
@@ -310,7 +311,7 @@ export class NatsDispatcher {
       const details = describe(reply);
       if (details !== undefined) audit.record(caller, { action: route.name, ...details });
       record?.({ reply: reply as SubmitReply });
-      this.respond(waiter, reply);
+      this.respond(waiter, reply, details !== undefined);
     };
     const respond = Object.assign(answer, { format: waiter?.format ?? 'json' });
     const refuse = (error: MesozooError) => {
@@ -334,24 +335,13 @@ export class NatsDispatcher {
     }
   }
 
-  private respond(waiter: Waiter | undefined, value: unknown): void {
+  private respond(waiter: Waiter | undefined, value: unknown, isApplied: boolean): void {
     if (waiter === undefined) return;
     // Encode now, so that the reply shows the state at this moment and not at the time of sending.
     const bytes = encode(value, waiter.format);
-    if (bytes.length > this.deps.transport.maxPayloadBytes) {
-      this.publishError(
-        waiter,
-        new MesozooError(
-          'PAYLOAD_TOO_LARGE',
-          'the reply exceeds the maximum message size; request less data',
-        ).toBody(),
-      );
-      this.pending.delete(waiter);
-      return;
-    }
     this.deps.afterCommit(() => {
       if (!this.pending.delete(waiter)) return;
-      this.deps.transport.publish(waiter.reply, bytes);
+      publishReply(this.deps.transport, waiter.reply, bytes, { isApplied });
     });
   }
 
@@ -370,7 +360,7 @@ export class NatsDispatcher {
   }
 
   private publishError({ reply, format }: Waiter, error: ErrorBody): void {
-    this.deps.transport.publish(reply, encode({ error }, format), { error });
+    publishReply(this.deps.transport, reply, encode({ error }, format), { error });
   }
 }
 

@@ -34,7 +34,7 @@ const messages = {
    * lack some send their own list.
    */
   has: { ids: list(id), wantsReply: flag },
-  put: { id, sealed: text(limits.natsPayloadBytes), usedAtMs: numberIn(0, Number.MAX_VALUE) },
+  put: { id, sealed: text(limits.znodeDataBytes), usedAtMs: numberIn(0, Number.MAX_VALUE) },
   /** Acknowledges that the set is on the sender's disk. */
   stored: { id },
   drop: { ids: list(id) },
