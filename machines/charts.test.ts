@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { describe, expect, test } from 'vitest';
-import { type AnyStateNode, assign, setup } from 'xstate';
+import { type AnyStateNode, assign, createActor, SimulatedClock, setup } from 'xstate';
 import { type Chart, charts } from './tools/catalogue.ts';
 import { readme, readmeUrl, tableUrl } from './tools/charts.ts';
 import { renderTable } from './tools/table.ts';
@@ -68,6 +68,20 @@ describe.each(charts)('the chart $name', (chart) => {
     const [, name] = /const (\w+) = setup\(/.exec(script)!;
     const pasted = new Function('setup', 'assign', `${script}; return ${name}`)(setup, assign);
     expect(listLeaves(pasted)).toEqual(listLeaves(chart.machine));
+  });
+
+  test('starts without input, and takes every event without payload, as in a visualizer', () => {
+    const actor = createActor(chart.machine, { clock: new SimulatedClock() }).start();
+    expect(actor.getSnapshot().status).toBe('active');
+    actor.stop();
+    const { reached, snapshots } = walk({ ...chart, inputs: [undefined], samples: {} });
+    // Only the payload says that an exit is fatal.
+    const needingPayload = chart.name === 'child' ? ['failed'] : [];
+    expect(sorted([...reached, ...needingPayload])).toEqual(sorted(listLeaves(chart.machine)));
+    for (const delay of Object.values(chart.machine.implementations.delays))
+      if (typeof delay === 'function')
+        for (const snapshot of snapshots)
+          expect(delay(snapshot as never, undefined)).toBeGreaterThanOrEqual(0);
   });
 
   test('can reach every state', () => {

@@ -235,6 +235,10 @@ test('the most recent reports reach the history, and the next leader', () => {
     'attempt 2',
     'attempt 3',
   ]);
+  expect(earlierAttempts!.map((one) => one.reportTruncated)).toEqual([true, false]);
+  expect(cluster.ask('task.wait', { taskIds: [taskId] })).toMatchObject({
+    tasks: [{ report: attempt!.report }],
+  });
 });
 
 test('a damaged record is reported, and repaired once a master that has it runs', () => {

@@ -64,7 +64,8 @@ export const attemptMachine = setup({
   },
 }).createMachine({
   id: 'attempt',
-  context: ({ input }) => ({
+  // A visualizer passes no input.
+  context: ({ input = { attemptId: 'example', graceMs: 3000 } }) => ({
     attemptId: input.attemptId,
     graceMs: input.graceMs,
     abandoned: false,

@@ -33,7 +33,8 @@ export const healthMachine = setup({
   delays: { gracePeriod: ({ context }) => context.graceMs },
 }).createMachine({
   id: 'health',
-  context: ({ input }) => input,
+  // A visualizer passes no input.
+  context: ({ input = { graceMs: 10_000, failuresMax: 3, failures: undefined } }) => input,
   initial: 'starting',
   states: {
     starting: {

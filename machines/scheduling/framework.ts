@@ -43,7 +43,10 @@ export const frameworkMachine = setup({
   },
 }).createMachine({
   id: 'framework',
-  context: ({ input }) => ({ failoverTimeoutMs: input.failoverTimeoutMs }),
+  // A visualizer passes no input.
+  context: ({ input = { failoverTimeoutMs: 60_000 } }) => ({
+    failoverTimeoutMs: input.failoverTimeoutMs,
+  }),
   initial: 'registering',
   on: { TORN_DOWN: '.tornDown' },
   states: {

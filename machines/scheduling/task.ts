@@ -35,6 +35,7 @@ export const taskMachine = setup({
       | { type: 'ATTEMPT_RUNNING' }
       | { type: 'ATTEMPT_FINISHED' }
       | { type: 'ATTEMPT_FAILED' }
+      | { type: 'ATTEMPT_FAILED_PERMANENTLY' }
       | { type: 'ATTEMPT_KILLED' }
       | { type: 'ATTEMPT_LOST' }
       | { type: 'ATTEMPT_REFUSED' }
@@ -68,7 +69,12 @@ export const taskMachine = setup({
   },
 }).createMachine({
   id: 'task',
-  context: ({ input }) => ({ attemptsLeft: input.attempts, killRequested: false, held: false }),
+  // A visualizer passes no input.
+  context: ({ input = { attempts: 2 } }) => ({
+    attemptsLeft: input.attempts,
+    killRequested: false,
+    held: false,
+  }),
   initial: 'waiting',
   states: {
     waiting: {
@@ -129,6 +135,7 @@ export const taskMachine = setup({
       on: {
         ATTEMPT_FINISHED: 'finished',
         ATTEMPT_FAILED: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'failed' }],
+        ATTEMPT_FAILED_PERMANENTLY: 'failed',
         ATTEMPT_KILLED: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'killed' }],
         ATTEMPT_LOST: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'lost' }],
         ATTEMPT_REFUSED: [
@@ -181,6 +188,7 @@ export const taskMachine = setup({
             RELEASED: { actions: 'recordRelease' },
             ATTEMPT_FINISHED: requeue,
             ATTEMPT_FAILED: requeue,
+            ATTEMPT_FAILED_PERMANENTLY: requeue,
             ATTEMPT_KILLED: requeue,
             ATTEMPT_LOST: requeue,
           },

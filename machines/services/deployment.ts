@@ -28,7 +28,8 @@ export const deploymentMachine = setup({
   guards: { mayRollBack: ({ context }) => context.mayRollBack },
 }).createMachine({
   id: 'deployment',
-  context: ({ input }) => input,
+  // A visualizer passes no input.
+  context: ({ input = { mayRollBack: true } }) => input,
   initial: 'active',
   states: {
     active: {

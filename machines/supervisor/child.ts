@@ -37,7 +37,7 @@ export const childMachine = setup({
     sendStopSignal: () => undefined,
     sendKillSignal: () => undefined,
     setGracePeriod: assign({
-      graceMs: ({ event }) => (event.type === 'STOP_REQUESTED' ? event.graceMs : 0),
+      graceMs: ({ context, event }) => ('graceMs' in event ? event.graceMs : context.graceMs),
     }),
     increaseBackoff: assign({
       backoffMs: ({ context }) =>

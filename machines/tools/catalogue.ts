@@ -224,6 +224,7 @@ export const charts: readonly Chart[] = [
       ATTEMPT_RUNNING: 'the attempt’s process is running',
       ATTEMPT_FINISHED: 'the process has exited with 0',
       ATTEMPT_FAILED: 'the process has exited with another code, or could not be launched',
+      ATTEMPT_FAILED_PERMANENTLY: 'the process has exited with a code that is not retried',
       ATTEMPT_KILLED: 'the agent has killed the process',
       ATTEMPT_LOST: 'the attempt’s outcome is unknown, or it was abandoned with its agent',
       ATTEMPT_REFUSED:

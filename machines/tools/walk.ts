@@ -37,17 +37,19 @@ export interface Walk {
   readonly steps: readonly Step[];
   /** The reachable leaf states. */
   readonly reached: ReadonlySet<string>;
+  readonly snapshots: readonly AnyMachineSnapshot[];
 }
 
 const SNAPSHOTS_MAX = 10_000;
 
 export function walk(chart: Chart): Walk {
   const { machine } = chart;
-  const waiting = chart.inputs.map((input) => initialTransition(machine, input as never)[0]);
-  const seen = new Set(waiting.map(toSnapshotKey));
+  const snapshots = chart.inputs.map((input) => initialTransition(machine, input as never)[0]);
+  const seen = new Set(snapshots.map(toSnapshotKey));
   const reached = new Set<string>();
   const steps: Step[] = [];
-  for (let snapshot = waiting.shift(); snapshot !== undefined; snapshot = waiting.shift()) {
+  // The loop also visits the snapshots that it appends.
+  for (const snapshot of snapshots) {
     reached.add(getLeafPath(snapshot));
     if (snapshot.status !== 'active') continue;
     for (const event of listEvents(chart, snapshot)) {
@@ -60,10 +62,10 @@ export function walk(chart: Chart): Walk {
         throw new Error(
           `${chart.name} has too many reachable snapshots; its context may be unbounded`,
         );
-      waiting.push(next);
+      snapshots.push(next);
     }
   }
-  return { steps, reached };
+  return { steps, reached, snapshots };
 }
 
 function toSnapshotKey(snapshot: AnyMachineSnapshot): string {

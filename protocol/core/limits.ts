@@ -231,6 +231,8 @@ export const limits = {
   tasksPerWait: 1000,
   /** The reports and labels in one reply of `task.wait`, as JSON. Further ones are marked as omitted. */
   waitResultBytes: 256 * 1024,
+  /** The delay between two attempts of a task. */
+  retryDelaySeconds: 86_400,
   /**
    * Concurrent `task.wait` requests. Well below `operationsWaiting`, so that they cannot starve
    * other requests.

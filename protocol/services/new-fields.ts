@@ -1,6 +1,7 @@
 /**
- * The fields of a service or task that release 1.0 lacks. After a rollback it would ignore them, and
- * so run a singleton twice or skip a migration. They are refused until the upgrade is finalized.
+ * The fields of a service or task that an earlier release lacks. After a rollback it would ignore
+ * them, and so run a singleton twice or skip a migration. They are refused until the upgrade
+ * is finalized.
  */
 
 import { AUTO } from '../core/auto.ts';
@@ -14,6 +15,11 @@ const TASK_FIELDS = [
   'killSignal',
   'readinessCheck.consecutiveFailures',
   'readinessCheck.http.headers',
+];
+const RETRY_FIELDS = [
+  'retry.backoffFactor',
+  'retry.maxDelaySeconds',
+  'retry.nonRetryableExitCodes',
 ];
 const SERVICE_FIELDS = [
   ...TASK_FIELDS,
@@ -48,6 +54,9 @@ export function requireSupportedTaskFields(
 ): void {
   if (findField(request, ['revocable']) && !isFeatureEnabled('lending', clusterVersion))
     throw refuseFeature('lending', clusterVersion, 'revocable');
+  const retryField =
+    !isFeatureEnabled('retryPolicy', clusterVersion) && findField(request, RETRY_FIELDS);
+  if (retryField) throw refuseFeature('retryPolicy', clusterVersion, retryField);
   if (isFeatureEnabled('serviceFields', clusterVersion)) return;
   // Release 1.0 runs each rank alone, which is right for `mpi: false`.
   const mpi = 'gang' in request && request.gang?.mpi ? 'gang.mpi' : undefined;

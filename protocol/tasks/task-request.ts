@@ -277,10 +277,15 @@ export const submitRequest = z
     retry: z
       .strictObject({
         attempts: z.int().min(1).max(100).default(1),
-        delaySeconds: z.number().min(0).max(86_400).default(1),
+        delaySeconds: z.number().min(0).max(limits.retryDelaySeconds).default(1),
+        backoffFactor: z.number().min(1).max(100).optional(),
+        maxDelaySeconds: z.number().min(0).max(limits.retryDelaySeconds).optional(),
+        nonRetryableExitCodes: z.array(z.int().min(1).max(255)).max(255).optional(),
       })
       .default({ attempts: 1, delaySeconds: 1 })
-      .describe('The maximum number of attempts, and the delay between them'),
+      .describe(
+        'The maximum number of `attempts`, and the `delaySeconds` before the second. Each further delay is `backoffFactor` (default 1) times as long, up to `maxDelaySeconds` (default: a day). An attempt that fails with one of `nonRetryableExitCodes` is the last',
+      ),
     idempotencyKey: z
       .string()
       .min(1)

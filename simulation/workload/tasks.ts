@@ -102,6 +102,7 @@ export class TaskWorkload implements Workload {
         isAlone: this.isAlone,
         policy: drawPolicy(world),
         nowMs: () => world.nowMs,
+        earliestWallMs: () => Math.min(...clockErrors.map((error) => toWallMs(world.nowMs, error))),
         latestWallMs: () => Math.max(...clockErrors.map((error) => toWallMs(world.nowMs, error))),
       },
       world.tuning.masterLimits?.multiOperationsMax !== undefined,

@@ -205,3 +205,19 @@ test('the leader commits the marker of a standby of release 1.1 in its place, an
   cluster.run(100);
   expect([digests.indexOf('marker'), count('same')]).toEqual([2, 4]);
 });
+
+test.each(['forwards', 'serves after a failover'])(
+  'equal requests that a standby %s keep their own traces',
+  (way) => {
+    const { cluster, masters, sender, replace, setRoute } = startWithRoutes();
+    const parents = ['a', 'b'].map((digit) => `00-${digit.repeat(32)}-${digit.repeat(16)}-01`);
+    setRoute('m1', 'lose');
+    for (const traceparent of parents)
+      sender.publish('mz.task.submit', task('same'), { trace: { traceparent } });
+    sender.publish('mz.task.submit', task('same'));
+    cluster.run(50);
+    if (way === 'forwards') cluster.run(2 * limits.requestDelayMs);
+    else replace(masters[0], masters[1]);
+    expect(cluster.events.map(({ traceparent }) => traceparent)).toEqual([...parents, undefined]);
+  },
+);

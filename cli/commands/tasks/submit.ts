@@ -54,6 +54,11 @@ import {
 } from '../../tasks/options/limit-options.ts';
 import { collectResources, parsePlacement } from '../../tasks/options/placement-arguments.ts';
 import {
+  addRetryOptions,
+  buildRetry,
+  type RetryOptions,
+} from '../../tasks/options/retry-options.ts';
+import {
   addHostOptions,
   addWaitOptions,
   buildConstraints,
@@ -76,6 +81,7 @@ export interface SubmitOptions
     ContainerOptions,
     LimitOptions,
     HostOptions,
+    RetryOptions,
     WaitOptions {
   readonly file?: string;
   readonly pty?: boolean;
@@ -98,7 +104,6 @@ export interface SubmitOptions
   readonly singleton?: boolean;
   readonly queue?: string;
   readonly priority?: number;
-  readonly retry?: number;
   readonly timeout?: number;
   readonly user?: string;
   readonly key?: string;
@@ -196,8 +201,8 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
       '--priority <number>',
       'higher goes first in the queue; above 0 only for managers',
       parseInteger,
-    )
-    .option('--retry <attempts>', 'maximum number of attempts (default: 1)', parseInteger)
+    );
+  addRetryOptions(command)
     .option('--no-requeue', 'count an attempt that is lost, drained or preempted against --retry')
     .option(
       '--revocable',
@@ -360,7 +365,7 @@ export async function buildRequest(
     ...optional('placement', options.place),
     ...optional('gang', buildGang(options)),
     ...optional('priority', options.priority),
-    ...(options.retry !== undefined && { retry: { attempts: options.retry } }),
+    ...optional('retry', buildRetry(options)),
     ...optional('timeoutSeconds', options.timeout),
     ...optional('killGraceSeconds', options.killGraceSeconds),
     ...buildCheckFields(options),

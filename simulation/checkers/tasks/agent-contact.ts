@@ -8,6 +8,8 @@ const TOLERANCE_MS = 100;
 export class AgentContact {
   /** Whether a master has removed any agent. */
   hasRemoved = false;
+  /** When a master last finished its recovery as the leader. */
+  takeoverMs = 0;
   private readonly world: World;
   /** By host: the last message from a master. After a long silence, only a registration counts. */
   private readonly heardMs = new Map<string, number>();
@@ -16,6 +18,7 @@ export class AgentContact {
     this.world = world;
     world.events.listen((node, event) => {
       if (event === 'log agent is removed') this.hasRemoved = true;
+      if (event === 'log recovered' && node.startsWith('master')) this.takeoverMs = world.nowMs;
       const isHeard = event.startsWith('received agent.') && !this.mustRegister(node);
       if (isHeard || event === 'received agent.registered' || event === 'log registered')
         this.heardMs.set(node, world.nowMs);

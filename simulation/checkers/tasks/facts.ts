@@ -23,6 +23,8 @@ export interface TaskFacts {
   readonly nowMs: () => number;
   /** The wall time of the master whose clock is furthest ahead. */
   readonly latestWallMs: () => number;
+  /** That of the master whose clock is furthest behind. */
+  readonly earliestWallMs: () => number;
 }
 
 /** Returns all values that a setting of the task may have had: the submitted one and each change. */

@@ -113,7 +113,7 @@ function isReasonTrue(
   }
 }
 
-/** A task starts only while it has attempts left, and gives up only when it has none. */
+/** A task starts only while it has attempts left, and gives up only when it has none or may use none. */
 export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<string> {
   const { id, request, attempts, node } = task;
   if (facts.records.mayBeReopened(id) || attempts.length === 0) return;
@@ -139,8 +139,41 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     task.hasEnded &&
     node.state !== 'TASK_FINISHED' &&
     attempts.at(-1)!.outcome?.state === node.state;
-  if (hasGivenUp && usedMax < allowed && !node.chart.killRequested)
+  const isPermanent = request.retry.nonRetryableExitCodes?.includes(node.exitCode ?? 0);
+  if (hasGivenUp && !isPermanent && usedMax < allowed && !node.chart.killRequested)
     yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
+  if (request.retry.backoffFactor !== undefined)
+    yield* validateRetryPolicy(facts, task, count(failures));
+}
+
+/** A retry follows no exit code that forbids it, and waits for a delay that grows up to its limit. */
+function* validateRetryPolicy(
+  facts: TaskFacts,
+  task: StoredTask,
+  failureCount: number,
+): Generator<string> {
+  const { delaySeconds, backoffFactor, maxDelaySeconds, nonRetryableExitCodes } =
+    task.request.retry;
+  const dueInMs = (task.node.retryAtMs ?? 0) - facts.latestWallMs();
+  if (dueInMs * CLOCK_TOLERANCE > 1000 * maxDelaySeconds!) yield `is retried only in ${dueInMs} ms`;
+  const previous = task.attempts.at(-2);
+  if (!task.isActive || previous?.outcome?.reason !== 'REASON_COMMAND_EXITED') return;
+  const failed = previous.rankIds
+    .flatMap((id) => facts.processes.get(id) ?? [])
+    .filter(getExitCode);
+  if (failed.length === 0) return;
+  if (failed.every((process) => nonRetryableExitCodes?.includes(getExitCode(process)!)))
+    yield `starts again after the exit code ${getExitCode(failed[0])}`;
+  // A new begin time or new dependencies replace the delay.
+  if (facts.records.listCalls(task.id, 'task.change').length > 0) return;
+  const delayMs =
+    1000 * Math.min(delaySeconds * backoffFactor! ** (failureCount - 1), maxDelaySeconds!);
+  const waitedMs = facts.nowMs() - Math.min(...failed.map(({ endedMs }) => endedMs!));
+  // A new leader compares the stored due time with its own clock.
+  const hasNewLeader = facts.nowMs() - facts.agents.takeoverMs <= waitedMs;
+  const skewMs = hasNewLeader ? facts.latestWallMs() - facts.earliestWallMs() : 0;
+  if (waitedMs + skewMs < delayMs * CLOCK_TOLERANCE)
+    yield `starts again after ${waitedMs} of ${delayMs} ms`;
 }
 
 export function* validateKill(facts: TaskFacts, task: StoredTask): Generator<string> {

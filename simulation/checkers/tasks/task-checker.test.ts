@@ -22,6 +22,7 @@ function submit(fields: Partial<SubmitInput> = {}) {
     isAlone: true,
     policy: 'drf',
     nowMs,
+    earliestWallMs: nowMs,
     latestWallMs: nowMs,
   };
   const checker = new TaskChecker(world.violations, sources, false);

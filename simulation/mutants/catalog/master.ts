@@ -190,6 +190,28 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'retry-without-backoff',
+    description: 'The delay between attempts does not grow.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/model/task.ts',
+        find: 'backoffFactor ** earlierRetries',
+        replace: '1',
+      },
+    ],
+  },
+  {
+    name: 'named-exit-code-retried',
+    description: 'An exit code that must not be retried is retried.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/lifecycle/statuses.ts',
+        find: 'isNonRetryable(request, exitCode)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
     name: 'task-written-before-dependency',
     description:
       'A task can be committed before its dependency, which a new leader then takes as satisfied.',

@@ -59,6 +59,16 @@ const features = {
     command: `${random.pick(['', "trap '' TERM; "])}${ENDLESS_COMMAND}`,
   }),
   crash: () => ({ command: 'sleep 0.2; kill -9 $$' }),
+  retryPolicy: ({ random }, { command }) => ({
+    command: command!.replace(/exit 0$/, `exit ${random.integer(0, 3)}`),
+    retry: {
+      attempts: 3,
+      delaySeconds: 0.2,
+      backoffFactor: 10,
+      maxDelaySeconds: 1,
+      nonRetryableExitCodes: [3, 4],
+    },
+  }),
   array: ({ random }, request) => ({
     ...(!request.command!.endsWith(ENDLESS_COMMAND) &&
       withDuration(request, random.pick([0.005, 0.1, 0.5]))),

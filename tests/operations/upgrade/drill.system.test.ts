@@ -111,6 +111,8 @@ test('release 1.1.0 is upgraded, rolled back, upgraded and finalized, and loses 
   writeApplication(shell);
   await run(`${NEXT} service apply app.json`);
   for (const command of LENDING_COMMANDS) await run(command);
+  const submitWithBackoff = `${NEXT} submit -d --no-cwd --cpus 0.01 --retry 2 --retry-backoff 2 -- true`;
+  expect(await fail(submitWithBackoff)).toContain('needs the cluster version 1.2');
   await unchanged.check(NEXT);
   // Release 1.1.0 must take over what the new one has written and started.
   await db.deploy('during', 16, NEXT);
@@ -137,6 +139,7 @@ test('release 1.1.0 is upgraded, rolled back, upgraded and finalized, and loses 
   expect(await fail('mesozoo upgrade rollback')).toContain('no upgrade is in progress');
   await finishEarlierTasks();
   await checkLoad();
+  await run(submitWithBackoff);
   await db.check(16);
 
   await run(`${NEXT} service apply app.json`);

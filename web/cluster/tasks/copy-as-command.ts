@@ -120,6 +120,10 @@ export function formatSubmitCommand(request: SubmitInput): {
     ['nodes', gang && Math.ceil(gang.ranks / (gang.perAgent ?? 1))],
     ['tasks-per-node', gang?.perAgent],
     ['retry', retry?.attempts],
+    ['retry-delay', retry?.delaySeconds === 1 ? undefined : retry?.delaySeconds],
+    ['retry-backoff', retry?.backoffFactor],
+    ['retry-max-delay', retry?.maxDelaySeconds],
+    ['retry-except', retry?.nonRetryableExitCodes?.join() || undefined],
     ['timeout', timeoutSeconds && formatSeconds(timeoutSeconds)],
     ['place', placement],
     ['user', user],
@@ -144,7 +148,6 @@ export function formatSubmitCommand(request: SubmitInput): {
     pieces.push(['--', ...[...words, ...values].map(quoteShellWordIfNeeded)].join(' '));
   const omitted = [
     ...Object.keys(others),
-    ...((retry?.delaySeconds ?? 1) === 1 ? [] : ['retry.delaySeconds']),
     ...(constraints.some(({ exists }) => exists === false) ? ['constraints'] : []),
   ];
   return { text: wrapCommand(['mesozoo submit', ...pieces]), omitted };

@@ -10,6 +10,7 @@ import type { TaskChart, TaskEventType } from '../model/chart.ts';
 import {
   type Attempt,
   getSubmittedTask,
+  isNonRetryable,
   type Task,
   type TransitionDetails,
 } from '../model/task.ts';
@@ -35,8 +36,10 @@ const eventsByState: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
 
 export function toTaskEvent(
   { request, losses = 0 }: Task,
-  { state, reason }: TaskStatus,
+  { state, reason, exit_code: exitCode }: TaskStatus,
 ): TaskEventType {
+  if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))
+    return 'ATTEMPT_FAILED_PERMANENTLY';
   const isRejected = reason !== undefined && refusalReasons.includes(reason);
   // TASK_UNKNOWN: a new leader has found no launch for the attempt.
   if (state === 'TASK_LOST' && (isRejected || reason === 'REASON_TASK_UNKNOWN'))

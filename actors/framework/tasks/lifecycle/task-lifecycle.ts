@@ -14,7 +14,13 @@ import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from '../model/chart.ts';
-import { addHistory, getKillGraceMs, type Task, type TransitionDetails } from '../model/task.ts';
+import {
+  addHistory,
+  getKillGraceMs,
+  getRetryDelayMs,
+  type Task,
+  type TransitionDetails,
+} from '../model/task.ts';
 import type { TaskTransitions } from '../model/transitions.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { ArrayController } from './arrays.ts';
@@ -172,7 +178,7 @@ export class TaskLifecycle implements TaskTransitions {
     if (value === 'queued') this.enqueue(task);
     if (value !== 'retrying') return;
     // The clock may have been set back since the retry was scheduled.
-    const delayMsMax = Math.max(REJECTION_BACKOFF_MS, task.request.retry.delaySeconds * 1000);
+    const delayMsMax = Math.max(REJECTION_BACKOFF_MS, getRetryDelayMs(task));
     this.scheduleRetry(task, Math.min(delayMsMax, Math.max(0, (task.retryAtMs ?? atMs) - atMs)));
   }
 
@@ -279,9 +285,7 @@ export class TaskLifecycle implements TaskTransitions {
       case 'scheduleRetry':
         this.scheduleRetry(
           task,
-          event === 'ATTEMPT_REFUSED'
-            ? REJECTION_BACKOFF_MS
-            : task.request.retry.delaySeconds * 1000,
+          event === 'ATTEMPT_REFUSED' ? REJECTION_BACKOFF_MS : getRetryDelayMs(task),
         );
         return;
       case 'cancelRetry':

@@ -107,6 +107,17 @@ export function getKillGraceMs(task: Task): number {
   return task.attempt?.killGraceMs ?? task.request.killGraceSeconds * 1000;
 }
 
+/** Returns the delay before the next attempt. Attempts that were refunded do not lengthen it. */
+export function getRetryDelayMs({ request: { retry }, chart }: Task): number {
+  const { delaySeconds, backoffFactor = 1, maxDelaySeconds = limits.retryDelaySeconds } = retry;
+  const earlierRetries = Math.max(0, retry.attempts - chart.context.attemptsLeft - 1);
+  return 1000 * Math.min(delaySeconds * backoffFactor ** earlierRetries, maxDelaySeconds);
+}
+
+export function isNonRetryable({ retry }: TaskRequest, exitCode: number | undefined): boolean {
+  return exitCode !== undefined && retry.nonRetryableExitCodes?.includes(exitCode) === true;
+}
+
 export function addHistory(task: Task, entry: HistoryEntry): void {
   task.history.push(entry);
   // Always keep the first entry, which records the submission.

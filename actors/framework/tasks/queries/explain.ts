@@ -9,7 +9,7 @@ import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { formatChecks } from '../model/checks.ts';
 import { hasBorrowed } from '../model/revocable.ts';
-import { getSubmittedTask, type Task } from '../model/task.ts';
+import { getSubmittedTask, isNonRetryable, type Task } from '../model/task.ts';
 import { summarizeDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { mayControlTask } from './authorization.ts';
@@ -176,7 +176,7 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
     case 'retrying': {
       const seconds = Math.max(0, Math.ceil(((task.retryAtMs ?? 0) - deps.clock.wallMs()) / 1000));
       const summary = `attempt ${task.attempts} of ${task.request.retry.attempts} did not finish; the next is due in ${seconds} s`;
-      return { summary, waitingFor: 'retry' };
+      return { summary: summary + describeBackoff(task), waitingFor: 'retry' };
     }
     case 'staging':
       return {
@@ -202,9 +202,19 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
       };
     default: {
       const reason = (mayControl ? task.message : undefined) ?? task.reason;
-      return { summary: `it has ended${reason === undefined ? '' : `: ${reason}`}` };
+      const isPermanent =
+        task.chart.value === 'failed' && isNonRetryable(task.request, task.exitCode);
+      const note = isPermanent ? `; exit code ${task.exitCode} is not retried` : '';
+      return { summary: `it has ended${reason === undefined ? '' : `: ${reason}`}${note}` };
     }
   }
+}
+
+function describeBackoff({ request }: Task): string {
+  const { backoffFactor = 1, maxDelaySeconds } = request.retry;
+  if (backoffFactor === 1) return '';
+  const limit = maxDelaySeconds === undefined ? '' : `, up to ${maxDelaySeconds} s`;
+  return ` (the delay grows by a factor of ${backoffFactor}${limit})`;
 }
 
 export function describeHold({ heldBy }: Task): string {
