@@ -35,7 +35,7 @@ import {
   type DataDirectory,
   type Secrets,
 } from './config/data-directory.ts';
-import { forgetExternalNats, readExternalNats } from './config/external-nats.ts';
+import { leaveExternalNats, readExternalNats } from './config/external-nats.ts';
 import { buildKeyringEnv, getKeyring } from './config/keyring.ts';
 import { assertClientPortsFree } from './config/member-ports.ts';
 import { buildAgentEnv, type UpOptions } from './config/options.ts';
@@ -238,7 +238,7 @@ export class Supervisor {
     );
     if (server !== undefined && secrets !== undefined) {
       if (handover === undefined) await assertPortFree(cluster.natsPort);
-      forgetExternalNats(data, cluster.natsUrl);
+      leaveExternalNats(data, cluster.natsUrl, reporter);
       await cluster.configureNats('servers', buildServersSection(this.serverLogins!));
       this.logins = new LoginManager({
         data,

@@ -19,6 +19,9 @@ const SILENT_STEPS = 5;
 const CHECK_INTERVAL_MS = 2_500;
 /** The time from a connect to the first check. Most commands have ended by then. */
 const FIRST_CHECK_MS = 250;
+/** An account that does not import `$SRV.PING` never gets an answer, so its checks become rare. */
+const UNANSWERED_CHECKS_MAX = 4;
+const RARE_CHECK_INTERVAL_MS = 60_000;
 const EMPTY = new Uint8Array(0);
 
 type SelectorPorts = Pick<Ports, 'clock' | 'random' | 'transport' | 'log'>;
@@ -35,6 +38,8 @@ interface Check {
 }
 
 export class ServerSelector {
+  /** Whether NATS may keep the subject from this login. The first answer disproves that. */
+  mayBeHidden = false;
   private readonly ports: SelectorPorts;
   private readonly subject: string;
   private readonly inboxPrefix: string;
@@ -71,7 +76,9 @@ export class ServerSelector {
   }
 
   private checkLater(): void {
-    this.checkAfter(CHECK_INTERVAL_MS * (0.75 + this.ports.random.next() / 2));
+    const isRare = this.mayBeHidden && this.checkCount >= UNANSWERED_CHECKS_MAX;
+    const intervalMs = isRare ? RARE_CHECK_INTERVAL_MS : CHECK_INTERVAL_MS;
+    this.checkAfter(intervalMs * (0.75 + this.ports.random.next() / 2));
   }
 
   private beginCheck(servers: ServerPool): void {
@@ -113,6 +120,7 @@ export class ServerSelector {
   }
 
   private onReply({ servers, step, candidate }: Check, { status }: Delivery): void {
+    this.mayBeHidden &&= status !== undefined;
     if (status === undefined) this.checkLater();
     // The peer may have just started, so only a later request shows that this server misses it.
     else if (candidate !== undefined && step > candidate.step)

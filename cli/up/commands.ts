@@ -75,9 +75,9 @@ export function addUp(program: Command): void {
       'after',
       '\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
     )
-    .action(async ({ nats, context, config, ...others }) => {
+    .action(async ({ context: _context, config: _config, ...others }) => {
       const rawOptions = { ...others, ...(handover && AFTER_HANDOVER) };
-      const external = await resolveExternalAddress({ nats, context, config });
+      const external = await resolveExternalAddress({ ...program.opts(), ...up.opts() });
       if (external === undefined) return runUp(rawOptions);
       const args = replaceAddressArguments(process.argv.slice(2), external.url);
       return runUp({ ...rawOptions, nats: external.url }, args, external);

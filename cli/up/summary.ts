@@ -55,14 +55,15 @@ export function printUnitLogins(deps: SummaryDeps): void {
 
 /** Output that is not a terminal may be a log, so it gets the link to a file that has the login. */
 function printWebUiLink(
-  { terminal, data, command }: SummaryDeps,
+  { terminal, options, data, command }: SummaryDeps,
   port: number,
   login: Login | undefined,
 ): void {
   const host = `localhost:${port}`;
   const line = `Web UI: ${terminal.bold(formatWebUiUrl(host, login))}`;
   const page = terminal.bold(pathToFileURL(data.resolve(loginFiles.webUi)).href);
-  const hint = `logs you in at ${formatWebUiUrl(host)}; "${command?.name ?? getCommandName()} ui" prints a link for any browser`;
+  const otherLink = `; "${command?.name ?? getCommandName()} ui" prints a link for any browser`;
+  const hint = `logs you in at ${formatWebUiUrl(host)}${options.nats === undefined ? otherLink : ''}`;
   if (login === undefined) terminal.line(line);
   else terminal.secretLine(`Web UI: ${page}   (${hint})`, line);
 }

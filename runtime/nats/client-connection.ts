@@ -160,6 +160,7 @@ export function createConnection(
 ): Connection {
   const client = createRequestClient(ports);
   const selector = followLeadingMaster(ports);
+  selector.mayBeHidden = true;
   const { owner = LOCAL_USER } = ports.transport;
   let hasNotified = false;
   /**

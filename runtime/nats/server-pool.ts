@@ -21,10 +21,11 @@ export function createServerPool(
   connection: NatsConnection,
   log: Logger,
   beforeSwitch: () => void,
+  mayProbe = () => true,
 ): ServerPool {
   const isOpen = () => !connection.isClosed() && !connection.isDraining();
   return {
-    listOthers: () => (isOpen() ? listOtherServers(connection) : []),
+    listOthers: () => (isOpen() && mayProbe() ? listOtherServers(connection) : []),
     probe: (server, subject, onReply) => {
       let isEnded = false;
       const logFailure = (error: unknown) => log.debug('probe failed', { server, error });

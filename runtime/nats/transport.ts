@@ -57,6 +57,8 @@ export class NatsTransport implements Transport {
   /** Consecutive rejections of the login. */
   authRejectionCount = 0;
   private announcedBytes = PAYLOAD_BYTES_MIN;
+  /** False once the server has denied `$SRV.PING`, because it logs every violation. */
+  private mayPing = true;
   private connected = true;
   private isCloseExpected = false;
 
@@ -73,7 +75,12 @@ export class NatsTransport implements Transport {
     // Coords and masters stay: their elections find a leader that has the routes it needs.
     const mayMove = !options.isShared && (options.role === 'client' || options.role === 'agent');
     this.servers = mayMove
-      ? createServerPool(connection, options.log, () => this.holdMessages())
+      ? createServerPool(
+          connection,
+          options.log,
+          () => this.holdMessages(),
+          () => this.mayPing,
+        )
       : undefined;
     this.services = new ServiceRegistry({
       subscribe: (subject, handler) => this.subscribe(subject, handler),
@@ -238,6 +245,8 @@ export class NatsTransport implements Transport {
       return;
     }
     this.log.warn('NATS error', { code, context });
+    if (context?.operation === 'publish' && context.subject.startsWith('$SRV.PING.'))
+      this.mayPing = false;
     if (context?.operation === 'publish') this.violations?.rejectRequests(context.subject);
   }
 
@@ -265,6 +274,7 @@ export class NatsTransport implements Transport {
     this.connected = connected;
     if (connected && !this.isCloseExpected) {
       this.authRejectionCount = 0;
+      this.mayPing = true;
       for (const reopen of this.rejectedSubscriptions) reopen();
       this.rejectedSubscriptions.clear();
       this.releaseMessages();

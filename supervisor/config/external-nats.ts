@@ -2,10 +2,12 @@
  * The logins for an external NATS server, which `mesozoo up` saves in the data directory. The file
  * has the format of the command line's configuration, so that `--config` can name it.
  */
+
 import { rmSync } from 'node:fs';
 import { z } from 'zod';
 import { type NatsAddress, readAddress, toLogin } from '#runtime/nats/login/address.ts';
 import { EXTERNAL_NATS_FILE } from '../core/paths.ts';
+import type { Reporter } from '../core/reporter.ts';
 import type { DataDirectory } from './data-directory.ts';
 
 export interface ExternalNats {
@@ -30,12 +32,17 @@ export function readExternalNats(
   url: string | undefined,
 ): ExternalNats | undefined {
   if (url === undefined) return undefined;
+  const saved = readSavedNats(data);
+  return saved?.client.url === url ? saved : undefined;
+}
+
+/** Returns the logins of the last start with an external server. Throws WRONG_DATA_DIRECTORY. */
+export function readSavedNats(data: DataDirectory): ExternalNats | undefined {
   const remedy = 'delete it, and give "mesozoo up" the login again';
   const { servers, client } = data.readValid(EXTERNAL_NATS_FILE, schema, remedy)?.contexts ?? {};
-  if (client?.nats !== url) return undefined;
   const read = ({ nats, ...login }: z.output<typeof context>) =>
     readAddress(nats, EXTERNAL_NATS_FILE, login);
-  return { servers: servers && read(servers), client: read(client) };
+  return client && { servers: servers && read(servers), client: read(client) };
 }
 
 /** Returns the address and login with which a command reaches the cluster that runs at `url`. */
@@ -43,7 +50,12 @@ export function readClientAddress(data: DataDirectory, url: string): NatsAddress
   return readExternalNats(data, url)?.client ?? readAddress(url, 'processes.json');
 }
 
-/** Deletes the logins if the supervisor's own server takes over their address. */
-export function forgetExternalNats(data: DataDirectory, ownUrl: string): void {
-  if (readExternalNats(data, ownUrl) !== undefined) rmSync(data.resolve(EXTERNAL_NATS_FILE));
+/** For a start with the supervisor's own server. Deletes the logins if that takes their address. */
+export function leaveExternalNats(data: DataDirectory, ownUrl: string, reporter: Reporter): void {
+  const url = readSavedNats(data)?.client.url;
+  if (url === ownUrl) rmSync(data.resolve(EXTERNAL_NATS_FILE));
+  else if (url !== undefined)
+    reporter.line(
+      `warning: this cluster now has a NATS server of its own: start it with --nats ${url} as before, or delete ${data.resolve(EXTERNAL_NATS_FILE)}`,
+    );
 }

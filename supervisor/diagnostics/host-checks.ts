@@ -26,12 +26,16 @@ const TMPFS_MAGIC = 0x01021994;
 export const CLOCK_TOLERANCE_MS = 2_000;
 
 /** `portOffset` is that of the next `mesozoo up`. Never rejects. */
-export function checkHost(data: DataDirectory, portOffset: number): Promise<Finding[]> {
+export function checkHost(
+  data: DataDirectory,
+  portOffset: number,
+  hasExternalNats = false,
+): Promise<Finding[]> {
   return collectFindings({
     versions: checkVersions(data),
     data: checkData(data),
     processes: checkProcesses(data),
-    ports: checkPorts(data, portOffset),
+    ports: checkPorts(data, portOffset, hasExternalNats),
     disk: checkDisks(data),
     limits: checkLimits(data),
     cgroups: checkCgroups(data),

@@ -14,13 +14,17 @@ const REMEDY =
   'stop the program that uses it, or shift all ports with "mesozoo up --port-offset 100"';
 const TCP_LISTEN = '0A';
 
-export async function* checkPorts(data: DataDirectory, portOffset: number): Verdicts {
+export async function* checkPorts(
+  data: DataDirectory,
+  portOffset: number,
+  hasExternalNats = false,
+): Verdicts {
   const children = findOrphans(data.readProcesses());
   // Suspects are checked twice, because the kernel's table can skip a row while it changes.
   const problems = children
     .filter((child) => findUnboundPorts(child).length > 0)
     .flatMap(findUnboundPorts);
-  const needed = children.length > 0 ? [] : listNeededPorts(data, portOffset);
+  const needed = children.length > 0 ? [] : listNeededPorts(data, portOffset, hasExternalNats);
   for (const port of needed) {
     const code = await probePort(port, LOOPBACK);
     if (code !== undefined) problems.push(`port ${port} is not available (${code})`);
@@ -49,7 +53,11 @@ function findUnboundPorts({ name, pid }: ChildRecord): string[] {
 }
 
 /** Assumes the processes that ran here before, or else the defaults, and no zoo.cfg. */
-function listNeededPorts(data: DataDirectory, requestedOffset: number): number[] {
+function listNeededPorts(
+  data: DataDirectory,
+  requestedOffset: number,
+  hasExternalNats: boolean,
+): number[] {
   const enrollment = readEnrollment(data);
   const offset = enrollment?.portOffset ?? requestedOffset;
   const names = data.exists() ? readdirSync(data.path) : ['master-1', 'master-2', 'agent-1'];
@@ -60,7 +68,7 @@ function listNeededPorts(data: DataDirectory, requestedOffset: number): number[]
   if (enrollment?.hostSecret !== undefined) return httpPorts;
   const coords = data.exists() ? data.readCoords().present : listNumbers(3);
   return [
-    ports.nats + offset,
+    ...(hasExternalNats ? [] : [ports.nats + offset]),
     ...httpPorts,
     ...coords.flatMap((coord) => Object.values(getMemberPorts(coord, offset))).filter(Boolean),
     ...(enrollment === undefined ? [] : Object.values(getHostPorts(enrollment))),

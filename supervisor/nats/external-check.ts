@@ -32,10 +32,11 @@ export async function inspectNats(address: NatsAddress, cluster: string): Promis
     firstConnectTimeoutMs: CONNECT_MS,
   });
   try {
-    const { version, max_payload: maxPayloadBytes } = connection.info!;
     const isEncrypted = readCertificateExpiryMs(connection) !== undefined;
     const asOther = createSubjects(cluster, NOBODY).user('get');
     const denied = await listDenied(connection, cluster, asOther);
+    // The limit of an account or a JWT is announced only after the login.
+    const { version, max_payload: maxPayloadBytes } = connection.info!;
     // Without an answer, either no master runs yet, or the account imports only its own subjects.
     const actsAsAnyUser =
       !denied.includes(`publish to ${asOther}`) &&

@@ -128,6 +128,7 @@ const table = {
   },
   'latest nats-server': {
     suites: [
+      'tests/existing-nats/',
       'tests/hosts/',
       'tests/workloads/mpi/two-hosts.',
       'tests/nats-sizes.',
@@ -292,6 +293,7 @@ const table = {
   'Python module': {
     suites: [
       'tests/cluster/python.',
+      'tests/existing-nats/logins.',
       'tests/cluster/logins.',
       'tests/operations/rotation/rotation.w',
     ],

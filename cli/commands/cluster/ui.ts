@@ -1,8 +1,10 @@
 /** `mesozoo ui`: prints the URL of the web UI, including the caller's login. */
+
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
+import { getClaimedOwner } from '#protocol/auth/logins.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { formatWebUiUrl } from '#supervisor/logins/login-files.ts';
+import { formatWebUiUrl, loginFiles } from '#supervisor/logins/login-files.ts';
 import { readMasters } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
@@ -29,9 +31,14 @@ Examples:
       if (master === undefined)
         throw new MesozooError('UNAVAILABLE', 'no master is running: see "mesozoo status"');
       const name = master.hostname === hostname() ? 'localhost' : master.hostname;
+      const { login } = connection;
+      // The web UI does not know the logins of an external NATS server.
+      const isForeign = login && login.user !== 'client' && getClaimedOwner(login) === undefined;
+      if (isForeign)
+        context.report(`The link has no login: open ${loginFiles.webUi} in the data directory.`);
       const url = formatWebUiUrl(
         `${name.includes(':') ? `[${name}]` : name}:${master.port}`,
-        connection.login,
+        isForeign ? undefined : login,
         master.requiresTls && name !== 'localhost' ? 'https' : 'http',
       );
       if (context.json) context.printJson({ url });

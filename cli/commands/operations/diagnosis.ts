@@ -1,4 +1,5 @@
 /** What `mesozoo doctor` prints and `mesozoo debug` saves: the checks of this host and its cluster. */
+
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { formatDuration } from '#protocol/core/format.ts';
@@ -16,6 +17,7 @@ import {
   warning,
 } from '#supervisor/diagnostics/finding.ts';
 import { CLOCK_TOLERANCE_MS, checkHost } from '#supervisor/diagnostics/host-checks.ts';
+import { checkExternalNats } from '#supervisor/diagnostics/nats-checks.ts';
 import {
   type AssessedStatus,
   describePendingFinalization,
@@ -73,8 +75,14 @@ export async function diagnose(
       await connection.close();
     }
   }
-  const findings = await checkHost(data, portOffset);
-  findings.push(...(await collectFindings({ cluster: connectAndCheck() })));
+  const named = isImplicitSource(source) ? undefined : address;
+  const nats = await collectFindings({ nats: checkExternalNats(data, named) });
+  const hasExternalNats = nats.some(({ level }) => level === 'ok');
+  const findings = [
+    ...(await checkHost(data, portOffset, hasExternalNats)),
+    ...nats,
+    ...(await collectFindings({ cluster: connectAndCheck() })),
+  ];
   return { data, findings, report };
 }
 

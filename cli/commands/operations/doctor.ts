@@ -12,7 +12,7 @@ const CHECK_WIDTH = 10;
 export function addDoctor(program: Command, { platform, setExitCode }: CommandDeps): void {
   const command = program
     .command('doctor')
-    .description('check versions, data, processes, ports, disks, limits, clocks and health')
+    .description('check versions, data, processes, ports, disks, limits, clocks, NATS and health')
     .addHelpText(
       'after',
       `
@@ -20,6 +20,7 @@ Changes nothing, and also works while the cluster is down. Exits with 1 after an
 
 Examples:
   mesozoo doctor
+  mesozoo doctor --nats nats://a:4222,nats://b:4222
   mesozoo doctor --data /var/lib/mesozoo --json`,
     );
   addDiagnosisOptions(command).action(async () => {

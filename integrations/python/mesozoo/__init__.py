@@ -19,7 +19,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mappin
 from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any, Literal, NotRequired, Required, TypedDict, Unpack, cast
-from urllib.parse import unquote, urlsplit
+from urllib.parse import unquote
 
 import nats
 import nats.errors
@@ -352,26 +352,29 @@ class Cluster:
 async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[Cluster]:
     """Connects to `servers`, MESOZOO_NATS or localhost. `options` go to nats.connect.
 
+    What neither has comes from the command line's variables, such as MESOZOO_CREDS.
     Without credentials, authenticates as the local Unix account; a rejection raises MesozooError.
     """
     servers = servers or os.environ.get("MESOZOO_NATS") or "nats://127.0.0.1:4222"
+    servers, options = _read_login(servers, options)
     here = re.fullmatch(r"(?:nats://)?(?:127\.0\.0\.1|localhost)(?::(\d+))?", servers)
     login = None
     if here and sys.platform == "linux" and not _CREDENTIALS & options.keys():
         port = int(here[1] or 4222)
         if login := await asyncio.to_thread(_authenticate_locally, port):
             servers, options = f"nats://127.0.0.1:{port}", {**options, **login}
-    first = urlsplit(servers.split(",")[0])
-    if first.username and first.password:
-        options = {"user": unquote(first.username), "password": unquote(first.password), **options}
-        servers = re.sub(r"//[^@,]*@", "//", servers)
-    if first.scheme == "tls" and (authority := os.environ.get("MESOZOO_CA")):
-        options = {"tls": _create_tls_context(authority), **options}
     name = os.environ.get("MESOZOO_CLUSTER") or "mz"
     if (owner := _get_owner(options)) != "local":
         token = re.sub(r"[^A-Za-z0-9_-]", lambda sign: f"~{ord(sign[0]):x}", owner)
         name, options = f"{name}.as.{token}", {"inbox_prefix": f"_MZ_INBOX.user.{token}", **options}
     urls = servers.split(",")
+
+    async def leave_lame_duck() -> None:
+        # The only server would not take the connection back.
+        if len(cluster.connection.servers) > 1:
+            await cluster.connection.force_reconnect()
+
+    options.setdefault("lame_duck_mode_cb", leave_lame_duck)
 
     async def log_in_again() -> Client:
         renewed = await asyncio.to_thread(_authenticate_locally, port)
@@ -421,11 +424,40 @@ def _authenticate_locally(port: int) -> dict[str, str] | None:
     return None
 
 
-def _create_tls_context(authority: str) -> ssl.SSLContext:
+def _read_login(servers: str, options: Mapping[str, Any]) -> tuple[str, dict[str, Any]]:
+    """Returns the addresses without their secret, and `options` completed with the login."""
+    if re.search(r"(^|,)\s*\w+://[^@,]*,(?![^@]*://)[^@]*@", servers):
+        raise MesozooError("BAD_ARGUMENT", 'a "," in the credentials must be written %2C', True)
+    in_url = re.compile(r"((?:^|,)\s*(?:\w+://)?)([^,]*)@")
+    login: dict[str, Any] = {}
+    if found := in_url.search(servers):
+        user, colon, password = map(unquote, found[2].partition(":"))
+        login = {"user": user, "password": password} if colon else {"token": user}
+    elif creds := os.environ.get("MESOZOO_CREDS"):
+        login = {"user_credentials": creds}
+    elif nkey := os.environ.get("MESOZOO_NKEY"):
+        # nats-py would take a comment or the final newline for part of the seed.
+        if not (seed := re.search(r"\bSU[A-Z2-7]{56}\b", Path(nkey).read_text())):
+            raise MesozooError("BAD_ARGUMENT", f"MESOZOO_NKEY: {nkey} has no user's seed", True)
+        login = {"nkeys_seed_str": seed[0]}
+    if _CREDENTIALS & options.keys():
+        login = {}
+    is_first = os.environ.get("MESOZOO_TLS_FIRST") in ("1", "true")
+    if is_first or "tls://" in servers or os.environ.get("MESOZOO_CERT"):
+        login.update(tls=options.get("tls") or _create_tls_context(), tls_handshake_first=is_first)
+    return in_url.sub(r"\1", servers).replace(" ", ""), {**login, **options}
+
+
+def _create_tls_context() -> ssl.SSLContext:
     """MESOZOO_CA is the path of a PEM file, or the certificate in base64."""
-    if authority.startswith("/"):
-        return ssl.create_default_context(cafile=authority)
-    return ssl.create_default_context(cadata=base64.b64decode(authority))
+    authority = os.environ.get("MESOZOO_CA", "")
+    if authority.startswith("MI") and not os.path.exists(authority):
+        context = ssl.create_default_context(cadata=base64.b64decode(authority))
+    else:
+        context = ssl.create_default_context(cafile=authority or None)
+    if certificate := os.environ.get("MESOZOO_CERT"):
+        context.load_cert_chain(certificate, os.environ.get("MESOZOO_KEY") or None)
+    return context
 
 
 @contextmanager
