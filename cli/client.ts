@@ -10,8 +10,10 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskReplies, TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { toTaskResult } from '#protocol/tasks/task-results.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import { parseTraceContext } from '#protocol/tasks/trace-context.ts';
 import {
   type Connection,
   connectCluster,
@@ -21,7 +23,7 @@ import type { NatsLogin } from '#runtime/nats/login/address.ts';
 import type { SharingOptions } from '#runtime/nats/shared-connection.ts';
 import { DEFAULT_URL, resolveAddress } from './core/config/address.ts';
 import { listTaskPages } from './tasks/lookup.ts';
-import { killUnlessEnded, submitTask, waitForTasks } from './tasks/requests.ts';
+import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
 import { followTask, type TaskStreamOptions, watchTaskEvents } from './tasks/stream.ts';
 
 export type { ErrorCode } from '#protocol/core/errors.ts';
@@ -45,6 +47,12 @@ export type TaskReference = string | number | { readonly taskId: string };
 /** The fields of `mz.task.<Name>`. */
 export type RequestOf<Name extends TaskRequestName> = z.input<(typeof taskRequests)[Name]>;
 export type ReplyOf<Name extends TaskRequestName> = TaskReplies[Name];
+
+export interface SubmitOptions extends Abortable {
+  /** W3C trace context for the task and its events, as a propagator injects it. Ignored if invalid. */
+  readonly traceparent?: string | undefined;
+  readonly tracestate?: string | undefined;
+}
 
 export interface WaitOptions extends Abortable {
   /** Default: no limit, also while no master answers. */
@@ -75,9 +83,9 @@ export interface OutputChunk {
  */
 export interface Client {
   /** Resolves once the task is stored. However often the request is repeated, it makes one task. */
-  submit(request: SubmitInput, options?: Abortable): Promise<ReplyOf<'submit'>>;
+  submit(request: SubmitInput, options?: SubmitOptions): Promise<ReplyOf<'submit'>>;
   get(task: TaskReference, options?: Abortable): Promise<TaskView>;
-  /** Resolves when the task has ended, in whatever state. Rejects with TIMEOUT. */
+  /** Resolves when the task has ended, in whatever state, with its report and labels. Rejects with TIMEOUT. */
   wait(task: TaskReference, options?: WaitOptions): Promise<TaskSummary>;
   /** Like `wait`. The results are in the order of `tasks`, without duplicates. */
   waitAll(tasks: readonly TaskReference[], options?: WaitOptions): Promise<TaskSummary[]>;
@@ -145,8 +153,9 @@ class TaskClient implements Client {
     void connection.loginRevoked?.then((error) => this.failCalls(error));
   }
 
-  submit(request: SubmitInput, { signal }: Abortable = {}) {
-    return this.write((connection) => submitTask(connection, request), signal);
+  submit(request: SubmitInput, { signal, traceparent, tracestate }: SubmitOptions = {}) {
+    const options = { ...SUBMIT, trace: parseTraceContext(traceparent, tracestate) };
+    return this.write((connection) => submitTask(connection, request, options), signal);
   }
 
   get(task: TaskReference, { signal }: Abortable = {}) {
@@ -160,7 +169,7 @@ class TaskClient implements Client {
   async waitAll(tasks: readonly TaskReference[], { timeoutSeconds, signal }: WaitOptions = {}) {
     const ids = [...new Set(tasks.map(toTaskId))];
     const reply = await this.call(
-      (connection) => waitForTasks(connection, ids, { timeoutSeconds }),
+      (connection) => waitForResults(connection, ids, { timeoutSeconds }),
       signal,
     );
     if (reply.ended) return [...reply.tasks];
@@ -397,5 +406,8 @@ function toEvent(task: TaskView): TaskEvent {
     attemptId,
     agentId,
     used,
+    ...(isFinal(state) && !task.redacted && toTaskResult(task)),
+    traceparent: task.traceparent,
+    tracestate: task.tracestate,
   };
 }

@@ -5,6 +5,7 @@
 import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { Ports } from '../ports/actor.ts';
 import { type Abortable, awaitAbortable } from './abort.ts';
 import { type Call, type Outcome, RequestMultiplexer } from './request-multiplexer.ts';
@@ -17,7 +18,7 @@ export interface RequestClient {
   request(
     subject: string,
     request: object,
-    options?: { deadlineMs?: number } & Abortable,
+    options?: { deadlineMs?: number; trace?: TraceContext | undefined } & Abortable,
   ): Promise<ReplyBody>;
   close(): void;
 }
@@ -29,15 +30,16 @@ export function createRequestClient(
 ): RequestClient {
   const requests = new RequestMultiplexer(ports);
   return {
-    request: (subject, request, { deadlineMs = limits.requestDeadlineMs, signal } = {}) => {
+    request: (subject, request, { deadlineMs = limits.requestDeadlineMs, signal, trace } = {}) => {
       let call: Call | undefined;
       return awaitAbortable(
         signal,
         (resolve, reject) => {
-          call = requests.request(subject, encode(request, format), deadlineMs, (outcome) => {
+          const settle = (outcome: Outcome) => {
             if (outcome.kind === 'reply') resolve(outcome.value);
             else reject(toError(outcome, subject));
-          });
+          };
+          call = requests.request(subject, encode(request, format), deadlineMs, settle, trace);
         },
         () => call?.end(),
       );

@@ -9,6 +9,7 @@
 import { decode } from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { hostWritableInbox, parseSubjectHost } from '#protocol/nats/subjects.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { Delivery, Ports, Subscription, Timer } from '../ports/actor.ts';
 
 export type Outcome =
@@ -27,7 +28,7 @@ export type OutcomeHandler = (outcome: Outcome) => void;
 
 export interface Call {
   /** May be called again to resend the request, possibly to another subject. */
-  send(subject: string, payload: Uint8Array): void;
+  send(subject: string, payload: Uint8Array, trace?: TraceContext): void;
   /** Ends the call. Its handler is not called again. */
   end(): void;
 }
@@ -100,7 +101,8 @@ export class RequestMultiplexer {
     this.calls.set(id, { handler, deadlineAtMs, expectMore: options.expectMore ?? false });
     this.scheduleSweep(deadlineAtMs);
     return {
-      send: (subject, payload) => this.ports.transport.publish(subject, payload, { reply }),
+      send: (subject, payload, trace) =>
+        this.ports.transport.publish(subject, payload, { reply, trace }),
       end: () => {
         this.calls.delete(id);
       },
@@ -108,9 +110,15 @@ export class RequestMultiplexer {
   }
 
   /** Sends a request and reports one outcome. Throws PAYLOAD_TOO_LARGE if the transport does. */
-  request(subject: string, payload: Uint8Array, deadlineMs: number, handler: OutcomeHandler): Call {
+  request(
+    subject: string,
+    payload: Uint8Array,
+    deadlineMs: number,
+    handler: OutcomeHandler,
+    trace?: TraceContext,
+  ): Call {
     const call = this.open(handler, { deadlineMs, host: parseSubjectHost(subject) });
-    call.send(subject, payload);
+    call.send(subject, payload, trace);
     return call;
   }
 

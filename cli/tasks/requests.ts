@@ -14,7 +14,7 @@ import { type Context, InterruptError } from '../core/context.ts';
  * Allows for a leader election. Resending after a lost reply is safe because of the idempotency
  * key.
  */
-const SUBMIT: RequestOptions = { idempotent: true, retryTimeoutMs: 30_000 };
+export const SUBMIT: RequestOptions = { idempotent: true, retryTimeoutMs: 30_000 };
 /**
  * The duration of one long poll. A killed leader never replies; that is detected after this time
  * plus the slack.
@@ -79,6 +79,26 @@ interface WaitOptions {
   readonly timeoutSeconds?: number | undefined;
   /** Called at most once. */
   onNoAnswer?(): void;
+}
+
+/** Like `waitForTasks`, and asks again for each report and set of labels that a reply had no room for. */
+export async function waitForResults(
+  connection: Connection,
+  ids: readonly string[],
+  options: WaitOptions,
+): Promise<WaitReply> {
+  const { clock } = connection.ports;
+  const untilMs = clock.monotonicMs() + (options.timeoutSeconds ?? Number.POSITIVE_INFINITY) * 1000;
+  const reply = await waitForTasks(connection, ids, options);
+  const tasks = [...reply.tasks];
+  for (const [at, { taskId, omitted }] of tasks.entries()) {
+    if (omitted === undefined) continue;
+    const timeoutSeconds = (untilMs - clock.monotonicMs()) / 1000;
+    const single = await waitForTasks(connection, [taskId], { timeoutSeconds });
+    if (!single.ended) return { ended: false, tasks };
+    tasks[at] = single.tasks[0]!;
+  }
+  return { ended: reply.ended, tasks };
 }
 
 /** Long-polls. Keeps trying while no master leads, because tasks keep running then. */

@@ -36,6 +36,21 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(os.listdir(), ["who"])
             self.assertEqual(Path("who").read_text(), "ann\n")
 
+    async def test_reports_beyond_one_reply_with_labels_and_a_trace(self) -> None:
+        parent = f"00-{'a' * 32}-{'b' * 16}-01"
+        array = await self.cluster.submit(
+            name="orders",
+            command="yes $TRACEPARENT | head -n 500 >report; exit 65",
+            array={"indices": "1-12"},
+            keepsReport=True,
+            labels={"shop": "north"},
+            retry={"attempts": 3, "backoffFactor": 2, "nonRetryableExitCodes": [65]},
+            trace={"traceparent": parent},
+        )
+        for end in await self.cluster.wait(*(f"{array}_{index}" for index in range(1, 13))):
+            self.assertEqual(end["report"], f"{parent}\n" * 500)
+            self.assertEqual((end["labels"], end["attempts"]), ({"shop": "north"}, 1))
+
     async def test_secrets(self) -> None:
         task = await self.cluster.submit(name="key", command="echo $KEY", secrets={"KEY": "hush"})
         await self.cluster.wait(task)

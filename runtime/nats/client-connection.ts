@@ -11,6 +11,7 @@ import type { Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { AbortedError, MesozooError, toIndefinite } from '#protocol/core/errors.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { silentLog } from '../basics/silent-log.ts';
@@ -65,6 +66,7 @@ export interface RequestOptions extends Abortable {
   readonly idempotent?: boolean;
   /** The reply is expected to take long, so the "no answer yet" notice is suppressed. */
   readonly isLongRunning?: boolean;
+  readonly trace?: TraceContext | undefined;
 }
 
 /** Thrown when no server is reachable. The CLI has a separate exit code for it. */
@@ -217,7 +219,7 @@ async function requestWithRetries(
             'UNAVAILABLE',
             `no connection to NATS for a request on ${subject}`,
           );
-        return await client.request(subject, request, { deadlineMs, signal });
+        return await client.request(subject, request, { deadlineMs, signal, trace: options.trace });
       } catch (error) {
         mayHaveEffect ||=
           isAbortOf(signal, error) || (error instanceof MesozooError && !error.definite);

@@ -17,7 +17,7 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { findLiveTask, listTasks, resolveElements } from '../../tasks/lookup.ts';
-import { waitForTasks } from '../../tasks/requests.ts';
+import { waitForResults, waitForTasks } from '../../tasks/requests.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 
 interface Options {
@@ -73,7 +73,8 @@ async function runWait(
     );
   const onNoAnswer = () => context.report('mesozoo: no master is responding; still waiting');
   const timeoutSeconds = (untilMs - connection.ports.clock.monotonicMs()) / 1000;
-  const { tasks, ended } = await waitForTasks(connection, ids, { any, timeoutSeconds, onNoAnswer });
+  const wait = context.json ? waitForResults : waitForTasks;
+  const { tasks, ended } = await wait(connection, ids, { any, timeoutSeconds, onNoAnswer });
   if (context.json) context.printJson(tasks);
   else
     for (const task of tasks) {

@@ -63,6 +63,9 @@ class Output(TypedDict, total=False):
 class Retry(TypedDict, total=False):
     attempts: int
     delaySeconds: float
+    backoffFactor: float
+    maxDelaySeconds: float
+    nonRetryableExitCodes: Sequence[int]
 
 
 class Request(TypedDict, total=False):
@@ -146,6 +149,16 @@ class Summary(TypedDict):
     array: NotRequired[ArrayCounts]
 
 
+class Result(Summary, total=False):
+    """`report` is the text that a task with `keepsReport` has written to its file `report`."""
+
+    report: str
+    reportTruncated: bool
+    reportAltered: bool
+    labels: dict[str, str]
+    omitted: list[Literal["report", "labels"]]
+
+
 class Task(Summary):
     owner: str
     request: Request
@@ -175,6 +188,7 @@ _REPLY_SECONDS = 6
 _WAIT_SECONDS = 3
 _SERVER_CHECK_SECONDS = 2
 _TASKS_PER_WAIT = 1000
+_TRACE_HEADERS = {"traceparent", "tracestate"}
 
 
 class Cluster:
@@ -188,17 +202,32 @@ class Cluster:
         self._login_lock = asyncio.Lock()
         self._next_server_check = 0.0
 
-    async def submit(self, *, here: bool = False, **request: Unpack[Request]) -> str:
-        """Returns the task id. With `here`, the task runs in this directory and environment."""
-        with _submit_environment(request, here) as full_request:
+    async def submit(
+        self,
+        *,
+        here: bool = False,
+        trace: Mapping[str, str] | None = None,
+        **request: Unpack[Request],
+    ) -> str:
+        """Returns the task id. With `here`, the task runs in this directory and environment.
+
+        `trace` has `traceparent` and perhaps `tracestate`, as a W3C propagator injects them.
+        """
+        headers = {
+            name: value
+            for name, value in (trace or {}).items()
+            if name.lower() in _TRACE_HEADERS and value.isprintable()
+        }
+        with _submit_environment(request, here, has_trace=bool(headers)) as full_request:
             # With a key, a retry after a lost reply returns the same task.
             keyed = {"idempotencyKey": f"mesozoo-auto/{secrets.token_hex(16)}", **full_request}
-            return str((await self.request("task.submit", keyed, idempotent=True))["taskId"])
+            reply = await self.request("task.submit", keyed, idempotent=True, headers=headers)
+            return str(reply["taskId"])
 
-    async def wait(self, *task_ids: str, timeout_seconds: float = math.inf) -> list[Summary]:
+    async def wait(self, *task_ids: str, timeout_seconds: float = math.inf) -> list[Result]:
         """Returns the results in argument order. On TimeoutError, the tasks keep running."""
         until = time.monotonic() + timeout_seconds
-        ended: dict[str, Summary] = {}
+        ended: dict[str, Result] = {}
         while rest := [each for each in task_ids if each not in ended]:
             seconds = max(0, min(_WAIT_SECONDS, until - time.monotonic()))
             request = {"taskIds": rest[:_TASKS_PER_WAIT], "timeoutSeconds": seconds}
@@ -207,6 +236,11 @@ class Cluster:
                 ended.update((task["taskId"], task) for task in reply["tasks"])
             elif time.monotonic() >= until:
                 raise TimeoutError(f"not all tasks have ended after {timeout_seconds} s")
+        # One reply has room for only some large reports, but always for that of a single task.
+        if len(ended) > 1:
+            for each in [each for each, task in ended.items() if "omitted" in task]:
+                seconds = max(0, until - time.monotonic())
+                [ended[each]] = await self.wait(each, timeout_seconds=seconds)
         return [ended[each] for each in task_ids]
 
     async def get(self, task_id: str) -> Task:
@@ -288,7 +322,12 @@ class Cluster:
         return [task["taskId"] for task in reply["tasks"]]
 
     async def request(
-        self, subject: str, request: Mapping[str, object], *, idempotent: bool = False
+        self,
+        subject: str,
+        request: Mapping[str, object],
+        *,
+        idempotent: bool = False,
+        headers: dict[str, str] | None = None,
     ) -> dict[str, Any]:
         """Sends any request, such as "task.change". Set `idempotent` if it is safe to repeat."""
         # os.environ is a Mapping, but not a dict.
@@ -299,7 +338,7 @@ class Cluster:
             while True:
                 unknown_attempts += 1
                 try:
-                    return await self._request_once(f"{self.name}.{subject}", payload)
+                    return await self._request_once(f"{self.name}.{subject}", payload, headers)
                 except MesozooError as error:
                     if error.definite:
                         unknown_attempts -= 1
@@ -329,13 +368,17 @@ class Cluster:
         except (nats.errors.NoRespondersError, nats.errors.TimeoutError):
             await self.connection.force_reconnect()
 
-    async def _request_once(self, subject: str, payload: bytes) -> dict[str, Any]:
+    async def _request_once(
+        self, subject: str, payload: bytes, headers: dict[str, str] | None
+    ) -> dict[str, Any]:
         async with self._login_lock:
             # The password may have been rotated.
             if not self.connection.is_connected and self.log_in_again:
                 self.connection = await self.log_in_again()
         try:
-            message = await self.connection.request(subject, payload, timeout=_REPLY_SECONDS)
+            message = await self.connection.request(
+                subject, payload, timeout=_REPLY_SECONDS, headers=headers or None
+            )
         except nats.errors.NoRespondersError as cause:
             raise MesozooError("UNAVAILABLE", f"no master listens on {subject}", True) from cause
         except nats.errors.TimeoutError as cause:
@@ -461,7 +504,9 @@ def _create_tls_context() -> ssl.SSLContext:
 
 
 @contextmanager
-def _submit_environment(request: Request, here: bool) -> Iterator[Mapping[str, object]]:
+def _submit_environment(
+    request: Request, here: bool, has_trace: bool = False
+) -> Iterator[Mapping[str, object]]:
     """Creates a marker file, by which agents distinguish this directory from a namesake."""
     if not here:
         yield request
@@ -469,7 +514,10 @@ def _submit_environment(request: Request, here: bool) -> Iterator[Mapping[str, o
     marker = Path(request.get("cwd", ".")).absolute() / f".mesozoo-{secrets.token_hex(16)}"
     marker.touch()
     try:
-        variables = {**os.environ, **request.get("sealedEnv", {})}
+        # An inherited TRACEPARENT would override the one that the caller has given.
+        replaced = _TRACE_HEADERS if has_trace else set()
+        inherited = {name: os.environ[name] for name in os.environ if name.lower() not in replaced}
+        variables = {**inherited, **request.get("sealedEnv", {})}
         directory = {"cwd": str(marker.parent), "cwdMarker": marker.name}
         yield {**request, **directory, "sealedEnv": variables}
     finally:
