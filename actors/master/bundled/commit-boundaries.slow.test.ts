@@ -1,12 +1,8 @@
 /** A leader fails at each of its commits in turn, while a commit holds only one record. */
-import { afterEach, expect, test } from 'vitest';
-import { limits } from '#protocol/core/limits.ts';
+import { expect, test } from 'vitest';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
-
-const { multiOperations } = limits;
-afterEach(() => Object.assign(limits, { multiOperations }));
 
 /** Finishes each attempt after 2 ms, except the first of a task named `lost`. */
 function runAttempts({ world }: SmallCluster, agent: FakeAgent): void {
@@ -19,9 +15,8 @@ function runAttempts({ world }: SmallCluster, agent: FakeAgent): void {
 
 /** Returns the number of commits that the first leader has made. */
 function failAtCommit(version: string, isFinalized: boolean, failAt: number): number {
-  Object.assign(limits, { multiOperations });
   const cluster = new SmallCluster(version);
-  const master = cluster.master('m1');
+  const master = cluster.master('m1', { limits: { multiOperationsMax: 3 } });
   cluster.lead(master);
   const agent = cluster.agent('a1', master, { cpus: 2, ports: [[31000, 31001]] });
   runAttempts(cluster, agent);
@@ -36,7 +31,6 @@ function failAtCommit(version: string, isFinalized: boolean, failAt: number): nu
     cluster.submit({ name: 'step', resources: { cpus: 1 }, array: { indices: '1-16' } }),
   ];
   cluster.run(100);
-  Object.assign(limits, { multiOperations: 2 });
   let commits = 0;
   const { refuse } = cluster.coord;
   cluster.coord.refuse = (name, request, member) => {
