@@ -127,3 +127,15 @@ test.each(['PAYLOAD_TOO_LARGE', 'NODE_EXISTS'] as const)(
     expect(listTasks()).toEqual(before);
   },
 );
+
+test('a change that grows when it is stored is refused', () => {
+  const { cluster } = started();
+  const taskId = cluster.submit({ name: 'waiting' });
+  const constraints = [{ attribute: 'rack', in: Array(200).fill('\u0001'.repeat(200)) }];
+  const { message } = cluster.refusal(
+    'task.change',
+    { taskId, changes: { constraints } },
+    'msgpack',
+  );
+  expect(message).toMatch(/submit a new task/);
+});

@@ -217,6 +217,18 @@ describe('a rejected write leaves no gap in the numbers', () => {
     expect(coord.applied).toEqual(['1 create /a', '2 multi', '3 create /c']);
   });
 
+  test('a read that does not fit into a message fails, and the session goes on', () => {
+    const { world, client } = setUp();
+    const { answers, create } = createRecorder(client);
+    const paths = Array(1000).fill(`/${'a'.repeat(3000)}`);
+    client.request('get.bulk', { paths }, (result) =>
+      answers.push(result.ok ? 'ok' : result.error.code),
+    );
+    create('/after');
+    world.runUntil(() => answers.length === 2);
+    expect(answers.toSorted()).toEqual(['/after ok', 'PAYLOAD_TOO_LARGE']);
+  });
+
   test.each([
     ['a path that is not one', { path: 'a' }, 'BAD_PATH'],
     ['an unknown field', { path: '/a', color: 'red' }, 'UNKNOWN_FIELD'],

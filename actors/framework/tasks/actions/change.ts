@@ -31,6 +31,8 @@ export interface ChangeDeps {
 }
 
 const RUNNING_FIELDS = ['name', 'labels', 'requeue', 'deadlineAtMs', 'timeoutSeconds'];
+/** All changes of a task other than its labels, as JSON. */
+const CHANGES_BYTES_MAX = 96 * 1024;
 
 /**
  * For an array, changes its waiting elements, and of its running ones what the caller may change.
@@ -97,6 +99,13 @@ function validate(
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
       `labels: the changed labels of task ${id} are too large: shorten some`,
+    );
+  // The changes accumulate in the task's state, which may be written in one multi with its request.
+  const others = { ...task.changed?.changes, ...changes, labels: undefined };
+  if (Buffer.byteLength(JSON.stringify(others)) > CHANGES_BYTES_MAX)
+    throw new MesozooError(
+      'PAYLOAD_TOO_LARGE',
+      `the changes of task ${id} would be stored in more than ${CHANGES_BYTES_MAX} bytes: submit a new task instead`,
     );
   if ((changes.dependsOn ?? changes.dependsOnAny) !== undefined)
     validateNewDependencies(taskStore, task, next);
