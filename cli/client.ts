@@ -6,9 +6,11 @@
 import { EventEmitter, on } from 'node:events';
 import type { z } from 'zod';
 import { type Abortable, awaitAbortable, openAbortable } from '#actors/client/abort.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskReplies, TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
+import type { TaskEnd } from '#protocol/tasks/task-ends.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { toTaskResult } from '#protocol/tasks/task-results.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
@@ -22,13 +24,14 @@ import {
 import type { NatsLogin } from '#runtime/nats/login/address.ts';
 import type { SharingOptions } from '#runtime/nats/shared-connection.ts';
 import { DEFAULT_URL, resolveAddress } from './core/config/address.ts';
+import { followEnds } from './tasks/ends.ts';
 import { listTaskPages } from './tasks/lookup.ts';
 import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
 import { followTask, type TaskStreamOptions, watchTaskEvents } from './tasks/stream.ts';
 
 export type { ErrorCode } from '#protocol/core/errors.ts';
 export type { TaskState } from '#protocol/tasks/task-states.ts';
-export type { Abortable, SubmitInput, TaskEvent, TaskSummary, TaskView };
+export type { Abortable, SubmitInput, TaskEnd, TaskEvent, TaskSummary, TaskView };
 export { isFinal, MesozooError };
 
 /** The first four are the command line's options of the same names, and have its defaults. */
@@ -69,6 +72,11 @@ export interface KillOptions extends Abortable {
   readonly graceSeconds?: number;
 }
 
+export interface EndsOptions extends Abortable {
+  /** The `position` of an end, the result of `position()`, `'now'` or `'oldest'`. */
+  readonly after: string;
+}
+
 export interface OutputChunk {
   readonly stream: 'stdout' | 'stderr';
   readonly data: Uint8Array;
@@ -99,6 +107,13 @@ export interface Client {
    * state of a single task always arrives.
    */
   events(task?: TaskReference, options?: Abortable): AsyncIterable<TaskEvent>;
+  /**
+   * Yields every end of your tasks after a position, in commit order, until `close`. It waits while
+   * no master answers. Fails with POSITION_EXPIRED or POSITION_INVALID instead of skipping an end.
+   */
+  events(options: EndsOptions): AsyncIterable<TaskEnd>;
+  /** Returns the position of the latest end. A new consumer stores it before it submits tasks. */
+  position(options?: Abortable): Promise<string>;
   /** Yields all matching tasks, including archived ones. */
   list(filter?: RequestOf<'list'>, options?: Abortable): AsyncIterable<TaskView>;
   /** Also resolves if the task has ended. `wait` tells when its process has. */
@@ -197,7 +212,19 @@ class TaskClient implements Client {
     }, outer);
   }
 
-  events(task?: TaskReference, options: Abortable = {}) {
+  async position({ signal }: Abortable = {}) {
+    const read = ({ request, subjects }: Connection) =>
+      request<ReplyOf<'ends'>>(subjects.task('ends'), { after: 'now' }, { idempotent: true });
+    return (await this.call(read, signal)).position;
+  }
+
+  events(options: EndsOptions): AsyncIterable<TaskEnd>;
+  events(task?: TaskReference, options?: Abortable): AsyncIterable<TaskEvent>;
+  events(task?: TaskReference | EndsOptions, options: Abortable = {}): AsyncIterable<TaskEvent> {
+    if ('after' in options)
+      throw new MesozooError('BAD_ARGUMENT', 'after: pass it alone, as in events({ after })');
+    if (typeof task === 'object' && !('taskId' in task))
+      return this.readEnds({ ...options, ...task });
     return this.iterate<TaskEvent>(
       (emit, connection, signal) => {
         if (task !== undefined) return followEvents(connection, task, emit, signal);
@@ -232,9 +259,11 @@ class TaskClient implements Client {
     request: RequestOf<Name>,
     options: { readonly idempotent?: boolean } & Abortable = {},
   ) {
-    // `wait` and `exec` reply only after the time that the request allows them.
+    // These reply only after the time that the request allows them.
     const { timeoutSeconds = 30 } = request as { timeoutSeconds?: number };
-    const deadlineMs = name === 'wait' || name === 'exec' ? (timeoutSeconds + 5) * 1000 : undefined;
+    const deadlineMs = ['wait', 'exec', 'ends'].includes(name)
+      ? (timeoutSeconds + 5) * 1000
+      : undefined;
     return this.write(
       (connection) =>
         connection.request<ReplyOf<Name>>(connection.subjects.task(name), request, {
@@ -248,6 +277,28 @@ class TaskClient implements Client {
   close() {
     this.failCalls(this.closed);
     return this.connection.close();
+  }
+
+  private readEnds({ after, signal }: EndsOptions): AsyncIterable<TaskEnd> {
+    // Starting at "now" in place of a position that was never stored would lose ends.
+    if (typeof after !== 'string')
+      throw new MesozooError('BAD_ARGUMENT', 'after: expected a position, "now" or "oldest"');
+    const request: Connection['request'] = (...args) =>
+      this.call((connection) => connection.request<never>(...args), signal);
+    const owner = this.connection.owner === LOCAL_USER ? undefined : this.connection.owner;
+    return this.untilClosed(followEnds({ ...this.connection, request }, { after, owner }), signal);
+  }
+
+  private async *untilClosed<Item>(items: AsyncIterable<Item>, signal: AbortSignal | undefined) {
+    try {
+      for await (const item of items) {
+        if (this.failure !== undefined) throw this.failure;
+        signal?.throwIfAborted();
+        yield item;
+      }
+    } catch (error) {
+      if (error !== this.closed) throw error;
+    }
   }
 
   private failCalls(error: Error): void {

@@ -261,6 +261,8 @@ export class Host<P extends HostedPorts> {
       list: (query) => history.list(query),
       listDamaged: () => history.listDamaged(),
       seek: (query, count) => history.seek(query, count),
+      listEnds: (after, upTo) => history.listEnds(after, upTo),
+      findNextEnd: (owner, after) => history.findNextEnd(owner, after),
       columns: (after, limit) => history.columns(after, limit),
       after: (epoch, serial, limit) => history.after(epoch, serial, limit),
       write: (change, saved) =>

@@ -57,6 +57,12 @@ export interface Watermark {
   readonly untilMs: number;
 }
 
+/** An entry of the list `ends` in the body of a task. */
+export interface ArchivedEnd extends Pick<TaskRecord, 'id' | 'owner'> {
+  readonly number: number;
+  readonly term: string;
+}
+
 /** The filters of `mz.task.list`. */
 export interface HistoryQuery {
   readonly states?: readonly TaskState[] | undefined;
@@ -115,6 +121,10 @@ export interface HistoryStore {
   columns(after: Columns | undefined, limit: number): readonly Columns[];
   /** Returns the ids of the first `limit` records of the epoch after `serial`, in order. */
   after(epoch: number, serial: number, limit: number): readonly string[];
+  /** Returns the ends whose numbers are above `after` and at most `upTo`, in any order. */
+  listEnds(after: number, upTo: number): readonly ArchivedEnd[];
+  /** Returns the lowest number above `after` among the ends of this owner. */
+  findNextEnd(owner: string, after: number): number | undefined;
   /**
    * Writes are atomic and applied in call order. `saved` is called asynchronously when the change
    * is durable. A write may succeed after an earlier one has failed.

@@ -19,9 +19,9 @@ export const SUBMIT: RequestOptions = { idempotent: true, retryTimeoutMs: 30_000
  * The duration of one long poll. A killed leader never replies; that is detected after this time
  * plus the slack.
  */
-const LONG_POLL_MS = 3_000;
-const SLACK_MS = 2_000;
-const RETRY_MS = 250;
+export const LONG_POLL_MS = 3_000;
+export const SLACK_MS = 2_000;
+export const RETRY_MS = 250;
 const TRANSIENT_ERRORS = [
   'UNAVAILABLE',
   'NOT_LEADER',
@@ -29,6 +29,11 @@ const TRANSIENT_ERRORS = [
   'CONNECTION_LOST',
   'TOO_MANY_REQUESTS',
 ];
+
+/** Whether a long poll should be repeated after this error. */
+export function isTransient(error: unknown): boolean {
+  return error instanceof MesozooError && TRANSIENT_ERRORS.includes(error.code);
+}
 
 export function submitTask(
   connection: Connection,
@@ -123,7 +128,7 @@ export async function waitForTasks(
           { deadlineMs: roundMs + SLACK_MS, retryTimeoutMs: 0, isLongRunning: true },
         );
       } catch (error) {
-        if (!(error instanceof MesozooError && TRANSIENT_ERRORS.includes(error.code))) throw error;
+        if (!isTransient(error)) throw error;
         if (!hasWarned) onNoAnswer?.();
         hasWarned = true;
         await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));

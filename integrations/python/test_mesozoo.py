@@ -28,6 +28,15 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual([end["exitCode"] for end in ends], [3, 3])
         self.assertEqual(await self.cluster.output(second), "ä\n".encode() * 50000 + b"\xff")
 
+    async def test_events(self) -> None:
+        position = await self.cluster.position()
+        task = await self.cluster.submit(name="order", command="exit 3")
+        ends = self.cluster.events(after=position)
+        end = await anext(each async for each in ends if each["taskId"] == task)
+        self.assertEqual(end["exitCode"], 3)
+        with self.assertRaisesRegex(mesozoo.MesozooError, "POSITION_INVALID"):
+            await anext(self.cluster.events(after=f"{position}0"))
+
     async def test_here(self) -> None:
         os.environ["WHO"] = "ann"
         with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):

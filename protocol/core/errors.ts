@@ -170,6 +170,14 @@ export const errorCatalogue = {
     meaning:
       'the task history on the leading master is incomplete or its disk is failing; see "mesozoo status history"',
   },
+  POSITION_EXPIRED: {
+    definite: true,
+    meaning: 'some ends of tasks after the position are no longer retained',
+  },
+  POSITION_INVALID: {
+    definite: true,
+    meaning: 'the position is from another cluster, or from before a restore',
+  },
   LEASE_ENDED: {
     definite: true,
     meaning: 'the session or task in lease has ended or never existed',

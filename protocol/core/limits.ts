@@ -238,6 +238,10 @@ export const limits = {
    * other requests.
    */
   waits: 10_000,
+  /** Concurrent `task.ends` requests that wait for an end. Each commit visits all of them. */
+  endPolls: 1000,
+  /** The ends that are retained of a task that is requeued again and again after it has ended. */
+  endsPerTask: 100,
   /** Each schedule is checked four times a second and holds a whole submission. */
   schedules: 1000,
   /** Tasks of a job that a schedule runs; all are stored in one znode. */

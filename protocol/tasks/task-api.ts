@@ -24,6 +24,7 @@ import { outputNames } from './spec/process-settings.ts';
 import type { FileAccess, InputSource } from './spec/task-files.ts';
 import { signalFields } from './spec/task-info.ts';
 import type { WaitReply } from './task-completion.ts';
+import { type EndsReply, endsRequest } from './task-ends.ts';
 import { changes, indices, indicesExpected, submitRequest, taskId } from './task-request.ts';
 import { type SearchReply, searchQuery, searchRequest } from './task-search.ts';
 import { type TaskState, taskStates } from './task-states.ts';
@@ -332,6 +333,14 @@ export const taskEndpoints = {
     audit: 'none',
     webUi: false,
     maxBytes: limits.submissionBytes,
+  }),
+  'task.ends': defineEndpoint({
+    description: 'Returns the ends of tasks after a position, in commit order and in pages.',
+    request: endsRequest,
+    reply: replyType<EndsReply>(),
+    permission: ({ owner }, user) => ((owner ?? user) === user ? undefined : { right: 'operate' }),
+    audit: 'none',
+    webUi: false,
   }),
   'task.plan': defineEndpoint({
     description: 'Dry run of a submission: where the task would run, or why it would wait.',

@@ -269,6 +269,8 @@ export interface TaskEvent
   readonly revocable?: true | undefined;
   readonly exitCode?: number;
   readonly signal?: string;
+  /** With a final state: identifies this end, as in `mz.task.ends`. */
+  readonly position?: string | undefined;
   /** With a final state: the usage of the last attempt. */
   readonly used?: Used | undefined;
 }

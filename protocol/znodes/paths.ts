@@ -41,6 +41,8 @@ export const treePaths = {
   history: '/mesozoo/history',
   /** Their resource usage, by day since 1970. */
   usage: (day: number) => `/mesozoo/history/${day}`,
+  /** Which leader has numbered which ends of tasks. Created on first use. */
+  endTerms: '/mesozoo/end-terms',
   /** Receipts of the latest task requests. Created when the cluster first has a standby master. */
   receipts: '/mesozoo/receipts',
   agent: (id: AgentId) => `/mesozoo/agents/${id}`,

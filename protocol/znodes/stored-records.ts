@@ -112,8 +112,15 @@ export const storedTaskState = record({
   ),
   launches: optional(list(check((one) => one === null || anyRecord(one)))),
   history: list(anyRecord),
+  ends: optional(list(record({ number: optional(count), outcome: optional(anyRecord) }))),
   task: optional(storedTask),
 });
+
+export const storedEndTerms = record({
+  restoreId: anyText,
+  terms: list(record({ id: anyText, first: count })),
+});
+export const storedLastEnds = list(tuple(anyText, count));
 
 export const storedLaunch = record({
   info: record({ task_id: id, agent_id: id, resources: list(anyRecord) }),

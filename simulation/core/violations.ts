@@ -36,6 +36,7 @@ export type CheckerName =
   | 'attempt-outcome-true'
   | 'task-retries'
   | 'task-result-true'
+  | 'no-end-missed'
   | 'epoch-fencing'
   /** An agent starts, stops and reports only what is durable on its disk. */
   | 'agent-checkpoints'

@@ -35,6 +35,8 @@ export interface TaskRecordListener {
 }
 
 export class TaskOracle {
+  /** Further receivers of each write of a state znode. */
+  readonly stateListeners: Pick<TaskRecordListener, 'onState'>[] = [];
   private readonly listener: TaskRecordListener | undefined;
   private readonly violations: Violations;
   private readonly total: Resources;
@@ -67,7 +69,9 @@ export class TaskOracle {
     // A task without a state znode is queued.
     const parse = () => JSON.parse(new TextDecoder().decode(operation.data));
     const data: TaskStateData = isState ? parse() : { state: 'TASK_QUEUED' };
-    if (isState) this.listener?.onState(taskId, data as TaskStateNode);
+    if (isState)
+      for (const one of [this.listener, ...this.stateListeners])
+        one?.onState(taskId, data as TaskStateNode);
     else this.listener?.onCreated(taskId, parse());
     const before = this.states.get(taskId);
     if (

@@ -8,6 +8,7 @@ import type { Resources } from '#protocol/resources/resources.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { EpochChecker } from '../checkers/epoch-fencing.ts';
 import { AgentContact } from '../checkers/tasks/agent-contact.ts';
+import { EndChecker } from '../checkers/tasks/ends.ts';
 import type { StoredTask } from '../checkers/tasks/stored-task.ts';
 import { TaskChecker } from '../checkers/tasks/task-checker.ts';
 import { toWallMs } from '../core/clock.ts';
@@ -26,6 +27,7 @@ import { TaskRecords } from '../records/task-records.ts';
 import type { World } from '../world/world.ts';
 import { Cleanup } from './task-users/cleanup.ts';
 import { drawRequestMix } from './task-users/commands.ts';
+import { EndConsumer } from './task-users/end-consumer.ts';
 import { drawFeatureMix } from './task-users/submissions.ts';
 import { TaskClient } from './task-users/task-client.ts';
 import { toBurstRequest, varyRequest } from './task-users/varied-request.ts';
@@ -80,6 +82,7 @@ export class TaskWorkload implements Workload {
   private readonly clients: readonly ClusterNode<TaskClient>[];
   private readonly world: World;
   private readonly checker: TaskChecker;
+  private readonly ends: EndChecker;
   private readonly cleanup: Cleanup;
   /** No other workload uses the agents. */
   private readonly isAlone: boolean;
@@ -109,6 +112,9 @@ export class TaskWorkload implements Workload {
     );
     this.cleanup = new Cleanup(this.checker.tasks);
     const taskOracle = new TaskOracle(violations, AGENT, this.checker);
+    this.ends = new EndChecker(violations, profile.upgrade === true);
+    taskOracle.stateListeners.push(this.ends);
+    this.startEndConsumer();
     this.launches = new LaunchOracle(violations, AGENT, () => world.nowMs);
     logOracle.onSlot((slot) => {
       taskOracle.slot(slot);
@@ -225,6 +231,8 @@ export class TaskWorkload implements Workload {
     for (const { name, taskProcesses } of this.agents)
       for (const { sandbox, spec } of taskProcesses.running())
         if (this.records.owns(spec)) yield `${sandbox} still runs on ${name}`;
+    const missed = this.ends.findMissed();
+    if (missed !== undefined) yield `the consumer has missed an end of task ${missed}`;
     if (this.isAlone) yield* this.listBusyAgents();
   }
 
@@ -260,6 +268,21 @@ export class TaskWorkload implements Workload {
       shouldSkip: () => this.loadCycle.quietForMs > 0 && random.chance(0.8),
       vary: varyRequest,
     };
+  }
+
+  private startEndConsumer(): void {
+    const { world, ends: checker } = this;
+    const options = {
+      checker,
+      random: world.random.fork('ends'),
+      isRecovering: () => this.stopped,
+    };
+    const { process } = makeClientNode(
+      world,
+      'consumer',
+      (ports) => new EndConsumer(ports, options),
+    );
+    world.scheduler.after(0, () => process.start());
   }
 
   private makeClient(number: number): ClusterNode<TaskClient> {

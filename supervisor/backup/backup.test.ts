@@ -23,6 +23,7 @@ import { startNewHistory } from '#actors/coord/znodes/image.ts';
 import { internAcl } from '#actors/coord/znodes/model/acl.ts';
 import { toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { replaceEntries, resumeReplacement, STAGING } from '../config/replacement.ts';
 import { bootstrapCluster } from '../install/compose/bootstrap.ts';
@@ -107,6 +108,25 @@ test('zxids grow when one backup is restored twice, and when the clock is behind
   const issuedInAMinute = first.zxid + 60 * 500_000;
   expect(startNewHistory(createImage(), nowMs + 60_000).zxid).toBeGreaterThan(issuedInAMinute);
   expect(startNewHistory(first, 0).zxid).toBeGreaterThan(issuedInAMinute);
+});
+
+test('each restore and each recovery changes the positions of ends', async () => {
+  const { image } = readNewestState(data, 'decided');
+  const terms = { path: treePaths.endTerms, data: Buffer.from('{"restoreId":"","terms":[]}') };
+  image.tree.restore({ ...image.tree.find('/')!.record(), ...terms });
+  const secrets = data.loadSecrets();
+  data = createDirectory('source');
+  data.write('secrets.json', secrets);
+  await writeQuorum(data, image, [1]);
+  await save();
+  const restored = ['first', 'second'].map(createDirectory);
+  for (const target of restored) await restoreBackup(target, readBackup(at('file')), secrets, 1);
+  await recoverQuorum(data, async () => true);
+  const ids = [data, ...restored].map((directory) => {
+    const node = readNewestState(directory, 'decided').image.tree.find(terms.path)!;
+    return JSON.parse(Buffer.from(node.data).toString()).restoreId;
+  });
+  expect(new Set(['', ...ids]).size).toBe(4);
 });
 
 test('a recovery asks first, and fences the old disks', async () => {

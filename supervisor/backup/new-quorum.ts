@@ -1,5 +1,6 @@
 /** Starts a quorum from a given state, in a data directory whose cluster is stopped (decision 74). */
 
+import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { systemAcl } from '#actors/client/system-acl.ts';
@@ -104,4 +105,14 @@ export function assertSecretsMatch({ tree }: StateImage, secrets: Secrets, sourc
     'WRONG_DATA_DIRECTORY',
     `${source} has the secrets of another cluster: use those of the cluster that wrote these data`,
   );
+}
+
+/** Tasks and their ends may have been lost, which each consumer of `mz.task.ends` has to learn. */
+export function invalidateEndPositions({ tree, zxid }: StateImage): void {
+  const node = tree.find(treePaths.endTerms);
+  if (node === undefined) return;
+  const data = Buffer.from(node.data)
+    .toString()
+    .replace(/(?<="restoreId":")\w*/, randomBytes(5).toString('hex'));
+  tree.setData(node, Buffer.from(data), zxid, node.mtimeMs);
 }

@@ -10,7 +10,13 @@ import { type Enrollment, readEnrollment, writeEnrollment } from '../hosts/model
 import { listServers, registrySchema } from '../hosts/model/registry.ts';
 import { parseRegistry } from '../hosts/registry/store.ts';
 import { readNewestState } from './coord-files.ts';
-import { assertSecretsMatch, replaceData, whileStopped, writeQuorum } from './new-quorum.ts';
+import {
+  assertSecretsMatch,
+  invalidateEndPositions,
+  replaceData,
+  whileStopped,
+  writeQuorum,
+} from './new-quorum.ts';
 import { hasMasterData } from './task-secrets.ts';
 
 /** Hosts ignore a registry that is older than one they have seen, and those may have been lost. */
@@ -55,6 +61,7 @@ export async function recoverQuorum(
       lastWriteAtMs: findLastWrite(image),
     };
     const next = startNewHistory(image, Date.now());
+    invalidateEndPositions(next);
     const { enrollment, removedHosts } = removeOtherServers(next, readEnrollment(data));
     const oldCoords = image.configuration.members.map(({ id }) => id);
     const plan = {

@@ -22,6 +22,7 @@ import { withFileErrors } from './file-errors.ts';
 import {
   assertEmpty,
   assertSecretsMatch,
+  invalidateEndPositions,
   replaceData,
   whileStopped,
   writeQuorum,
@@ -100,6 +101,7 @@ export function restoreBackup(
     const registry = image.tree.find(treePaths.hostRegistry);
     if (registry !== undefined) image.tree.remove(registry, image.zxid);
     unbindDirectories(image);
+    invalidateEndPositions(image);
     await replaceData(data, async (staging) => {
       // A rotation that was under way ends with the registry.
       staging.write('secrets.json', retireSecret(secrets));

@@ -113,6 +113,7 @@ export function exercise(znodes: Znodes): void {
   const query = () => QUERIES.split(/\s+/).map((endpoint) => ask(endpoint));
   const framework = subscribe(cluster);
   query();
+  ask('task.ends', { after: 'oldest' });
   ask('service.status', { name: web.name });
   ask('task.bulk', { do: 'release' });
   for (const name of ['blocked', 'held', 'array']) ask('task.explain', { taskId: getTaskId(name) });

@@ -62,6 +62,8 @@ const rows: readonly Row[] = [
   ['task.list', 'everybody', {}],
   ['task.search', 'everybody', {}],
   ['task.wait', 'everybody', { taskIds: all, timeoutSeconds: 0 }],
+  ['task.ends', 'everybody', { after: 'oldest' }],
+  ['task.ends', 'ownerOrOperator', { after: 'oldest', owner: 'ada' }],
   ['task.usage', 'everybody', {}],
   ['task.stats', 'everybody', {}],
   ['task.history', 'everybody', {}],
@@ -190,6 +192,7 @@ test('redacted fields are visible to their owner, and not readable in any znode'
   expect(replyText('task.explain', { taskId: waiting })).toContain(SECRET);
   expect(replyText('task.explain', { taskId: failed })).toContain(MESSAGE);
   expect(replyText('task.wait', { taskIds: [failed] })).toContain(MESSAGE);
+  expect(replyText('task.ends', { after: 'oldest' })).toContain(MESSAGE);
   expect(replyText('cron.get', { name: 'nightly' })).toContain(SECRET);
   expect(replyText('service.history', { name: 'web' })).toContain(SECRET);
   expect(replyText('service.logs', { name: 'web' })).toContain(SECRET);

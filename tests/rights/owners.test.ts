@@ -55,6 +55,11 @@ test('ownership survives failover and archiving; keys, names and singletons are 
     owner: 'eve',
     redacted: true,
   });
+  const [own, others, all] = ['eve', 'ada', 'oli'].map((user) =>
+    users.do(user, 'task.ends', { after: 'oldest' }),
+  );
+  expect(own.ends).toHaveLength(3);
+  expect([others, all]).toEqual([{ ...own, ends: [] }, own]);
   expect(users.do('ada', 'task.usage').usage).toMatchObject([{ owner: 'eve', tasks: 2 }]);
 });
 

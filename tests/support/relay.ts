@@ -10,6 +10,7 @@ export class Relay {
   private isPaused = false;
   private isOutboundPaused = false;
   private isDisconnected = false;
+  private inboundTrigger: string | undefined;
 
   private constructor(port: number) {
     this.server = createServer((client) => {
@@ -53,7 +54,13 @@ export class Relay {
     for (const [client] of this.pairs) client.pause();
   }
 
+  /** Stops forwarding to the process as soon as it has sent this text. */
+  pauseInboundAfter(text: string): void {
+    this.inboundTrigger = text;
+  }
+
   heal(): void {
+    this.inboundTrigger = undefined;
     this.isDisconnected = false;
     this.isPaused = false;
     this.isOutboundPaused = false;
@@ -68,6 +75,9 @@ export class Relay {
   private pipe(client: Socket, upstream: Socket): void {
     const pair = [client, upstream] as const;
     this.pairs.add(pair);
+    client.on('data', (bytes) => {
+      if (this.inboundTrigger && bytes.includes(this.inboundTrigger)) upstream.pause();
+    });
     for (const [from, to] of [pair, [upstream, client] as const]) {
       from.setNoDelay(true);
       from.on('data', (bytes) => to.write(bytes));

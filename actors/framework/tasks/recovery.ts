@@ -7,7 +7,6 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import { internSubtrees } from '../../shared/interning.ts';
-import type { Accounting } from './history/accounting.ts';
 import type { Task } from './model/task.ts';
 import {
   decodeTaskNode,
@@ -52,9 +51,13 @@ export class TaskRecovery {
    * array was never committed. Works in time slices, so that the master keeps its session, and then
    * calls `done`.
    */
-  start(accounting: Accounting, restore: Restore, done: () => void): void {
+  start(
+    stores: readonly { recover(reader: TreeReader): void }[],
+    restore: Restore,
+    done: () => void,
+  ): void {
     const begin = () => {
-      accounting.recover(this.reader);
+      for (const store of stores) store.recover(this.reader);
       readTasks(
         this.reader,
         this.listBuckets(),
@@ -83,7 +86,8 @@ export class TaskRecovery {
       try {
         assert(id.replace(/_\d+$/, '') === arrayId, `it is no element of the array ${arrayId}`);
         assert(!this.unreadable.has(arrayId), `the record of its array ${arrayId} is ignored`);
-        if (array === undefined) orphans.push({ id, hasStateZnode: state !== undefined });
+        if (array === undefined)
+          orphans.push({ id, hasStateZnode: state !== undefined, ends: state?.ends });
         else tasks.push(requireConsistent(restoreTask(id, node, state, array), state));
       } catch (error) {
         this.skip(id, error, state !== undefined);

@@ -38,6 +38,8 @@ import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
 import { CronScheduler } from './cron/schedules.ts';
 import { listScheduledTasks } from './cron/store.ts';
+import { EndRequests } from './ends/requests.ts';
+import { EndSequence } from './ends/sequence.ts';
 import { Archiver } from './history/archiver.ts';
 import { HistoryHealth } from './history/health.ts';
 import { MemoryHistory } from './history/memory-store.ts';
@@ -120,6 +122,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly directories: TaskDirectories;
   readonly schedules: CronScheduler;
   readonly waits: WaitRegistry;
+  readonly ends: EndSequence;
+  readonly endRequests: EndRequests;
   readonly searches: SearchService;
   readonly scans: TimeSlicer;
   private readonly services: ServicesFramework;
@@ -153,7 +157,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.scheduler = new Scheduler(deps.link, {});
     const { scheduler } = this;
     this.requests = new ResourceRequests(deps.launches, clock);
-    this.events = new TaskEventPublisher(deps);
+    this.ends = new EndSequence(deps, taskStore);
+    this.events = new TaskEventPublisher(deps, (number) => this.ends.positions.format(number));
     this.output = new TaskIo(clock, scheduler);
     this.directories = new TaskDirectories({
       clock,
@@ -176,6 +181,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       launches: deps.launches,
       requests: this.requests,
       events: this.events,
+      ends: this.ends,
       observer: this,
     };
     this.lifecycle = new TaskLifecycle(lifecycleDeps);
@@ -211,6 +217,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.notifications = new NotificationController(taskStore, submit);
     this.waits = new WaitRegistry(clock, taskStore);
     this.scans = new TimeSlicer(clock);
+    this.endRequests = new EndRequests(this);
     this.searches = new SearchService({
       taskStore,
       scheduler,
@@ -238,7 +245,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       });
     const recoverTasks = () =>
       this.recovery.start(
-        this.archiver.accounting,
+        [this.archiver.accounting, this.ends.positions],
         (...found) => this.restore(launches, ...found),
         checkLeases,
       );
@@ -260,6 +267,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       if (task.array !== undefined) arrays.push(task);
       this.metricsCollector.onRecovered(task);
     });
+    yield* this.ends.restore(tasks, orphans, this.archiver.accounting.lastEnds);
     const active = tasks.filter(({ chart, array }) => chart.isActive && array === undefined);
     const backlogs = new Map<Task, Backlogs>();
     yield* forEachInSteps(active, (task) => {
@@ -338,10 +346,13 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       assertStateConsistent(task);
       return hasLaunches ? encodeTaskState(task, this.deps.launches) : encodeEarlierTaskState(task);
     };
+    const tasks = this.taskStore.takeChanges(acl, encodeState);
+    this.endRequests.answerDue();
     // Write a scheduled run's task before the schedule that records it.
     return concatWriteGroups([
       services.puts,
-      this.taskStore.takeChanges(acl, encodeState),
+      this.ends.positions.takeChanges(),
+      tasks,
       services.deletes,
       this.schedules.store.takeChanges(acl, this.deps.acl),
       this.archiver.takeChanges(),

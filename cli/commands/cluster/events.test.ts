@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
 import { settle, untilTrue } from '../../testing/until.ts';
 
@@ -29,6 +30,22 @@ describe('events', () => {
       stdout: '00:00:00.000  4  x  running  on agent-1\n00:00:01.500  4  x  failed  exit code 3\n',
       stderr: '',
     });
+  });
+
+  test('--after continues through a failover, and reports a position that has expired', async () => {
+    const cluster = new FakeCluster();
+    const end = { taskId: 't1', number: 4, name: 'x', state: 'TASK_KILLED', atMs: 0 };
+    const asked: unknown[] = [];
+    cluster.replies['task.ends'] = ({ after }) => {
+      asked.push(after);
+      if (after === 'p0') return { ends: [{ ...end, position: 'p1' }], position: 'p2' };
+      throw new MesozooError(asked.length === 2 ? 'TIMEOUT' : 'POSITION_EXPIRED');
+    };
+    const { exitCode, stdout, stderr } = await cluster.run('events', '--after', 'p0');
+    expect(asked).toEqual(['p0', 'p2', 'p2']);
+    expect(stdout).toBe('p1  00:00:00.000  4  x  killed\n');
+    expect(stderr).toContain('no longer retained');
+    expect(exitCode).not.toBe(0);
   });
 
   test('exits when the selected task ends', async () => {

@@ -8,7 +8,7 @@ import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { waitForInterrupt } from '../../core/context.ts';
+import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { isOperator } from '../../core/permissions.ts';
@@ -16,6 +16,7 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatLocalClock } from '../../format/times.ts';
+import { followEnds } from '../../tasks/ends.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { watchTaskEvents } from '../../tasks/stream.ts';
 
@@ -26,40 +27,79 @@ export function addEvents(program: Command, deps: CommandDeps): void {
     .command('events')
     .description('stream the state changes of your tasks (all tasks for operators)')
     .argument('[task]', 'follow only this task until it ends: number, name or id')
-    .addHelpText('after', '\nExamples:\n  mesozoo events\n  mesozoo events report --json');
-  addClusterOptions(command).action(async (word: string | undefined) =>
-    runWithCluster(deps, command, async (context) => {
-      const { connection } = context;
-      const task = word === undefined ? undefined : await findTask(connection, word);
-      const includesAllUsers = await isOperator(connection);
-      if (!includesAllUsers && task !== undefined && task.owner !== connection.owner)
-        throw new MesozooError(
-          'NOT_ALLOWED',
-          `only the owner and operators can see the events of task ${task.taskId}; use "mesozoo wait" to wait for its end`,
+    .option(
+      '--after <position>',
+      'stream only ends, and miss none: after a position, "now" or "oldest"',
+    )
+    .addHelpText(
+      'after',
+      '\nExamples:\n  mesozoo events\n  mesozoo events report --json\n  mesozoo events --after oldest --json',
+    );
+  addClusterOptions(command).action(
+    async (word: string | undefined, { after }: { after?: string }) =>
+      runWithCluster(deps, command, async (context) => {
+        if (after !== undefined && word !== undefined)
+          throw new MesozooError('BAD_ARGUMENT', '--after covers all your tasks: omit the task');
+        if (after !== undefined) return printEnds(context, after);
+        const { connection } = context;
+        const task = word === undefined ? undefined : await findTask(connection, word);
+        const includesAllUsers = await isOperator(connection);
+        if (!includesAllUsers && task !== undefined && task.owner !== connection.owner)
+          throw new MesozooError(
+            'NOT_ALLOWED',
+            `only the owner and operators can see the events of task ${task.taskId}; use "mesozoo wait" to wait for its end`,
+          );
+        let ended: (() => void) | undefined;
+        const end = new Promise<'ended'>((resolve) => {
+          ended = () => resolve('ended');
+        });
+        const printEvent = (event: TaskEvent) => {
+          if (context.json) context.printJson(event, 'line');
+          else context.print(`${formatEvent(event, context.coloured)}\n`);
+          if (task !== undefined && isFinal(event.state)) ended?.();
+        };
+        const subscription = watchTaskEvents(
+          connection,
+          task?.taskId,
+          printEvent,
+          includesAllUsers,
         );
-      let ended: (() => void) | undefined;
-      const end = new Promise<'ended'>((resolve) => {
-        ended = () => resolve('ended');
-      });
-      const printEvent = (event: TaskEvent) => {
-        if (context.json) context.printJson(event, 'line');
-        else context.print(`${formatEvent(event, context.coloured)}\n`);
-        if (task !== undefined && isFinal(event.state)) ended?.();
-      };
-      const subscription = watchTaskEvents(connection, task?.taskId, printEvent, includesAllUsers);
-      if (task !== undefined && isFinal(task.state)) {
-        context.report(
-          `Task ${formatTaskLabel(task)} has already ended: ${formatState(task.state)}`,
-        );
-        ended?.();
-      }
-      const polling = task && pollForEnd(connection, task.taskId, printEvent);
-      const outcome = await Promise.race([waitForInterrupt(context), end]);
-      subscription.unsubscribe();
-      polling?.stop();
-      return outcome === 'ended' ? exitCodes.ok : signalToExitCode(outcome);
-    }),
+        if (task !== undefined && isFinal(task.state)) {
+          context.report(
+            `Task ${formatTaskLabel(task)} has already ended: ${formatState(task.state)}`,
+          );
+          ended?.();
+        }
+        const polling = task && pollForEnd(connection, task.taskId, printEvent);
+        const outcome = await Promise.race([waitForInterrupt(context), end]);
+        subscription.unsubscribe();
+        polling?.stop();
+        return outcome === 'ended' ? exitCodes.ok : signalToExitCode(outcome);
+      }),
   );
+}
+
+/** Prints each end with its position until an interrupt, and returns the exit code. */
+async function printEnds(context: Context, after: string): Promise<number> {
+  const { connection } = context;
+  const stopped = new AbortController();
+  const request: Connection['request'] = (subject, body, options) =>
+    connection.request(subject, body, { ...options, signal: stopped.signal });
+  let hasWarned = false;
+  const onNoAnswer = () => {
+    if (!hasWarned && !stopped.signal.aborted) context.report('No master answers; still trying');
+    hasWarned = true;
+  };
+  const print = async () => {
+    for await (const end of followEnds({ ...connection, request }, { after, onNoAnswer })) {
+      if (context.json) context.printJson(end, 'line');
+      else context.print(`${end.position}  ${formatEvent(end, context.coloured)}\n`);
+    }
+  };
+  const interrupt = waitForInterrupt(context);
+  await Promise.race([interrupt, print()]);
+  stopped.abort();
+  return signalToExitCode(await interrupt);
 }
 
 /** Reports the task's end even if its last event is lost with a connection or a leading master. */

@@ -168,6 +168,22 @@ class Task(Summary):
     notification: NotRequired[dict[str, Any]]
 
 
+class End(TypedDict):
+    position: str
+    taskId: str
+    number: int
+    name: str
+    state: State
+    atMs: int
+    exitCode: NotRequired[int]
+    signal: NotRequired[str]
+    reason: NotRequired[str]
+    message: NotRequired[str]
+    labels: NotRequired[dict[str, str]]
+    report: NotRequired[str]
+    reportTruncated: NotRequired[bool]
+
+
 class MesozooError(Exception):
     """`code` is listed in docs/reference/errors.md. If `definite`, the request had no effect.
 
@@ -242,6 +258,29 @@ class Cluster:
                 seconds = max(0, until - time.monotonic())
                 [ended[each]] = await self.wait(each, timeout_seconds=seconds)
         return [ended[each] for each in task_ids]
+
+    async def position(self) -> str:
+        """Returns the position of the latest end. A new consumer stores it before it submits."""
+        return str((await self.request("task.ends", {"after": "now"}, idempotent=True))["position"])
+
+    async def events(self, *, after: str) -> AsyncIterator[End]:
+        """Yields every end after a position, "now" or "oldest", and waits while no master answers.
+
+        Raises POSITION_EXPIRED or POSITION_INVALID instead of skipping an end.
+        """
+        # The first request does not wait: repeating it later would move "now".
+        request: dict[str, object] = {"after": after}
+        while True:
+            try:
+                page = await self.request("task.ends", request, idempotent=True)
+            except MesozooError as error:
+                if error.code not in _REJECTED | _INDEFINITE or self.connection.is_closed:
+                    raise
+                await asyncio.sleep(0.2)
+                continue
+            for end in page["ends"]:
+                yield end
+            request = {"after": page["position"], "timeoutSeconds": _WAIT_SECONDS}
 
     async def get(self, task_id: str) -> Task:
         """Element 7 of an array has the id `f"{task_id}_7"`, in all methods."""

@@ -2,6 +2,7 @@
 
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
 import {
+  type ArchivedEnd,
   type Columns,
   type HistoryChange,
   type HistoryQuery,
@@ -21,6 +22,7 @@ import {
   DamagedRecordError,
   INVALID_CHECKSUM,
 } from './checksums.ts';
+import { ENDS_SCHEMA } from './ends.ts';
 
 export const HISTORY_FILE = 'history.sqlite';
 
@@ -98,6 +100,7 @@ export class HistoryDatabase {
         PRAGMA journal_size_limit = ${16 * 1024 * 1024};`);
       if (format === 0) this.database.exec(SCHEMA);
       this.database.exec(CHECKSUM_SCHEMA);
+      this.database.exec(ENDS_SCHEMA);
     } catch (error) {
       this.close();
       throw error;
@@ -189,6 +192,15 @@ export class HistoryDatabase {
       `SELECT id, serial FROM ${table} WHERE epoch = ? AND serial > ?`;
     const both = `${selectFrom('tasks')} UNION ALL ${selectFrom('keys')} ORDER BY serial LIMIT ?`;
     return this.rows<KeyRecord>(both, epoch, serial, epoch, serial, limit).map(({ id }) => id);
+  }
+
+  listEnds(after: number, upTo: number): readonly ArchivedEnd[] {
+    return this.rows('SELECT * FROM ends WHERE number > ? AND number <= ?', after, upTo);
+  }
+
+  findNextEnd(owner: string, after: number): number | undefined {
+    const next = 'SELECT number FROM ends WHERE owner = ? AND number > ? ORDER BY number LIMIT 1';
+    return this.rows<ArchivedEnd>(next, owner, after)[0]?.number;
   }
 
   write(change: HistoryChange, rebuildsIndexes = false): void {

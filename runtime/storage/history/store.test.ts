@@ -64,6 +64,20 @@ describe.each([
   ['in memory', () => new MemoryHistory(setImmediate)],
   ['on disk', onDisk],
 ])('the history %s', (_, open) => {
+  test('indexes the ends of a task until it is pruned', async () => {
+    const store = open();
+    const withEnds = (...numbers: number[]) => ({
+      body: JSON.stringify({ ends: numbers.map((number) => ({ number, term: '07' })) }),
+    });
+    await write(store, { records: [task('a', 1, withEnds(1)), task('old', 3)] });
+    const again = task('a', 1, { ...withEnds(1, 3), epoch: 2 });
+    await write(store, { records: [again, task('b', 2, { ...withEnds(2), owner: 'bo' })] });
+    expect(store.listEnds(2, 3)).toEqual([{ id: 'a', number: 3, term: '07', owner: 'ann' }]);
+    expect([0, 1, 3].map((after) => store.findNextEnd('ann', after))).toEqual([1, 3, undefined]);
+    await write(store, { oldestMs: 15 });
+    expect(store.listEnds(0, 9)).toMatchObject([{ id: 'b' }]);
+  });
+
   test('lists by each filter and in each order', async () => {
     const store = open();
     const odd = task('a', 2, { state: 'TASK_FAILED', queue: '7', owner: 'bo', agentId: 'a2' });

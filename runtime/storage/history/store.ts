@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import type { Logger, SaveCallback } from '#actors/ports/actor.ts';
 import type {
+  ArchivedEnd,
   Columns,
   HistoryChange,
   HistoryQuery,
@@ -106,6 +107,14 @@ export class SqliteHistory implements HistoryStore {
 
   after(epoch: number, serial: number, limit: number): readonly string[] {
     return this.read((database) => database.after(epoch, serial, limit)) ?? [];
+  }
+
+  listEnds(after: number, upTo: number): readonly ArchivedEnd[] {
+    return this.read((database) => database.listEnds(after, upTo)) ?? [];
+  }
+
+  findNextEnd(owner: string, after: number): number | undefined {
+    return this.read((database) => database.findNextEnd(owner, after));
   }
 
   write(change: HistoryChange, saved: SaveCallback): void {

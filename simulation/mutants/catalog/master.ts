@@ -36,6 +36,28 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'ends-numbered-out-of-write-order',
+    description: 'A failover within a batch leaves a gap in the numbers of ends.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/store/task-store.ts',
+        find: 'for (const { task } of puts)',
+        replace: 'for (const { task } of puts.toReversed())',
+      },
+    ],
+  },
+  {
+    name: 'archived-end-numbers-reused',
+    description: 'A new leader reuses the numbers of ends that are only in the history.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/ends/sequence.ts',
+        find: 'of archived) this.raiseLast(owner, number);',
+        replace: 'of archived);',
+      },
+    ],
+  },
+  {
     name: 'offer-not-returned',
     description: 'A new subscription leaks the resources of the earlier offers.',
     edits: [

@@ -61,7 +61,7 @@ interface CallHandlers {
 
 const REPLY_TIMEOUT_MS = 3000;
 /** A leader reports NO_HISTORY until it has copied what it lacks from another master. */
-const transientCodes: ReadonlySet<string> = new Set([
+export const transientCodes: ReadonlySet<string> = new Set([
   'TIMEOUT',
   'UNAVAILABLE',
   'NOT_LEADER',

@@ -103,6 +103,7 @@ test('release 1.1.0 is upgraded, rolled back, upgraded and finalized, and loses 
   await finishEarlierSeries();
   expect(await listReleases()).toEqual([releaseVersion]);
   expect(await readClusterVersion()).toBe('1.1');
+  expect(await fail(`${NEXT} events --after now`)).toContain('mesozoo upgrade finalize');
   expect(await createLargeZnode(clientPorts[0]!)).toBe(0);
   for (const command of ['mesozoo', NEXT])
     for (const name of ['web', 'db'])

@@ -6,6 +6,7 @@ import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { TaskIo } from '../actions/task-io.ts';
 import type { WaitRegistry } from '../completion/waits.ts';
 import type { CronScheduler } from '../cron/schedules.ts';
+import type { EndRequests } from '../ends/requests.ts';
 import type { Archiver } from '../history/archiver.ts';
 import type { HistoryHealth } from '../history/health.ts';
 import type { TaskEventPublisher } from '../lifecycle/events.ts';
@@ -26,6 +27,7 @@ export interface TaskComponents {
   readonly directories: TaskDirectories;
   readonly schedules: CronScheduler;
   readonly waits: WaitRegistry;
+  readonly endRequests: EndRequests;
   readonly searches: SearchService;
   /** Runs the scans of lists and bulk actions. */
   readonly scans: TimeSlicer;

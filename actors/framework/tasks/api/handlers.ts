@@ -305,6 +305,11 @@ export function createTaskHandlers(
         framework.waits.add(request, caller, respond, refuse),
       onDrained: () => framework.waits.failAll(),
     },
+    'task.ends': {
+      handle: (request, { caller, respond, refuse }) =>
+        framework.endRequests.add(request, caller, respond, refuse),
+      onDrained: () => framework.endRequests.failAll(),
+    },
     'task.plan': {
       handle: (body, { caller: { name: owner }, respond, refuse }) => {
         const submission = { request: body as TaskRequest, owner };

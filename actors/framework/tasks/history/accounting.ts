@@ -13,7 +13,7 @@ import { addUsageRecords, DAY_MS, type Usage, type UsageRow } from '#protocol/ta
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { storedTaskNumber } from '#protocol/znodes/stored-records.ts';
+import { storedLastEnds, storedTaskNumber } from '#protocol/znodes/stored-records.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
@@ -34,6 +34,8 @@ type Days = Map<number, Map<string, Usage>>;
 export class Accounting {
   numbersUpTo = 0;
   watermarks: readonly RequiredWatermark[] = [];
+  /** By owner: the highest number of an archived end. */
+  lastEnds = new Map<string, number>();
   private readonly days: Days = new Map();
   /** The paths of the existing accounting znodes. */
   private readonly paths = new Set<string>();
@@ -49,15 +51,16 @@ export class Accounting {
           reader.skip(path, error);
         }
       });
-    read<Pick<Accounting, 'numbersUpTo' | 'watermarks'>>(
+    read<Pick<Accounting, 'numbersUpTo' | 'watermarks'> & { lastEnds?: unknown }>(
       treePaths.history,
-      ({ numbersUpTo, watermarks }) => {
+      ({ numbersUpTo, watermarks, lastEnds = [] }) => {
         requireValid(
           watermarks,
           list(record({ epoch: anyNumber, upTo: anyNumber, untilMs: anyNumber })),
         );
         this.watermarks = watermarks;
         this.numbersUpTo = requireValid(numbersUpTo, storedTaskNumber);
+        this.lastEnds = new Map(requireValid(lastEnds, storedLastEnds));
       },
     );
     reader.children(treePaths.history, (day) =>
@@ -82,9 +85,11 @@ export class Accounting {
       return { op: 'create', path, data, acl };
     };
     for (const task of tasks) this.numbersUpTo = Math.max(this.numbersUpTo, getLastNumber(task));
-    const writes = [
-      put(treePaths.history, { numbersUpTo: this.numbersUpTo, watermarks: this.watermarks }),
-    ];
+    const { numbersUpTo, watermarks, lastEnds } = this;
+    for (const { owner, ends = [] } of tasks)
+      for (const { number = 0 } of ends)
+        lastEnds.set(owner, Math.max(lastEnds.get(owner) ?? 0, number));
+    const writes = [put(treePaths.history, { numbersUpTo, watermarks, lastEnds: [...lastEnds] })];
     for (const day of addUsage(this.days, tasks))
       writes.push(put(treePaths.usage(day), Object.fromEntries(this.days.get(day)!)));
     if (this.days.size > DAYS_KEPT) {

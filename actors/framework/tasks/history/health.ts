@@ -12,17 +12,21 @@ import { isUserKey } from './records.ts';
 import { getWatermark, type ReplicaStatus } from './replica.ts';
 
 const LOG_MS = 60_000;
+/** How long a new leader expects a master that has a missing part of the history to appear. */
+const PEER_WAIT_MS = 30_000;
 const REMEDY =
   'start the master that has it, or continue without it: mesozoo status history --accept-loss';
 
 export class HistoryHealth {
   private readonly deps: ArchiverDeps;
   private readonly archiver: Archiver;
+  private readonly electedAtMs: number;
   private logAtMs = 0;
 
   constructor(deps: ArchiverDeps, archiver: Archiver) {
     this.deps = deps;
     this.archiver = archiver;
+    this.electedAtMs = deps.bundled.ports.clock.monotonicMs();
   }
 
   /**
@@ -57,6 +61,17 @@ export class HistoryHealth {
         `cannot store more idempotency keys; ${formatWriteError(replica.status())}`,
       );
     return undefined;
+  }
+
+  /** Throws UNAVAILABLE if the leader lacks records that it may soon have, or else NO_HISTORY. */
+  requireComplete(): void {
+    const { replica, bundled } = this.deps;
+    if (this.missing([replica.status()], 'upTo') === 0) return;
+    const problem = 'the leading master lacks a part of the history';
+    const isNew = bundled.ports.clock.monotonicMs() - this.electedAtMs < PEER_WAIT_MS;
+    throw isNew || this.isBeingFetched('upTo')
+      ? new MesozooError('UNAVAILABLE', `${problem}: try again shortly`)
+      : new MesozooError('NO_HISTORY', `${problem}; ${REMEDY}`);
   }
 
   /** Periodically logs the warnings. */

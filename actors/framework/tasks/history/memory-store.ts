@@ -1,6 +1,7 @@
 /** An in-memory history store, for simulations and for a master without a data directory. */
 import type { SaveCallback } from '#actors/ports/actor.ts';
 import {
+  type ArchivedEnd,
   type Columns,
   comparisons,
   estimateRecordBytes,
@@ -68,6 +69,21 @@ export class MemoryHistory implements HistoryStore {
       .sort((a, b) => a.serial - b.serial)
       .slice(0, limit)
       .map(({ id }) => id);
+  }
+
+  listEnds(after: number, upTo: number): readonly ArchivedEnd[] {
+    return [...this.tasks.values()]
+      .flatMap(({ id, owner, body }) => {
+        const ends: ArchivedEnd[] = JSON.parse(body).ends ?? [];
+        return ends.map(({ number, term }) => ({ id, number, term, owner }));
+      })
+      .filter(({ number }) => number > after && number <= upTo);
+  }
+
+  findNextEnd(owner: string, after: number): number | undefined {
+    return this.listEnds(after, Number.POSITIVE_INFINITY)
+      .filter((end) => end.owner === owner)
+      .sort((a, b) => a.number - b.number)[0]?.number;
   }
 
   write(change: HistoryChange, saved: SaveCallback): void {

@@ -7,16 +7,25 @@ import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { toTaskResult } from '#protocol/tasks/task-results.ts';
 import type { TaskEvent } from '#protocol/tasks/task-views.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
-import { getSubmittedTask, type Task, type TransitionDetails } from '../model/task.ts';
+import {
+  type Attempt,
+  getOutcome,
+  getSubmittedTask,
+  type StoredEnd,
+  type Task,
+  type TransitionDetails,
+} from '../model/task.ts';
 
 type PublisherDeps = Pick<BundledDeps, 'cluster' | 'ports' | 'afterCommit'>;
 
 export class TaskEventPublisher {
   private readonly deps: PublisherDeps;
+  private readonly formatPosition: (number: number) => string;
   /** Caches the subjects of the last event, because the next one usually has the same owner. */
   private cached: { readonly owner: string; readonly subjects: Subjects } | undefined;
 
-  constructor(deps: PublisherDeps) {
+  constructor(deps: PublisherDeps, formatPosition: (number: number) => string) {
+    this.formatPosition = formatPosition;
     this.deps = deps;
   }
 
@@ -28,12 +37,14 @@ export class TaskEventPublisher {
   /** Publishes the task's current state once all changes so far are committed. */
   publishState(task: Task, details: TransitionDetails, attemptId: string | undefined): void {
     const event = buildTaskEvent(task, details, attemptId);
-    const bytes = encode(event, 'json');
+    const end = task.chart.isFinal ? task.ends?.at(-1) : undefined;
     const subject = this.getSubject(event, task.owner);
     const { trace } = getSubmittedTask(task);
-    this.deps.afterCommit(() =>
-      this.deps.ports.transport.publish(subject, bytes, trace && { trace }),
-    );
+    this.deps.afterCommit(() => {
+      // The end has got its number with its write.
+      const sent = end ? { ...event, position: this.formatPosition(end.number!) } : event;
+      this.deps.ports.transport.publish(subject, encode(sent, 'json'), trace && { trace });
+    });
   }
 
   private getSubject({ taskId }: TaskEvent, owner: string): string {
@@ -47,7 +58,7 @@ export class TaskEventPublisher {
  * Reads only stored fields, so it also serves an archived task. The event is not redacted: only the
  * owner and operators may subscribe to its subject.
  */
-export function buildTaskEvent(
+function buildTaskEvent(
   task: Task,
   details: TransitionDetails,
   attemptId: string | undefined,
@@ -74,4 +85,20 @@ export function buildTaskEvent(
     ...(task.chart.isFinal && toTaskResult(task)),
     ...getSubmittedTask(task).trace,
   };
+}
+
+/** Builds the event of an end again, from the task's record. */
+export function buildEndEvent(task: Task, { outcome }: StoredEnd): TaskEvent {
+  if (outcome === undefined) {
+    const { message, memoryKill, attempt } = task;
+    return buildTaskEvent(task, { ...getOutcome(task), message, memoryKill }, attempt?.attemptId);
+  }
+  const { state, atMs, attemptId } = outcome;
+  const entry = task.history.find((one) => one.state === state && one.atMs === atMs);
+  const attempts = [task.attempt, ...(task.earlier?.attempts ?? [])] as (Attempt | undefined)[];
+  const attempt = attempts.find((one) => one?.attemptId === attemptId);
+  const ended = { ...task, attempt, chart: { ...task.chart, state, isFinal: true } };
+  const event = buildTaskEvent(ended, { ...entry, ...outcome }, attemptId);
+  const isReportDropped = task.request.keepsReport && attemptId !== undefined && !attempt;
+  return isReportDropped ? { ...event, reportTruncated: true } : event;
 }

@@ -17,6 +17,7 @@ import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from 
 import {
   addHistory,
   getKillGraceMs,
+  getOutcome,
   getRetryDelayMs,
   type Task,
   type TransitionDetails,
@@ -45,6 +46,7 @@ export interface LifecycleDeps {
   readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
   readonly events: TaskEventPublisher;
+  readonly ends: { add(task: Task): void };
   readonly observer: TaskObserver;
   readonly inspection?: Inspection | undefined;
 }
@@ -145,6 +147,8 @@ export class TaskLifecycle implements TaskTransitions {
     const { taskStore, metrics, clock } = this.deps;
     const { chart: before, array, request } = task;
     this.inspected?.removed(task);
+    const end = task.ends?.at(-1);
+    if (end !== undefined) end.outcome = getOutcome(task);
     task.chart = createTaskChart(array ? 1 : request.retry.attempts, before.context.held);
     task.endedAtMs = task.exitCode = task.signal = task.losses = undefined;
     task.openDependencies = 0;
@@ -361,6 +365,7 @@ export class TaskLifecycle implements TaskTransitions {
       task.endedAtMs = details.atMs;
       task.exitCode = details.exitCode;
       task.signal = details.signal;
+      this.deps.ends.add(task);
     }
     this.deps.events.publishState(task, details, attemptId);
   }

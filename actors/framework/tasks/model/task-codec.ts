@@ -21,7 +21,7 @@ import { type ArrayNode, ArrayProgress } from './array-progress.ts';
 import { type TaskPhase, taskChart } from './chart.ts';
 import { applyChanges, buildElementRequest } from './request.ts';
 import type { SealedPayload } from './submission.ts';
-import type { ArrayElement, Attempt, EarlierAttempts, Task } from './task.ts';
+import type { ArrayElement, Attempt, EarlierAttempts, StoredEnd, Task } from './task.ts';
 
 /** The data of `/mesozoo/tasks/<bucket>/<id>`, written once. */
 export interface TaskNode {
@@ -64,6 +64,7 @@ export interface TaskStateNode {
   readonly launches?: readonly (LaunchRecord | null)[] | undefined;
   readonly earlier?: EarlierAttempts;
   readonly history: readonly HistoryEntry[];
+  readonly ends?: readonly StoredEnd[] | undefined;
   readonly retryAtMs?: number;
   readonly endedAtMs?: number;
   readonly reason?: TaskReason;
@@ -152,6 +153,7 @@ export function toStateNode(task: Task): TaskStateNode {
     attempt: task.attempt,
     earlier: task.earlier,
     history: task.history,
+    ends: task.ends,
     retryAtMs: task.retryAtMs,
     endedAtMs: task.endedAtMs,
     reason: task.reason,
@@ -222,6 +224,7 @@ export function restoreTask(
     attempt: stored.attempt,
     earlier: stored.earlier,
     history: [...stored.history],
+    ends: stored.ends,
     retryAtMs: stored.retryAtMs,
     endedAtMs: stored.endedAtMs,
     reason: stored.reason,

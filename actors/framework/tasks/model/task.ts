@@ -6,7 +6,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { Spent } from '#protocol/tasks/history-api.ts';
 import type { NotificationView } from '#protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
-import type { TaskReason } from '#protocol/tasks/task-states.ts';
+import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
 import type { AttemptView, HistoryEntry, RankView, Used } from '#protocol/tasks/task-views.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { ArrayProgress } from './array-progress.ts';
@@ -78,6 +78,8 @@ export interface Task {
   /** Set if this task is an element of an array. */
   readonly element?: ArrayElement | undefined;
   readonly history: HistoryEntry[];
+  /** Oldest first. An end from before the cluster version 1.2 has no entry. */
+  ends?: readonly StoredEnd[] | undefined;
   /** Set when a task with `notify` has ended. */
   notification?: NotificationView;
   /** Wall time at which a retry is due. */
@@ -151,6 +153,30 @@ export interface TransitionDetails {
   readonly signal?: string;
   readonly killedAfterSeconds?: number;
   readonly memoryKill?: string;
+}
+
+/** One end of a task. ends/sequence.ts sets the first three fields when the task is written. */
+export interface StoredEnd {
+  /** Counts the ends of all tasks, from 1. */
+  number?: number | undefined;
+  term?: string;
+  /** The number of the previous end of the same owner, or 0. */
+  previous?: number;
+  /** Set when the task is requeued, because its own fields then describe the next run. */
+  outcome?: Outcome;
+}
+
+/** How a task has ended. The messages, which may be long, are in its `history`. */
+export interface Outcome extends Omit<TransitionDetails, 'message' | 'memoryKill'> {
+  readonly state: TaskState;
+  readonly attemptId: string | undefined;
+}
+
+/** The task must have ended. */
+export function getOutcome(task: Task): Outcome {
+  const { chart, endedAtMs, reason, exitCode, signal, killedAfterSeconds, attempt } = task;
+  const details = { atMs: endedAtMs!, reason, exitCode, signal, killedAfterSeconds };
+  return { ...details, state: chart.state, attemptId: attempt?.attemptId };
 }
 
 /** One task of a gang. */

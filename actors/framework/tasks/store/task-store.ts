@@ -27,11 +27,9 @@ const operationsByChange: Partial<Record<Change, 'create' | 'set'>> = {
   replaced: 'set',
 };
 /** An element whose array was never committed. */
-export type Orphan = Pick<Task, 'id' | 'hasStateZnode'>;
-type Changes = Map<
-  TaskId,
-  { task: Task; kind: Exclude<Change, 'removed'> } | { task: Orphan; kind: 'removed' }
->;
+export type Orphan = Pick<Task, 'id' | 'hasStateZnode' | 'ends'>;
+type Put = { task: Task; kind: Exclude<Change, 'removed'> };
+type Changes = Map<TaskId, Put | { task: Orphan; kind: 'removed' }>;
 
 export class TaskStore {
   private readonly tasks = new Map<TaskId, Task>();
@@ -52,6 +50,8 @@ export class TaskStore {
   readonly changeListeners: ((task: Task) => void)[] = [];
   /** Called for each task that is removed. */
   readonly removalListeners: ((task: Task) => void)[] = [];
+  /** Called for the tasks of a batch in the order of their writes, before any is encoded. */
+  readonly writeListeners: ((task: Task) => void)[] = [];
   /** The tasks that have moved to the history. */
   archived: ArchivedTasks | undefined;
 
@@ -181,7 +181,11 @@ export class TaskStore {
   writeReleaseFirst(task: Task): void {
     if (this.dirty.get(task.id)?.kind !== 'updated' || !task.hasStateZnode) return;
     if (task.history.some(({ attemptId }) => attemptId !== undefined))
-      this.released.push({ ...task, history: [...task.history] });
+      this.released.push({
+        ...task,
+        history: [...task.history],
+        ends: task.ends?.map((end) => ({ ...end })),
+      });
   }
 
   /** Removes an ended task. The caller must delete its znodes after the pending changes. */
@@ -205,15 +209,18 @@ export class TaskStore {
   takeChanges(acl: AclEntry[], encodeState: StateEncoder): Iterable<WriteGroup> {
     const changes = this.dirty;
     this.dirty = new Map();
+    const puts = orderPuts(changes);
+    for (const { task } of puts) for (const listener of this.writeListeners) listener(task);
     const encode = (task: Task, kind: Change) =>
       buildWrites(task, operationsByChange[kind], acl, encodeState);
     // Encoded later, an array could count elements that only the next batch creates or ends.
     const arrays = new Map<Task, WriteGroup>();
-    for (const { task, kind } of changes.values())
-      if (kind !== 'removed' && task.array !== undefined) arrays.set(task, encode(task, kind));
-    return orderChanges(
-      this.released.splice(0),
+    for (const { task, kind } of puts)
+      if (task.array !== undefined) arrays.set(task, encode(task, kind));
+    return encodeChanges(
       changes,
+      this.released.splice(0),
+      puts,
       (task, kind) => arrays.get(task) ?? encode(task, kind),
     );
   }
@@ -282,27 +289,31 @@ function* visitUpTo(
  * exists. A reopened array goes first, so that no ended array has a live element. A new task that
  * names other tasks goes last, because a new leader takes a missing dependency as satisfied.
  */
-function* orderChanges(
-  released: readonly Task[],
+function orderPuts(changes: Changes): Put[] {
+  const first: Put[] = [];
+  const arrays: Put[] = [];
+  const dependents: Put[] = [];
+  for (const change of changes.values()) {
+    if (change.kind === 'removed') continue;
+    if (change.kind in operationsByChange && namesOtherTasks(change.task)) dependents.push(change);
+    else if (change.task.array === undefined || change.kind === 'reopened') first.push(change);
+    else arrays.push(change);
+  }
+  dependents.sort((a, b) => a.task.order - b.task.order);
+  return first.concat(arrays, dependents);
+}
+
+function* encodeChanges(
   changes: Changes,
+  released: readonly Task[],
+  puts: readonly Put[],
   encode: (task: Task, kind: Change) => WriteGroup,
 ): Generator<WriteGroup> {
   // An array that is submitted again must not adopt the orphans of its first submission.
   for (const { task, kind } of changes.values())
     if (kind === 'removed') yield buildDeleteWrites(task.id, task.hasStateZnode);
   for (const task of released) yield encode(task, 'updated');
-  const arrays: WriteGroup[] = [];
-  const dependents: { order: number; group: WriteGroup }[] = [];
-  for (const change of changes.values()) {
-    if (change.kind === 'removed') continue;
-    const group = encode(change.task, change.kind);
-    if (change.kind in operationsByChange && namesOtherTasks(change.task))
-      dependents.push({ order: change.task.order, group });
-    else if (change.task.array === undefined || change.kind === 'reopened') yield group;
-    else arrays.push(group);
-  }
-  yield* arrays;
-  for (const { group } of dependents.sort((a, b) => a.order - b.order)) yield group;
+  for (const { task, kind } of puts) yield encode(task, kind);
 }
 
 /** An element shares the dependencies of its array, and does not count until that is written. */

@@ -1,0 +1,146 @@
+/**
+ * Reads ends by their numbers, from the task store and the history. The numbers have no gaps, so
+ * the reader notices every end that is no longer there, whatever has removed it.
+ */
+
+import { createTimeLimit } from '#actors/core/time-slicer.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { ArchivedEnd } from '#actors/ports/history-store.ts';
+import { encode } from '#protocol/core/codec.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { EndsReply, TaskEnd } from '#protocol/tasks/task-ends.ts';
+import type { HistoryHealth } from '../history/health.ts';
+import { buildEndEvent } from '../lifecycle/events.ts';
+import type { StoredEnd, Task } from '../model/task.ts';
+import type { ArchivedTasks } from '../store/archived-tasks.ts';
+import { describeExpired } from './positions.ts';
+import type { EndSequence } from './sequence.ts';
+
+/** How many numbers a page, or a step of the search for the oldest position, examines at most. */
+const NUMBERS_PER_STEP = 1000;
+/** An archived task may take a megabyte, however small its end is. */
+const PAGE_MS = 20;
+
+export interface EndQuery {
+  readonly after: number;
+  /** Undefined for all owners. */
+  readonly owner: string | undefined;
+  readonly limit: number;
+}
+
+export interface EndReaderDeps {
+  readonly clock: Clock;
+  readonly sequence: EndSequence;
+  readonly archived: ArchivedTasks;
+  readonly health: HistoryHealth;
+}
+
+export class EndReader {
+  private readonly deps: EndReaderDeps;
+  /** The highest number whose end is known to be gone. */
+  private expired = 0;
+
+  constructor(deps: EndReaderDeps) {
+    this.deps = deps;
+  }
+
+  /** Throws POSITION_EXPIRED, and UNAVAILABLE or NO_HISTORY while the history is incomplete. */
+  readPage({ after, owner, limit }: EndQuery): EndsReply {
+    const { sequence, clock } = this.deps;
+    const last = sequence.getLast(owner);
+    const upTo = Math.min(last, after + (owner === undefined ? limit : NUMBERS_PER_STEP));
+    const locate = this.createLocator(after, upTo);
+    const isLate = createTimeLimit(clock, PAGE_MS);
+    const ends: TaskEnd[] = [];
+    let bytes = 0;
+    let done = after;
+    for (; done < upTo && ends.length < limit && !isLate(); done++) {
+      const number = done + 1;
+      const entry = locate(number);
+      if (entry !== undefined && owner !== undefined && entry.owner !== owner) continue;
+      const found = entry && this.read(number, entry.id);
+      if (found === undefined) {
+        if (ends.length === 0) done = this.skipGap(done, owner);
+        break;
+      }
+      const position = sequence.positions.format(number);
+      const end = { ...buildEndEvent(found.task, found.end), position };
+      bytes += encode(end, 'json').length;
+      if (bytes > limits.pageBytes && ends.length > 0) break;
+      ends.push(end);
+    }
+    const more = done < last;
+    return { ends, position: sequence.positions.format(more ? done : sequence.getLast()), more };
+  }
+
+  /**
+   * Returns the lowest number after which all ends are retained. Retention does not remove tasks in
+   * the order of their numbers, so this searches from the newest. Throws UNAVAILABLE or NO_HISTORY.
+   */
+  *findOldest(): Steps<number> {
+    const { sequence, health } = this.deps;
+    const lowest = Math.max(this.expired, sequence.positions.oldest!);
+    for (let upTo = sequence.getLast(); upTo > lowest; upTo -= NUMBERS_PER_STEP) {
+      const after = Math.max(lowest, upTo - NUMBERS_PER_STEP);
+      const locate = this.createLocator(after, upTo);
+      for (let number = upTo; number > after; number--) {
+        if (locate(number) !== undefined) continue;
+        health.requireComplete();
+        return number;
+      }
+      yield;
+    }
+    return lowest;
+  }
+
+  /** Returns a function that finds the task of a number in this range, during the current turn. */
+  private createLocator(after: number, upTo: number) {
+    let archived: Map<number, ArchivedEnd> | undefined;
+    return (number: number): Pick<ArchivedEnd, 'id' | 'owner'> | undefined => {
+      const task = this.deps.sequence.tasks.get(number);
+      if (task !== undefined) return task;
+      archived ??= new Map(this.listArchived(after, upTo).map((end) => [end.number, end]));
+      return archived.get(number);
+    };
+  }
+
+  /** After a restore, the history can have ends that the tree has lost, with reused numbers. */
+  private listArchived(after: number, upTo: number): ArchivedEnd[] {
+    const { archived, sequence } = this.deps;
+    return archived.history
+      .listEnds(after, upTo)
+      .filter(({ number, term }) => term === sequence.positions.findTerm(number));
+  }
+
+  private read(number: number, id: string): { task: Task; end: StoredEnd } | undefined {
+    const { sequence, archived } = this.deps;
+    const task = sequence.tasks.get(number) ?? archived.get(id as TaskId);
+    const end = task?.ends?.find((one) => one.number === number);
+    return task && end && { task, end };
+  }
+
+  /**
+   * Call if the end that follows `after` is missing. Returns the number before the owner's next
+   * end if only other owners' ends lie in between, and throws otherwise.
+   */
+  private skipGap(after: number, owner: string | undefined): number {
+    const { health, sequence } = this.deps;
+    const next = owner === undefined ? undefined : this.findNext(after, owner);
+    if (next !== undefined && next.previous! <= after) return next.number! - 1;
+    health.requireComplete();
+    this.expired = Math.max(this.expired, after + 1);
+    throw describeExpired(sequence.positions.format(after));
+  }
+
+  /** Returns the owner's first retained end after this number. */
+  private findNext(after: number, owner: string): StoredEnd | undefined {
+    const { sequence, archived } = this.deps;
+    let next = archived.history.findNextEnd(owner, after) ?? sequence.getLast(owner);
+    for (const [number, task] of sequence.tasks)
+      if (number > after && number < next && task.owner === owner) next = number;
+    const entry = this.createLocator(next - 1, next)(next);
+    return entry?.owner === owner ? this.read(next, entry.id)?.end : undefined;
+  }
+}

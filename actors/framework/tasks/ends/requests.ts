@@ -1,0 +1,111 @@
+/** Serves `mz.task.ends`. Long polls are not persisted: after a failover, clients repeat them. */
+
+import type { z } from 'zod';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import type { TimeSlicer } from '#actors/core/time-slicer.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
+import { refuseFeature } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { EndsReply, endsRequest } from '#protocol/tasks/task-ends.ts';
+import type { HistoryHealth } from '../history/health.ts';
+import type { TaskStore } from '../store/task-store.ts';
+import { type EndQuery, EndReader } from './reader.ts';
+import type { EndSequence } from './sequence.ts';
+
+/** So that many consumers cannot prolong a turn. The others are answered in the following turns. */
+const POLLS_PER_TURN = 10;
+
+interface Poll extends EndQuery {
+  after: number;
+  /** The deadline, in monotonic time. */
+  readonly untilMs: number;
+  readonly respond: (reply: EndsReply) => void;
+  readonly refuse: (error: MesozooError) => void;
+}
+
+interface Components {
+  readonly deps: BundledDeps;
+  readonly taskStore: TaskStore;
+  readonly ends: EndSequence;
+  readonly health: HistoryHealth;
+  readonly scans: TimeSlicer;
+}
+
+export class EndRequests {
+  private readonly components: Components;
+  private readonly reader: EndReader;
+  private readonly polls = new Set<Poll>();
+
+  constructor(components: Components) {
+    const { deps, taskStore, ends: sequence, health } = components;
+    const { clock } = deps.ports;
+    this.components = components;
+    this.reader = new EndReader({ clock, sequence, health, archived: taskStore.archived! });
+  }
+
+  /**
+   * Replies exactly once, now or later. Fails with NOT_FINALIZED, POSITION_INVALID,
+   * TOO_MANY_REQUESTS, and as `EndReader.readPage` does.
+   */
+  add(
+    request: z.output<typeof endsRequest>,
+    caller: Caller,
+    respond: Poll['respond'],
+    refuse: Poll['refuse'],
+  ): void {
+    const { deps, ends, scans } = this.components;
+    if (!ends.isEnabled) throw refuseFeature('endPositions', deps.serviceHost.clusterVersion());
+    const { limit, timeoutSeconds } = request;
+    const owner = request.owner ?? (caller.may('operate') ? undefined : caller.name);
+    const untilMs = deps.ports.clock.monotonicMs() + timeoutSeconds * 1000;
+    const begin = (after: number) => {
+      const poll = { after, owner, limit, untilMs, respond, refuse };
+      if (timeoutSeconds === 0 || ends.getLast(owner) > after) this.answer(poll);
+      else if (this.polls.size < limits.endPolls) this.polls.add(poll);
+      else
+        refuse(new MesozooError('TOO_MANY_REQUESTS', 'too many requests wait for ends: try again'));
+    };
+    scans.answer(this.findStart(request.after), begin, refuse);
+  }
+
+  /** Answers the polls that have an end or have timed out. Call it after a batch is numbered. */
+  answerDue(): void {
+    const { deps, ends } = this.components;
+    const { clock } = deps.ports;
+    const nowMs = clock.monotonicMs();
+    const due: Poll[] = [];
+    for (const poll of this.polls) {
+      if (ends.getLast(poll.owner) > poll.after || poll.untilMs <= nowMs) due.push(poll);
+      else poll.after = ends.getLast();
+    }
+    for (const poll of due.slice(0, POLLS_PER_TURN)) this.answer(poll);
+    if (due.length > POLLS_PER_TURN) clock.after(0, () => undefined);
+  }
+
+  /** Fails all polls, which would otherwise delay the master's shutdown. */
+  failAll(): void {
+    for (const { refuse } of this.polls)
+      refuse(new MesozooError('UNAVAILABLE', 'the master is shutting down: try again'));
+    this.polls.clear();
+  }
+
+  private *findStart(after: string): Steps<number> {
+    const { ends } = this.components;
+    const last = ends.getLast();
+    if (ends.positions.oldest === undefined) ends.positions.claimTerm(last);
+    if (after === 'oldest') return yield* this.reader.findOldest();
+    return after === 'now' ? last : ends.positions.parse(after, last);
+  }
+
+  private answer(poll: Poll): void {
+    this.polls.delete(poll);
+    try {
+      poll.respond(this.reader.readPage(poll));
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      poll.refuse(error);
+    }
+  }
+}

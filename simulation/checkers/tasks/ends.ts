@@ -1,0 +1,74 @@
+/** Compares the replies of `mz.task.ends` with the ends that the quorum has committed. */
+
+import type { TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
+import type { EndsReply } from '#protocol/tasks/task-ends.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { Violations } from '../../core/violations.ts';
+
+interface CommittedTask {
+  readonly node: TaskStateNode;
+  /** How often a write has made the state final. One write can contain several ends. */
+  readonly endCount: number;
+}
+
+export class EndChecker {
+  private readonly violations: Violations;
+  private readonly isUpgraded: boolean;
+  private readonly tasks = new Map<string, CommittedTask>();
+  /** The end that was first delivered after each position, and after `oldest`. */
+  private readonly successors = new Map<string, string>();
+  /** The positions that were delivered, by task. */
+  private readonly delivered = new Map<string, Set<string>>();
+
+  /** In an upgraded cluster, the first ends have no position. */
+  constructor(violations: Violations, isUpgraded: boolean) {
+    this.violations = violations;
+    this.isUpgraded = isUpgraded;
+  }
+
+  onState(taskId: string, node: TaskStateNode): void {
+    const before = this.tasks.get(taskId);
+    const isEnd = isFinal(node.state) && !(before && isFinal(before.node.state));
+    this.tasks.set(taskId, { node, endCount: (before?.endCount ?? 0) + Number(isEnd) });
+  }
+
+  onPage(after: string, { ends }: EndsReply): void {
+    let previous = after;
+    for (const { taskId, state, atMs, exitCode, position } of ends) {
+      const end = JSON.stringify({ position, taskId, state, atMs, exitCode });
+      const number = toNumber(position);
+      const node = this.tasks.get(taskId)?.node;
+      const stored = node?.ends?.find((one) => one.number === number);
+      if (stored === undefined || (stored.outcome ?? node!).state !== state)
+        this.report(`the end ${end} is not committed`);
+      if (number !== toNumber(previous) + 1) this.report(`${previous} is followed by ${end}`);
+      const first = this.successors.get(previous) ?? end;
+      if (first !== end) this.report(`${previous} was followed by ${first}, and now by ${end}`);
+      this.successors.set(previous, first);
+      this.delivered.set(taskId, (this.delivered.get(taskId) ?? new Set<string>()).add(position));
+      previous = position;
+    }
+  }
+
+  /** No run lasts as long as the history's retention, and none restores a backup. */
+  onRefusal(after: string, code: string): void {
+    this.report(`the ends after ${after} are refused with ${code}`);
+  }
+
+  /** Returns a task with a committed end that the consumer has not received. */
+  findMissed(): string | undefined {
+    for (const [taskId, { node, endCount }] of this.tasks) {
+      const expected = Math.max(node.ends?.length ?? 0, this.isUpgraded ? 0 : endCount);
+      if ((this.delivered.get(taskId)?.size ?? 0) < expected) return taskId;
+    }
+    return undefined;
+  }
+
+  private report(text: string): void {
+    this.violations.report('no-end-missed', text);
+  }
+}
+
+function toNumber(position: string): number {
+  return position === 'oldest' ? 0 : Number.parseInt(position, 10);
+}
