@@ -12,9 +12,9 @@ import type { TaskReplies, TaskRequestName, taskRequests } from '#protocol/tasks
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
 import type { TaskEnd } from '#protocol/tasks/task-ends.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
-import { toTaskResult } from '#protocol/tasks/task-results.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import { parseTraceContext } from '#protocol/tasks/trace-context.ts';
 import {
   type Connection,

@@ -2,9 +2,9 @@
 
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
-import { toTaskResult } from '#protocol/tasks/task-results.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 
 /** Messages are truncated so that all summaries of one `wait` reply fit into a NATS message. */
 const MESSAGE_CHARACTERS_MAX = 300;

@@ -4,8 +4,8 @@ import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import { encode } from '#protocol/core/codec.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
-import { toTaskResult } from '#protocol/tasks/task-results.ts';
 import type { TaskEvent } from '#protocol/tasks/task-views.ts';
+import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import {
   type Attempt,

@@ -2,8 +2,8 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { addUsageRecords, type Spent } from '#protocol/tasks/history-api.ts';
-import { isReportTruncated } from '#protocol/tasks/task-results.ts';
 import type { AttemptView } from '#protocol/tasks/task-views.ts';
+import { isReportTruncated } from '#protocol/tasks/text/task-results.ts';
 import type { Attempt, Task } from './task.ts';
 
 /**

@@ -1,6 +1,6 @@
 /** Selects the report and labels of an ended task for a message, and marks what is missing. */
-import { limits } from '../core/limits.ts';
-import type { Report, TaskResult, TaskView } from './task-views.ts';
+import { limits } from '../../core/limits.ts';
+import type { Report, TaskResult, TaskView } from '../task-views.ts';
 
 /** The length of a byte order mark, which decoding removes. */
 const BYTE_ORDER_MARK_BYTES = 3;
