@@ -25,9 +25,10 @@ import type { NatsLogin } from '#runtime/nats/login/address.ts';
 import type { SharingOptions } from '#runtime/nats/shared-connection.ts';
 import { DEFAULT_URL, resolveAddress } from './core/config/address.ts';
 import { followEnds } from './tasks/ends.ts';
+import { followEvents, readOutput } from './tasks/follow.ts';
 import { listTaskPages } from './tasks/lookup.ts';
 import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
-import { followTask, type TaskStreamOptions, watchTaskEvents } from './tasks/stream.ts';
+import { watchTaskEvents } from './tasks/stream.ts';
 
 export type { ErrorCode } from '#protocol/core/errors.ts';
 export type { TaskState } from '#protocol/tasks/task-states.ts';
@@ -226,8 +227,9 @@ class TaskClient implements Client {
     if (typeof task === 'object' && !('taskId' in task))
       return this.readEnds({ ...options, ...task });
     return this.iterate<TaskEvent>(
-      (emit, connection, signal) => {
-        if (task !== undefined) return followEvents(connection, task, emit, signal);
+      async (emit, connection, signal) => {
+        if (task !== undefined)
+          return followEvents(connection, (await getTask(connection, task)).taskId, emit, signal);
         const subscription = watchTaskEvents(connection, undefined, emit);
         signal.addEventListener('abort', () => subscription.unsubscribe());
         return new Promise(() => undefined);
@@ -393,72 +395,4 @@ function toTaskId(task: TaskReference): string {
 
 function getTask({ request, subjects }: Connection, task: TaskReference): Promise<TaskView> {
   return request(subjects.task('get'), { taskId: toTaskId(task) }, { idempotent: true });
-}
-
-/** Rejects if a task that has run has output that cannot be read. */
-async function readOutput(
-  connection: Connection,
-  taskId: string,
-  options: TaskStreamOptions,
-  emit: (chunk: OutputChunk) => void,
-): Promise<void> {
-  let missed: MesozooError | undefined;
-  await followTask(
-    connection,
-    taskId,
-    { ...options, waitsForOutput: options.untilEnd },
-    {
-      output: (stream, data) => emit({ stream, data }),
-      dropped: (stream, droppedBytes) => emit({ stream, data: new Uint8Array(0), droppedBytes }),
-      missed: (error) => {
-        missed = error;
-      },
-    },
-  );
-  if (missed !== undefined) throw missed;
-}
-
-/** The first and the final state come from requests, which are repeated if they are lost. */
-async function followEvents(
-  connection: Connection,
-  task: TaskReference,
-  emit: (event: TaskEvent) => void,
-  signal: AbortSignal,
-): Promise<void> {
-  const { taskId } = await getTask(connection, task);
-  let last: TaskEvent | undefined;
-  const report = (event: TaskEvent) => {
-    if (last !== undefined && isFinal(last.state)) return;
-    last = event;
-    emit(event);
-  };
-  // An event that precedes the first reply is not newer than that reply.
-  const subscription = watchTaskEvents(connection, taskId, (event) => last && report(event));
-  signal.addEventListener('abort', () => subscription.unsubscribe());
-  const changed = (view: TaskView) =>
-    (last === undefined || isFinal(view.state)) && report(toEvent(view));
-  await followTask(connection, taskId, { streams: [], untilEnd: true, signal }, { changed });
-}
-
-function toEvent(task: TaskView): TaskEvent {
-  const { taskId, number, name, state, reason, message, exitCode, signal, attempt } = task;
-  const atMs = task.history.at(-1)?.atMs ?? task.submittedAtMs;
-  const { attemptId, agentId, used } = attempt ?? {};
-  return {
-    taskId,
-    number,
-    name,
-    state,
-    atMs,
-    reason,
-    message,
-    exitCode,
-    signal,
-    attemptId,
-    agentId,
-    used,
-    ...(isFinal(state) && !task.redacted && toTaskResult(task)),
-    traceparent: task.traceparent,
-    tracestate: task.tracestate,
-  };
 }

@@ -19,6 +19,7 @@ function start(options: Parameters<SmallCluster['master']>[1] = {}, clusterVersi
   return master;
 }
 
+const createHistory = () => new MemoryHistory((run) => cluster.world.clock.after(1, run));
 const read = (after: string, more = {}, prefix = '') =>
   cluster.ask(`${prefix}task.ends`, { after, ...more }) as unknown as EndsReply;
 const readIds = (after: string) => read(after).ends.map(({ taskId }) => taskId);
@@ -38,7 +39,7 @@ function endTask(request = {}, prefix = ''): string {
 }
 
 test('pages equal the live events, also for a requeued task and from the history', () => {
-  const master = start({ retention: { timeMs: 10_000 } });
+  const master = start({ history: createHistory(), retention: { timeMs: 10_000 } });
   const agent = cluster.agent('a1', master);
   agent.onLaunch = ({ attemptId }) => agent.finish(attemptId);
   const { position } = read('now');
@@ -129,7 +130,7 @@ test('retention invalidates only a position whose consumer has missed an end', (
 });
 
 test('a leader that lacks a part of the history skips nothing', () => {
-  const history = new MemoryHistory((run) => cluster.world.clock.after(1, run));
+  const history = createHistory();
   const master = start({ history, retention: { count: 0 } });
   const { position } = read('now');
   const archived = endTask();

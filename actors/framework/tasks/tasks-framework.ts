@@ -8,8 +8,6 @@
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
-import type { FrameworkId } from '#protocol/core/ids.ts';
-import { type FrameworkInfo, REQUESTED_OFFERS } from '#protocol/frameworks/framework-api.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { taskBuckets } from '#protocol/znodes/paths.ts';
@@ -18,7 +16,6 @@ import {
   type BundledFramework,
   type BundledFrameworkFactory,
   concatWriteGroups,
-  type PastAllocation,
   type WriteGroup,
 } from '../../client/system/bundled-framework.ts';
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
@@ -40,6 +37,8 @@ import { CronScheduler } from './cron/schedules.ts';
 import { listScheduledTasks } from './cron/store.ts';
 import { EndRequests } from './ends/requests.ts';
 import { EndSequence } from './ends/sequence.ts';
+import { FRAMEWORK_ID, FRAMEWORK_INFO } from './framework-info.ts';
+import { listPastAllocations } from './history/accounting.ts';
 import { Archiver } from './history/archiver.ts';
 import { HistoryHealth } from './history/health.ts';
 import { MemoryHistory } from './history/memory-store.ts';
@@ -66,18 +65,6 @@ import { TaskDirectories } from './submit/directories.ts';
 import { collectSecretIds } from './submit/secrets.ts';
 import { submitTask } from './submit/submit.ts';
 
-const ID = 'tasks' as FrameworkId;
-const INFO: FrameworkInfo = {
-  user: '',
-  name: 'tasks',
-  failover_timeout: 0,
-  capabilities: [
-    { type: REQUESTED_OFFERS },
-    { type: 'PARTITION_AWARE' },
-    { type: 'TASK_KILLING_STATE' },
-  ],
-};
-
 export interface TasksOptions extends ReplicaOptions {
   readonly retention?: Partial<Retention>;
   /** The buckets that may contain tasks; by default all. The simulator leaves out the empty ones. */
@@ -98,8 +85,8 @@ export function bundledTasks(
   const retention = { ...defaultRetention, timeMs, ...options.retention };
   const { listBuckets = () => taskBuckets } = options;
   return {
-    id: ID,
-    info: INFO,
+    id: FRAMEWORK_ID,
+    info: FRAMEWORK_INFO,
     create: (deps) => new TasksFramework(deps, replica, retention, listBuckets),
     preload: (reader, found) =>
       readTasks(reader, listBuckets(), (task) => {
@@ -363,13 +350,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     return this.health.warnings();
   }
 
-  *pastAllocations(): Generator<PastAllocation> {
-    for (const { request, attempt, endedAtMs } of this.taskStore.ended()) {
-      if (attempt === undefined || attempt.revocable) continue;
-      const { resources, stagedAtMs, startedAtMs = endedAtMs!, series, promotedAtMs } = attempt;
-      const fromMs = promotedAtMs ?? (series === undefined ? stagedAtMs : startedAtMs);
-      yield { role: request.queue, resources, fromMs, toMs: attempt.endedAtMs ?? endedAtMs! };
-    }
+  pastAllocations() {
+    return listPastAllocations(this.taskStore.ended());
   }
 
   taskWithVolume(name: string, user: string): string | undefined {

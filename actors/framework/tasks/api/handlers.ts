@@ -11,10 +11,9 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId, TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
-import { type TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import type { PlanReply, TaskEvent } from '#protocol/tasks/task-views.ts';
-import type { TraceContext } from '#protocol/tasks/trace-context.ts';
+import type { PlanReply } from '#protocol/tasks/task-views.ts';
 import { scopeToCaller } from '../actions/bulk.ts';
 import { holdTask, releaseTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
@@ -25,7 +24,7 @@ import { signalTask } from '../actions/signal.ts';
 import { suspendTask } from '../actions/suspend.ts';
 import { grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
-import { deriveTaskId, generateId } from '../model/identity.ts';
+import { deriveTaskId } from '../model/identity.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import {
@@ -46,6 +45,7 @@ import { planTask } from '../submit/plan.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { submitTask, validateRepeat } from '../submit/submit.ts';
 import type { TaskComponents } from './components.ts';
+import { publishRejection } from './rejections.ts';
 
 export function createTaskHandlers(
   framework: TaskComponents,
@@ -372,38 +372,4 @@ export function createTaskHandlers(
         respond(listInputs(grantDeps, taskStore, findControllable(caller, taskId), from)),
     },
   };
-}
-
-/**
- * Reports a rejected submission that had no reply subject as an event, under the id that the task
- * would have had.
- */
-function publishRejection(
-  framework: TaskComponents,
-  input: Readonly<Record<string, unknown>>,
-  error: MesozooError,
-  owner: string,
-  seed: number,
-  trace?: TraceContext,
-): void {
-  const { taskStore, deps } = framework;
-  const { clock } = deps.ports;
-  const named = taskRequests.submit.shape.name.safeParse(input.name);
-  const name = named.success ? named.data : 'refused';
-  const { idempotencyKey } = input;
-  const taskId =
-    typeof idempotencyKey === 'string' && idempotencyKey.length > 0
-      ? deriveTaskId(idempotencyKey, owner)
-      : generateId(name, { next: () => seed });
-  // An existing task with the same key keeps its state; only the second request is rejected.
-  const existing = taskStore.findIfReadable(taskId as TaskId);
-  const event: TaskEvent = {
-    taskId,
-    name,
-    state: existing?.chart.state ?? 'TASK_ERROR',
-    atMs: clock.wallMs(),
-    reason: 'REASON_TASK_INVALID',
-    message: `${error.code}: ${error.message}`,
-  };
-  framework.events.publishNow(event, owner, trace);
 }

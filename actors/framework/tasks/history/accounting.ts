@@ -5,7 +5,7 @@
  * even if leaders or their disks fail.
  */
 
-import type { Write } from '#actors/client/system/bundled-framework.ts';
+import type { PastAllocation, Write } from '#actors/client/system/bundled-framework.ts';
 import type { TreeReader } from '#actors/client/tree-reader.ts';
 import type { Watermark } from '#actors/ports/history-store.ts';
 import { anyNumber, list, record, requireValid, table } from '#protocol/core/checks.ts';
@@ -134,4 +134,14 @@ function addUsage(days: Days, tasks: Iterable<Task>): ReadonlySet<number> {
     changed.add(day);
   }
   return changed;
+}
+
+/** Returns what the last attempts of ended tasks have held. */
+export function* listPastAllocations(ended: Iterable<Task>): Generator<PastAllocation> {
+  for (const { request, attempt, endedAtMs } of ended) {
+    if (attempt === undefined || attempt.revocable) continue;
+    const { resources, stagedAtMs, startedAtMs = endedAtMs!, series, promotedAtMs } = attempt;
+    const fromMs = promotedAtMs ?? (series === undefined ? stagedAtMs : startedAtMs);
+    yield { role: request.queue, resources, fromMs, toMs: attempt.endedAtMs ?? endedAtMs! };
+  }
 }

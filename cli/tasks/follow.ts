@@ -1,0 +1,75 @@
+/** Follows the events and the output of one task, for `mesozoo/client`. */
+
+import type { MesozooError } from '#protocol/core/errors.ts';
+import { toTaskResult } from '#protocol/tasks/task-results.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
+import { followTask, type TaskStreamOptions, watchTaskEvents } from './stream.ts';
+
+/** The first and the final state come from requests, which are repeated if they are lost. */
+export async function followEvents(
+  connection: Connection,
+  taskId: string,
+  emit: (event: TaskEvent) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  let last: TaskEvent | undefined;
+  const report = (event: TaskEvent) => {
+    if (last !== undefined && isFinal(last.state)) return;
+    last = event;
+    emit(event);
+  };
+  // An event that precedes the first reply is not newer than that reply.
+  const subscription = watchTaskEvents(connection, taskId, (event) => last && report(event));
+  signal.addEventListener('abort', () => subscription.unsubscribe());
+  const changed = (view: TaskView) =>
+    (last === undefined || isFinal(view.state)) && report(toEvent(view));
+  await followTask(connection, taskId, { streams: [], untilEnd: true, signal }, { changed });
+}
+
+function toEvent(task: TaskView): TaskEvent {
+  const { taskId, number, name, state, reason, message, exitCode, signal, attempt } = task;
+  const atMs = task.history.at(-1)?.atMs ?? task.submittedAtMs;
+  const { attemptId, agentId, used } = attempt ?? {};
+  return {
+    taskId,
+    number,
+    name,
+    state,
+    atMs,
+    reason,
+    message,
+    exitCode,
+    signal,
+    attemptId,
+    agentId,
+    used,
+    ...(isFinal(state) && !task.redacted && toTaskResult(task)),
+    traceparent: task.traceparent,
+    tracestate: task.tracestate,
+  };
+}
+
+/** Rejects if a task that has run has output that cannot be read. */
+export async function readOutput(
+  connection: Connection,
+  taskId: string,
+  options: TaskStreamOptions,
+  emit: (chunk: { stream: 'stdout' | 'stderr'; data: Uint8Array; droppedBytes?: number }) => void,
+): Promise<void> {
+  let missed: MesozooError | undefined;
+  await followTask(
+    connection,
+    taskId,
+    { ...options, waitsForOutput: options.untilEnd },
+    {
+      output: (stream, data) => emit({ stream, data }),
+      dropped: (stream, droppedBytes) => emit({ stream, data: new Uint8Array(0), droppedBytes }),
+      missed: (error) => {
+        missed = error;
+      },
+    },
+  );
+  if (missed !== undefined) throw missed;
+}
