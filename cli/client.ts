@@ -5,7 +5,12 @@
 
 import { EventEmitter, on } from 'node:events';
 import type { z } from 'zod';
-import { type Abortable, awaitAbortable, openAbortable } from '#actors/client/abort.ts';
+import {
+  type Abortable,
+  awaitAbortable,
+  listenForAbort,
+  openAbortable,
+} from '#actors/client/abort.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskReplies, TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
@@ -345,12 +350,12 @@ class TaskClient implements Client {
       });
     };
     const abort = () => call.abort(outer?.reason);
-    outer?.addEventListener('abort', abort);
+    const listener = listenForAbort(outer, abort);
     this.calls.add(call);
     try {
       return await run({ ...this.connection, request }, signal);
     } finally {
-      outer?.removeEventListener('abort', abort);
+      listener.stop();
       this.calls.delete(call);
       abort();
     }

@@ -51,7 +51,7 @@ describe('docs/guides/recipes.md', () => {
   });
 
   test('imports only exported names, and links to existing files', () => {
-    const [, names] = /import \{ ([^}]+) \} from 'mesozoo\/framework'/.exec(guide)!;
+    const [, names] = /import \{ ([^}]+) \} from 'mesozoo-client\/framework'/.exec(guide)!;
     for (const name of names!.split(', ')) expect(Object.keys(sdk)).toContain(name);
     for (const [, path] of guide.matchAll(/\]\((\.\.\/\.\.\/[^)]+\.(?:ts|md))\)/g))
       expect(read(`docs/guides/${path}`)).not.toBe('');

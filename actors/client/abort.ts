@@ -9,6 +9,32 @@ export interface Abortable {
   readonly signal?: AbortSignal | undefined;
 }
 
+const handlersBySignal = new WeakMap<object, Set<() => void>>();
+
+/**
+ * Calls `handler` when the signal aborts, until `stop`. All handlers of a signal share one listener,
+ * because many calls may have the same signal, and Node 20 warns of a leak from the eleventh on.
+ */
+export function listenForAbort(
+  signal: AbortSignal | undefined,
+  handler: () => void,
+): { stop(): void } {
+  if (signal === undefined) return { stop: () => undefined };
+  const handlers = handlersBySignal.get(signal) ?? new Set();
+  handlersBySignal.set(signal, handlers.add(handler));
+  signal.addEventListener('abort', callHandlers);
+  return {
+    stop: () => {
+      handlers.delete(handler);
+      if (handlers.size === 0) signal.removeEventListener('abort', callHandlers);
+    },
+  };
+}
+
+function callHandlers(this: AbortSignal): void {
+  for (const handler of handlersBySignal.get(this) ?? []) handler();
+}
+
 /**
  * Like `new Promise(start)`, but an abort calls `onAbort` and rejects with the signal's reason. If
  * the signal is aborted already, neither function is called.
@@ -22,18 +48,18 @@ export function awaitAbortable<Value>(
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     const fail = (error: unknown) => {
-      signal.removeEventListener('abort', abort);
+      listener.stop();
       reject(error);
     };
     const succeed = (value: Value) => {
-      signal.removeEventListener('abort', abort);
+      listener.stop();
       resolve(value);
     };
     const abort = () => {
       fail(signal.reason);
       onAbort?.();
     };
-    signal.addEventListener('abort', abort);
+    const listener = listenForAbort(signal, abort);
     try {
       start(succeed, fail);
     } catch (error) {
@@ -84,11 +110,11 @@ export function stopOnAbort<Name extends string, Handle extends Record<Name, () 
   const handle = start();
   const stop: (done?: () => void) => void = handle[stopName].bind(handle);
   const abort = () => handle[stopName]();
-  signal?.addEventListener('abort', abort);
+  const listener = listenForAbort(signal, abort);
   // A signal that lives long must not retain the handles that their users have stopped.
   return Object.assign(handle, {
     [stopName]: (done?: () => void) => {
-      signal?.removeEventListener('abort', abort);
+      listener.stop();
       stop(done);
     },
   });

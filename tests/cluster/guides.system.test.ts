@@ -154,7 +154,11 @@ kill() {
 
   it('from JavaScript', async () => {
     const text = readGuide('publish-tasks-javascript.md');
-    writeFileSync(join(directory, 'tasks.mjs'), extractCodeBlocks(text, 'js').join('\n'));
+    // The clone has the same code under another name.
+    const code = extractCodeBlocks(text, 'js')
+      .join('\n')
+      .replace("'mesozoo-client'", "'mesozoo/client'");
+    writeFileSync(join(directory, 'tasks.mjs'), code);
     const script = `${extractLoginLine(text)}exec '${process.execPath}' tasks.mjs`;
     expectGuideOutput(await run('sh', ['-c', script]), text);
   }, 180_000);

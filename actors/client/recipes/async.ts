@@ -5,7 +5,13 @@
 import { AbortedError, type MesozooError, toIndefinite } from '#protocol/core/errors.ts';
 import type { Zxid } from '#protocol/core/ids.ts';
 import type { Ports, Timer } from '../../ports/actor.ts';
-import { type Abortable, awaitAbortable, awaitWrite, stopOnAbort } from '../abort.ts';
+import {
+  type Abortable,
+  awaitAbortable,
+  awaitWrite,
+  listenForAbort,
+  stopOnAbort,
+} from '../abort.ts';
 import type { CoordClient, ElectionOptions, Result } from '../contract.ts';
 import type { CoordSession } from '../session/async.ts';
 import { writeNames } from '../session/validation.ts';
@@ -176,7 +182,7 @@ function toAcquirable(deps: RecipeDeps, factory: ContenderFactory): Acquirable {
       // Not AbortSignal.any, whose timeout signals Node 20 may garbage-collect before they fire.
       const abort = () => giveUp.abort(signal?.reason);
       if (signal?.aborted) abort();
-      signal?.addEventListener('abort', abort);
+      const listener = listenForAbort(signal, abort);
       return acquire(deps, factory, giveUp.signal)
         .catch((error) => {
           if (error !== giveUp) throw error;
@@ -184,7 +190,7 @@ function toAcquirable(deps: RecipeDeps, factory: ContenderFactory): Acquirable {
         })
         .finally(() => {
           timer.cancel();
-          signal?.removeEventListener('abort', abort);
+          listener.stop();
         });
     },
   };
@@ -246,8 +252,7 @@ function runSteps<Value>(
       if (unknownWrites > 0 && graceMs > 0) grace = clock.after(graceMs, giveUp);
       else giveUp();
     };
-    signal?.addEventListener('abort', abort);
-    track({ stop: () => signal?.removeEventListener('abort', abort) });
+    track(listenForAbort(signal, abort));
     const overrides: Pick<CoordClient, 'request' | 'follow' | 'onState'> = {
       request: (name, request, done) => {
         if (signal?.aborted) return giveUp();
