@@ -40,7 +40,7 @@ export type { TaskState } from '#protocol/tasks/task-states.ts';
 export type { Abortable, SubmitInput, TaskEnd, TaskEvent, TaskSummary, TaskView };
 export { isFinal, MesozooError };
 
-/** The first four are the command line's options of the same names, and have its defaults. */
+/** `nats`, `cluster`, `context` and `config` are the command line's options, with its defaults. */
 export interface ConnectOptions extends NatsLogin, SharingOptions, Abortable {
   /** Comma-separated URLs, such as `nats://user:password@host:4222` or `tls://…`. */
   readonly nats?: string | undefined;

@@ -59,11 +59,12 @@ function copyReachable(emitted: string, destination: string): void {
       const path = relative(dirname(module), target);
       return `${keyword}'${path.startsWith('.') ? path : `./${path}`}'`;
     };
+    const text = readFileSync(source, 'utf8')
+      .replace(COMMENT_OR_IMPORT, rewrite)
+      // This type argument is the default, and TypeScript accepts it only from 5.7 on.
+      .replaceAll('Uint8Array<ArrayBufferLike>', 'Uint8Array');
     mkdirSync(dirname(join(destination, file)), { recursive: true });
-    writeFileSync(
-      join(destination, file),
-      header + readFileSync(source, 'utf8').replace(COMMENT_OR_IMPORT, rewrite),
-    );
+    writeFileSync(join(destination, file), header + text);
   }
 }
 
