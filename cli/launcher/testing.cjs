@@ -27,19 +27,23 @@ async function startCluster({ signal, env, ...options } = {}) {
     if (exitCode !== 0) throw new Error(`the test cluster has failed:\n${output.trim()}`);
   };
 
-  signal?.addEventListener('abort', requestStop);
-  const [line] = await Promise.race([
-    once(createInterface(child.stdout), 'line'),
-    closed.then(() => []),
-  ]);
-  signal?.removeEventListener('abort', requestStop);
-  if (line === undefined || signal?.aborted) {
-    await closed;
-    signal?.throwIfAborted();
-    throw new Error(`the test cluster did not start:\n${output.trim()}`);
-  }
-  // A test that does not stop its cluster must still be able to exit.
-  for (const handle of handles) handle.unref();
+  let abort;
+  const line = await new Promise((resolve, reject) => {
+    abort = () => {
+      requestStop();
+      reject(signal.reason);
+    };
+    signal?.addEventListener('abort', abort);
+    createInterface(child.stdout).once('line', resolve);
+    closed.then(
+      () => reject(new Error(`the test cluster did not start:\n${output.trim()}`)),
+      reject,
+    );
+  }).finally(() => {
+    signal?.removeEventListener('abort', abort);
+    // A test that does not stop its cluster must still be able to exit.
+    for (const handle of handles) handle.unref();
+  });
   return { ...JSON.parse(line), stop };
 }
 
