@@ -18,6 +18,7 @@ const isAsyncApi = (path: string) =>
     'actors/client/session/async.ts',
     'actors/client/recipes/async.ts',
     'actors/framework/sdk/async.ts',
+    'actors/framework/sdk/async-options.ts',
   ].includes(path);
 
 const bannedGlobals: readonly (readonly [name: string, pattern: RegExp])[] = [
