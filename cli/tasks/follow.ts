@@ -1,9 +1,9 @@
 /** Follows the events and the output of one task, for `mesozoo/client`. */
 
 import type { MesozooError } from '#protocol/core/errors.ts';
-import { toTaskResult } from '#protocol/tasks/task-results.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { followTask, type TaskStreamOptions, watchTaskEvents } from './stream.ts';
 
