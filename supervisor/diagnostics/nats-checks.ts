@@ -33,7 +33,9 @@ async function checkServer(address: ClusterAddress): Promise<Verdict[]> {
   try {
     const report = await inspectNats(address, address.cluster);
     const [denied] = report.deniedToServers;
-    const use = denied ? `cannot run the servers (may not ${denied})` : 'can run the servers';
+    const use = denied
+      ? `lacks the servers' permissions (may not ${denied})`
+      : "has the servers' permissions";
     const sizeError = checkPayloadLimit(report.maxPayloadBytes);
     return [
       ok(

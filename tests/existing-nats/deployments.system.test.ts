@@ -84,11 +84,12 @@ ${index === 0 ? `leafnodes { listen: "127.0.0.1:${leafPort}" }` : ''}`),
   expect([refusal, banner, outputs, ...commandLines].join()).not.toMatch(/hidden-|#login=/);
 
   const asApp = `export MESOZOO_NATS=nats://${app}@${hosts}; exec </dev/null;`;
-  expect(await run(`${asApp} mesozoo submit -- 'sleep 1; echo imported'`)).toContain('imported');
+  expect(await run(`${asApp} echo imported | mesozoo submit -- cat`)).toContain('imported');
   await run(
     `${asApp} task=$(mesozoo submit --detach -- sleep 600) && mesozoo ps && mesozoo kill $task`,
   );
   expect(await run(`${asApp} mesozoo wait 1 && mesozoo logs 1`)).toContain('hello from');
+  expect((await attempt(`${asApp} mesozoo status`)).output).toContain('master-2');
   const report = await inspectNats(readAddress(`${app}@${hosts}`, 'test'), 'mz');
   expect(report.warning).toBeUndefined();
   expect(await run(`mesozoo submit --nats ${leaf.host} -- echo behind </dev/null`)).toContain(
