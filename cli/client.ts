@@ -4,7 +4,6 @@
  */
 
 import { EventEmitter, on } from 'node:events';
-import type { z } from 'zod';
 import {
   type Abortable,
   awaitAbortable,
@@ -13,21 +12,31 @@ import {
 } from '#actors/client/abort.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { TaskReplies, TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
+import type { TaskRequestName } from '#protocol/tasks/task-api.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
 import type { TaskEnd } from '#protocol/tasks/task-ends.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
-import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import { parseTraceContext } from '#protocol/tasks/trace-context.ts';
 import {
   type Connection,
   connectCluster,
   NoConnectionError,
 } from '#runtime/nats/client-connection.ts';
-import type { NatsLogin } from '#runtime/nats/login/address.ts';
-import type { SharingOptions } from '#runtime/nats/shared-connection.ts';
+import type {
+  Client,
+  ConnectOptions,
+  EndsOptions,
+  KillOptions,
+  OutputChunk,
+  OutputOptions,
+  ReplyOf,
+  RequestOf,
+  SubmitOptions,
+  TaskReference,
+  WaitOptions,
+} from './client-types.ts';
 import { DEFAULT_URL, resolveAddress } from './core/config/address.ts';
 import { followEnds } from './tasks/ends.ts';
 import { followEvents, readOutput } from './tasks/follow.ts';
@@ -37,102 +46,9 @@ import { watchTaskEvents } from './tasks/stream.ts';
 
 export type { ErrorCode } from '#protocol/core/errors.ts';
 export type { TaskState } from '#protocol/tasks/task-states.ts';
+export type * from './client-types.ts';
 export type { Abortable, SubmitInput, TaskEnd, TaskEvent, TaskSummary, TaskView };
 export { isFinal, MesozooError };
-
-/** `nats`, `cluster`, `context` and `config` are the command line's options, with its defaults. */
-export interface ConnectOptions extends NatsLogin, SharingOptions, Abortable {
-  /** Comma-separated URLs, such as `nats://user:password@host:4222` or `tls://…`. */
-  readonly nats?: string | undefined;
-  readonly cluster?: string | undefined;
-  readonly context?: string | undefined;
-  readonly config?: string | undefined;
-  /** How long a request is repeated while no master answers (default 60). */
-  readonly retrySeconds?: number | undefined;
-}
-
-/** A task's id, its number, or an object with its id, such as the result of `submit`. */
-export type TaskReference = string | number | { readonly taskId: string };
-/** The fields of `mz.task.<Name>`. */
-export type RequestOf<Name extends TaskRequestName> = z.input<(typeof taskRequests)[Name]>;
-export type ReplyOf<Name extends TaskRequestName> = TaskReplies[Name];
-
-export interface SubmitOptions extends Abortable {
-  /** W3C trace context for the task and its events, as a propagator injects it. Ignored if invalid. */
-  readonly traceparent?: string | undefined;
-  readonly tracestate?: string | undefined;
-}
-
-export interface WaitOptions extends Abortable {
-  /** Default: no limit, also while no master answers. */
-  readonly timeoutSeconds?: number | undefined;
-}
-
-export interface OutputOptions extends Abortable {
-  readonly stream?: 'stdout' | 'stderr' | undefined;
-  /** For a gang (default 0). */
-  readonly rank?: number | undefined;
-}
-
-export interface KillOptions extends Abortable {
-  readonly graceSeconds?: number;
-}
-
-export interface EndsOptions extends Abortable {
-  /** The `position` of an end, the result of `position()`, `'now'` or `'oldest'`. */
-  readonly after: string;
-}
-
-export interface OutputChunk {
-  readonly stream: 'stdout' | 'stderr';
-  readonly data: Uint8Array;
-  /** Set, with empty `data`, in place of output that the agent has already discarded. */
-  readonly droppedBytes?: number;
-}
-
-/**
- * Every method fails with a MesozooError, whose `definite` is false if the request may have had its
- * effect. Such an error has the request's `idempotencyKey`. Closing the client aborts its calls. An
- * abort does not affect the task.
- */
-export interface Client {
-  /** Resolves once the task is stored. However often the request is repeated, it makes one task. */
-  submit(request: SubmitInput, options?: SubmitOptions): Promise<ReplyOf<'submit'>>;
-  get(task: TaskReference, options?: Abortable): Promise<TaskView>;
-  /** Resolves when the task has ended, in whatever state, with its report and labels. Rejects with TIMEOUT. */
-  wait(task: TaskReference, options?: WaitOptions): Promise<TaskSummary>;
-  /** Like `wait`. The results are in the order of `tasks`, without duplicates. */
-  waitAll(tasks: readonly TaskReference[], options?: WaitOptions): Promise<TaskSummary[]>;
-  /** Returns what the last attempt has written to one stream (default: stdout) so far, as UTF-8. */
-  output(task: TaskReference, options?: OutputOptions): Promise<string>;
-  /** Yields the output of both streams, or of one, from its start until the task has ended. */
-  follow(task: TaskReference, options?: OutputOptions): AsyncIterable<OutputChunk>;
-  /**
-   * Yields a task's current state and then its changes, up to its final state. Without a task, it
-   * yields the changes of all your tasks from this call until `close`. NATS may lose a change, but the final
-   * state of a single task always arrives.
-   */
-  events(task?: TaskReference, options?: Abortable): AsyncIterable<TaskEvent>;
-  /**
-   * Yields every end of your tasks after a position, in commit order, until `close`. It waits while
-   * no master answers. Fails with POSITION_EXPIRED or POSITION_INVALID instead of skipping an end.
-   */
-  events(options: EndsOptions): AsyncIterable<TaskEnd>;
-  /** Returns the position of the latest end. A new consumer stores it before it submits tasks. */
-  position(options?: Abortable): Promise<string>;
-  /** Yields all matching tasks, including archived ones. */
-  list(filter?: RequestOf<'list'>, options?: Abortable): AsyncIterable<TaskView>;
-  /** Also resolves if the task has ended. `wait` tells when its process has. */
-  kill(task: TaskReference, options?: KillOptions): Promise<void>;
-  /** Sends `mz.task.<name>`. After a lost reply, only an `idempotent` request is repeated. */
-  request<Name extends TaskRequestName>(
-    name: Name,
-    request: RequestOf<Name>,
-    options?: { readonly idempotent?: boolean } & Abortable,
-  ): Promise<ReplyOf<Name>>;
-  /** Tasks keep running. Until it is closed, the client keeps the process alive. */
-  close(): Promise<void>;
-}
 
 const RETRY_SECONDS = 60;
 
