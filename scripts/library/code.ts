@@ -29,7 +29,10 @@ export async function compileLibrary(): Promise<OutputChunk[]> {
     transform: { target: 'node20' },
     treeshake: { moduleSideEffects: (id) => id.startsWith(join(root, 'node_modules')) },
     plugins: [selfContained, withoutJetStream, plainMessagePack],
-    logLevel: 'silent',
+    // By default, the bundler leaves such an import for the user's program to fail on.
+    onLog: (_level, log, report) => {
+      if (log.code === 'UNRESOLVED_IMPORT') report('error', log);
+    },
   });
   const { output } = await build.generate({
     format: 'cjs',
