@@ -6,6 +6,7 @@ import { checkAgentProtocol } from './checkers/agents/protocol.ts';
 import { checkAttachments } from './checkers/quorum/attachments.ts';
 import { ConfirmationChecker } from './checkers/quorum/confirmations.ts';
 import { ConsensusChecker } from './checkers/quorum/consensus.ts';
+import { ReadIndexChecker } from './checkers/quorum/read-indexes.ts';
 import { ReadinessChecker } from './checkers/quorum/readiness.ts';
 import { RecoveryChecker } from './checkers/quorum/recovery.ts';
 import { observeTraffic } from './checkers/quorum/traffic.ts';
@@ -127,6 +128,7 @@ export class Cluster {
       confirmations,
       new ConsensusChecker(world.violations, this.targets.coords.length),
       new RecoveryChecker(world, logOracle, coords),
+      new ReadIndexChecker(world, coords),
       new ReadinessChecker(world, coords),
     ]);
   }

@@ -42,6 +42,10 @@ export type CheckerName =
   | 'agent-checkpoints'
   /** A registered agent answers kills, and keeps its presence current. */
   | 'agent-reports'
+  /** An agent signals an attempt whose stop it has recorded, and kills it after the grace period. */
+  | 'agent-stops'
+  /** A master keeps asking an agent to register while it lacks a confirmation or a current report. */
+  | 'registration-completes'
   /** An agent leaves a NATS server without a route to the leader before its tasks are unreachable. */
   | 'agent-finds-leader'
   /** A task request that a master retains, or that is repeated with a key, gets its outcome. */

@@ -10,12 +10,14 @@ import { createDiskFaults, keepDisksSlow, wipeIfLogDamaged } from './kinds/disks
 import { createMessageTypeFaults } from './kinds/message-types.ts';
 import { createNetworkFaults } from './kinds/network.ts';
 import { createProcessFaults } from './kinds/processes.ts';
+import { disturbRareMessages } from './kinds/rare-messages.ts';
 import type { LoadCycle } from './load-cycle.ts';
 import { type FaultKind, faultKinds, type Profile, toleratesDelays } from './profile.ts';
 import { Triggers } from './triggers.ts';
 
 /** Routes stay cut for long, so more frequent cuts would rarely leave a quorum. */
 const ROUTE_CUT_EVERY_MS = 10_000;
+const MASTER_STOP_EVERY_MS = 10_000;
 
 export interface InjectorOptions extends FaultTargets {
   readonly logOracle: LogOracle;
@@ -33,12 +35,15 @@ const delayingKinds: readonly FaultKind[] = [
   'loseMessageTypes',
   'delayMessageTypes',
   'repeatMessageTypes',
+  'slowLinks',
 ];
 const DELAYING_EVERY_MS = 20_000;
 /** The share of the seeds that have triggers. */
 const TRIGGERS_CHANCE = 0.75;
 /** The share of the seeds whose disks are slow throughout. */
 const SLOW_DISKS_CHANCE = 0.35;
+/** The share of the seeds in which rare messages are lost or repeated throughout. */
+const RARE_MESSAGES_CHANCE = 0.5;
 
 export class FaultInjector {
   private readonly options: InjectorOptions;
@@ -68,6 +73,12 @@ export class FaultInjector {
     loadCycle.begin();
     if (toleratesDelays(profile) && random.chance(SLOW_DISKS_CHANCE))
       keepDisksSlow(this.context, random.pick(profile.masters === 0 ? [30, 200, 800] : [20, 100]));
+    if (
+      toleratesDelays(profile) &&
+      profile.day === undefined &&
+      random.chance(RARE_MESSAGES_CHANCE)
+    )
+      disturbRareMessages(this.context);
     const everyMs = this.drawKinds();
     const hasTriggers = everyMs.size > 0 && random.chance(TRIGGERS_CHANCE);
     if (hasTriggers) this.startTriggers(everyMs);
@@ -155,6 +166,8 @@ function deriveEveryMs({ everyMs, agents, masters }: Profile, kind: FaultKind): 
   if (kind === 'failDisk') return agents > 0 ? everyMs.crashInTurn : undefined;
   if (kind === 'isolateEachLeader' && masters === 0 && everyMs.isolateLeader !== undefined)
     return 2 * everyMs.isolateLeader;
+  if (kind === 'stopMaster' && agents > 0 && masters > 1 && everyMs.pause !== undefined)
+    return MASTER_STOP_EVERY_MS;
   if (kind === 'stopNatsServer') return everyMs.restartNats;
   if (kind !== 'cutRoute' || everyMs.partition === undefined) return undefined;
   return Math.max(everyMs.partition, ROUTE_CUT_EVERY_MS);

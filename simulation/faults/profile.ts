@@ -47,6 +47,8 @@ export const faultKinds = [
   'cutFollower',
   'stallTransfers',
   'crashLoop',
+  'slowLinks',
+  'stopMaster',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 

@@ -2,7 +2,7 @@
  * Chooses the profiles that search for a mutant. The choice depends only on the paths that it
  * edits and on what each profile runs, so a mutant cannot point the search at its bug.
  */
-import type { Profile, ProfileName } from '../faults/profile.ts';
+import { type Profile, type ProfileName, toleratesDelays } from '../faults/profile.ts';
 import { profiles } from '../faults/profiles.ts';
 import type { Mutant } from './core/mutant.ts';
 
@@ -45,6 +45,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   ],
   [/^actors\/agent\/(services|volumes)\//, hasServices],
   [/^(actors|machines)\/agent\/|^actors\/master\/agents\//, ({ target }) => target === 'agent'],
+  [/^actors\/agent\/master\//, (profile) => profile.masters > 1 && toleratesDelays(profile)],
   // These features are spread over several directories, in files that are named after them.
   [/^actors\/master\/.*framework|\/sdk\//, ({ target }) => target === 'client'],
   [/backfill/, ({ backfill }) => Boolean(backfill)],

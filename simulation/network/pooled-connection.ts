@@ -5,7 +5,7 @@ import { SimulatedConnection } from './connection.ts';
 
 export class PooledConnection extends SimulatedConnection {
   readonly servers: ServerPool | undefined = this.hosts.length > 1 ? this.createPool() : undefined;
-  private probeCount = 0;
+  probeCount = 0;
 
   private createPool(): ServerPool {
     return {

@@ -42,7 +42,15 @@ export interface Message {
   readonly trace?: TraceContext | undefined;
 }
 
-export type Fate = 'deliver' | 'lose' | 'repeat' | { readonly delayMs: number };
+export type Fate =
+  | 'deliver'
+  | 'lose'
+  | 'repeat'
+  | {
+      readonly delayMs: number;
+      /** The original arrives on time. */
+      readonly isCopy?: true;
+    };
 
 /** Decides the fate of a message for one receiver. `from` and `to` are node names. */
 export type Interceptor = (message: {
@@ -277,7 +285,8 @@ export class SimulatedServer {
       });
     const extraUs = late ? random.between(settings.disorderUs[0], settings.disorderUs[1]) : 0;
     if (typeof fate === 'object') deliver(this.latencyUs(node) + fate.delayMs * 1000, 'any');
-    else deliver(this.latencyUs(node) + extraUs, late ? 'any' : 'in order');
+    if (typeof fate !== 'object' || fate.isCopy)
+      deliver(this.latencyUs(node) + extraUs, late ? 'any' : 'in order');
     if (fate === 'repeat') deliver(2 * this.latencyUs(node), 'behind');
     if (random.chance(repeatChance))
       deliver(

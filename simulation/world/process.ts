@@ -94,6 +94,11 @@ export class SimulatedProcess<A extends Actor = Actor> {
     return connection?.isRead() && connection.isConnected() ? connection.host : undefined;
   }
 
+  /** How often the current run has probed another NATS server. */
+  get probeCount(): number {
+    return this.connections[0]?.probeCount ?? 0;
+  }
+
   start(): void {
     if (this.isAlive) return;
     const { world } = this.options;

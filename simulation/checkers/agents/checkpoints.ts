@@ -3,12 +3,14 @@
  * falls between an action and its sync, so the checker reads the disk at each action instead.
  */
 import { readFrames } from '#actors/agent/checkpoint/frames.ts';
-import { decodeRecord, type JournalRecord } from '#actors/agent/checkpoint/records.ts';
+import { decodeRecord, type JournalRecord, replay } from '#actors/agent/checkpoint/records.ts';
 import type { AgentMessage, MasterMessage, StatusUpdate } from '#protocol/agents/messages.ts';
 import { decode } from '#protocol/core/codec.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import type { World } from '../../world/world.ts';
+import { listCompactionLosses } from './compaction.ts';
+import { StopChecker } from './stops.ts';
 
 const JOURNAL_FILE = 'attempts.journal';
 const IDENTITY_FILE = 'agent';
@@ -17,6 +19,7 @@ export class CheckpointChecker {
   private readonly world: World;
   private readonly agent: AgentNode;
   private readonly random: SeededRandom;
+  private readonly stops: StopChecker;
   /** The part of the journal that `durable` describes. */
   private parsed: Uint8Array = new Uint8Array();
   /** The results of `describeRecord`. */
@@ -29,10 +32,17 @@ export class CheckpointChecker {
     this.world = world;
     this.agent = agent;
     this.random = world.random.fork(`torn writes ${agent.name}`);
+    this.stops = new StopChecker(world, agent);
+    // This event precedes each change of the disk, so the checker sees every version of the journal.
+    world.events.listen((node, event) => {
+      if (node === agent.name && event === 'disk synced') this.readJournal();
+    });
     agent.process.onTurnEnd(() => this.checkRecovery());
     agent.taskProcesses.observer = {
       onLaunch: (attemptId) => this.expectDurable(`launch ${attemptId}`, 'starts a process'),
       onSignal: (attemptId, signal) => {
+        this.readJournal();
+        this.stops.onSignal(attemptId);
         const isStop = signal === 'SIGKILL' || signal === 'SIGTERM';
         if (isStop && !this.signalled.has(attemptId))
           this.expectDurable(`stopping ${attemptId}`, `sends ${signal}`);
@@ -56,6 +66,7 @@ export class CheckpointChecker {
   private checkRecovery(): void {
     const { process, disk } = this.agent;
     if (this.checkedRun === process.runs) return;
+    this.readJournal();
     this.checkedRun = process.runs;
     const durable = disk!.readDurable(JOURNAL_FILE);
     if (durable.length > 0 && Buffer.compare(durable, disk!.read(JOURNAL_FILE)) !== 0)
@@ -70,13 +81,27 @@ export class CheckpointChecker {
   private readJournal(): void {
     const content = this.agent.disk!.readDurable(JOURNAL_FILE);
     const isCompacted = Buffer.compare(this.parsed, content.subarray(0, this.parsed.length)) !== 0;
-    if (isCompacted) this.durable.clear();
+    if (isCompacted) {
+      this.checkCompaction(content);
+      this.durable.clear();
+    }
     const added = content.subarray(isCompacted ? 0 : this.parsed.length);
     this.parsed = content;
     const { payloads } = readFrames(added);
-    for (const record of payloads.flatMap((payload) => decodeRecord(payload) ?? []))
+    for (const record of decodeRecords(payloads)) {
       this.durable.add(describeRecord(record));
+      this.stops.onDurable(record);
+    }
     if (payloads.length > 0) this.checkTornWrite(added, payloads);
+  }
+
+  private checkCompaction(compacted: Uint8Array): void {
+    const { isAlive, runs } = this.agent.process;
+    // A crash may complete several writes at once.
+    if (!isAlive || runs !== this.checkedRun) return;
+    const recover = (journal: Uint8Array) => replay(decodeRecords(readFrames(journal).payloads));
+    for (const loss of listCompactionLosses(recover(this.parsed), recover(compacted)))
+      this.report(`loses ${loss} when it compacts its journal`);
   }
 
   /** A power loss during this write must have left some of its first records, and no other. */
@@ -97,6 +122,10 @@ export class CheckpointChecker {
   private report(finding: string): void {
     this.world.violations.report('agent-checkpoints', `${this.agent.name} ${finding}`);
   }
+}
+
+function decodeRecords(payloads: readonly Uint8Array[]): JournalRecord[] {
+  return payloads.flatMap((payload) => decodeRecord(payload) ?? []);
 }
 
 function listUpdates(message: AgentMessage): readonly StatusUpdate[] {

@@ -1,4 +1,4 @@
-/** Shows the messages between masters and agents to the checkers of each agent. */
+/** Shows the messages between masters and agents to the checkers of each agent and master. */
 import { splitAgentMessage, splitMasterMessage } from '#protocol/agents/batches.ts';
 import type { AgentMessage, MasterMessage } from '#protocol/agents/messages.ts';
 import { decode } from '#protocol/core/codec.ts';
@@ -7,6 +7,8 @@ import type { AgentNode } from '../../nodes/agent.ts';
 import { CLUSTER, type ClusterNode } from '../../nodes/node.ts';
 import type { World } from '../../world/world.ts';
 import { CheckpointChecker } from './checkpoints.ts';
+import { ProbeChecker } from './probes.ts';
+import { RegistryChecker } from './registry.ts';
 import { ReportChecker } from './reports.ts';
 
 const TO_AGENTS = createSubjects(CLUSTER).toAgent('' as never);
@@ -19,12 +21,28 @@ export function checkAgentProtocol(world: World, nodes: readonly ClusterNode[]):
   const checkers = new Map(
     agents.map((agent) => [
       agent.name,
-      [new CheckpointChecker(world, agent), new ReportChecker(world, agent)],
+      [
+        new CheckpointChecker(world, agent),
+        new ReportChecker(world, agent),
+        new ProbeChecker(world, agent),
+      ],
     ]),
+  );
+  const registries = new Map(
+    nodes
+      .filter(({ kind }) => kind === 'master')
+      .map((master) => [master.name, new RegistryChecker(world, master)]),
   );
   const { onSent, onDelivered } = world.server;
   world.server.onSent = (from, sent) => {
     onSent?.(from, sent);
+    if (sent.subject.startsWith(TO_AGENTS))
+      registries
+        .get(from)
+        ?.onSent(
+          sent.subject.slice(TO_AGENTS.length),
+          decode(sent.payload).value as unknown as MasterMessage,
+        );
     if (!sent.subject.startsWith(TO_MASTERS)) return;
     for (const message of splitAgentMessage(decode(sent.payload).value as unknown as AgentMessage))
       for (const checker of checkers.get(from) ?? []) checker.onSent(message);

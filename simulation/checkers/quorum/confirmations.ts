@@ -2,9 +2,11 @@
  * Checks the leader's side of a lease (decision 21). A confirmation is a lease even if no client
  * hears of it, and it needs a fence even if no earlier leader has left an expiry behind.
  */
+
 import { decodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
 import { decodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
 import { type Ballot, NO_BALLOT, type SessionId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { CoordNode } from '../../nodes/coord.ts';
 import type { AppliedSlot } from '../../oracles/log-oracle.ts';
 import type { World } from '../../world/world.ts';
@@ -13,6 +15,8 @@ import type { CoordMessage, TrafficListener } from './traffic.ts';
 
 /** The rest of the timeout allows for the drift of the coords' clocks. */
 const TRUSTED_SHARE = 0.98;
+/** A session cannot be due for expiry within this share of its timeout after it was attached. */
+const FRESH_SHARE = 0.5;
 
 interface Report {
   readonly reporter: string;
@@ -25,7 +29,14 @@ export class ConfirmationChecker implements TrafficListener {
   private readonly leases: LeaseChecker;
   /** By id. Each process starts its ids at a random number. */
   private readonly reports = new Map<number, Report>();
-  private readonly timeoutsMs = new Map<string, number>();
+  /** The latest opening or move of each session. */
+  private readonly attachments = new Map<
+    string,
+    { slot: number; atMs: number; timeoutMs: number }
+  >();
+  /** By ballot: a slot up to which its predecessor was free to propose. */
+  private readonly windowEnds = new Map<Ballot, number>();
+  private lastSlot = 0;
   private readonly lastProposedSlots = new Map<Ballot, number>();
   private greatestAppliedBallot = NO_BALLOT;
 
@@ -38,6 +49,9 @@ export class ConfirmationChecker implements TrafficListener {
     if (message.type === 'accept' && message.value.kind === 'entry') {
       const { ballot, slot } = message;
       this.lastProposedSlots.set(ballot, Math.max(slot, this.lastProposedSlots.get(ballot) ?? 0));
+    } else if (message.type === 'prepare' && !this.windowEnds.has(message.ballot)) {
+      const { slotsInFlight = limits.slotsInFlight } = this.world.tuning.coordLimits ?? {};
+      this.windowEnds.set(message.ballot, this.lastSlot + slotsInFlight);
     } else if (message.type === 'sessionReport') {
       const { id, agoMs, sessions } = message;
       this.reports.set(id, {
@@ -47,11 +61,13 @@ export class ConfirmationChecker implements TrafficListener {
       });
     } else if (message.type === 'sessionReportConfirmed') {
       this.checkFence(sender);
+      for (const session of message.doubtful) this.checkRefusal(sender, session);
       this.grantLeases(this.reports.get(message.id)!, message.doubtful);
     }
   }
 
   slot({ slot, value, applied }: AppliedSlot): void {
+    this.lastSlot = slot;
     if (typeof value === 'string') return;
     const { situations, violations } = this.world;
     const { ballot, operations } = decodeEntry(value);
@@ -62,9 +78,11 @@ export class ConfirmationChecker implements TrafficListener {
         'ballot-fence',
         `slot ${slot} of ballot ${ballot} took effect after an entry of ballot ${this.greatestAppliedBallot}`,
       );
-    for (const [index, { session, created, result }] of applied.entries()) {
+    for (const [index, { session, created, result, repeat }] of applied.entries()) {
       if (result.kind !== 'session') continue;
-      this.timeoutsMs.set(created ?? session, result.timeoutMs);
+      const { timeoutMs } = result;
+      if (!repeat)
+        this.attachments.set(created ?? session, { slot, atMs: this.world.nowMs, timeoutMs });
       const { kind } = decodeOperation(operations[index]!).body;
       if (kind === 'openSession' && !this.leases.allowsUnnumberedOpenings)
         violations.report(
@@ -79,7 +97,7 @@ export class ConfirmationChecker implements TrafficListener {
     doubtful: readonly SessionId[],
   ): void {
     for (const session of sessions) {
-      const timeoutMs = this.timeoutsMs.get(session);
+      const timeoutMs = this.attachments.get(session)?.timeoutMs;
       if (timeoutMs === undefined || doubtful.includes(session)) continue;
       this.leases.trust(
         reporter,
@@ -87,6 +105,19 @@ export class ConfirmationChecker implements TrafficListener {
         activeAtMs + TRUSTED_SHARE * timeoutMs - this.world.nowMs,
       );
     }
+  }
+
+  /** A leader may refuse a lease only for a session that it lacks, or that may have timed out. */
+  private checkRefusal({ name, process }: CoordNode, session: SessionId): void {
+    const tree = process.actor!.tree();
+    const attachment = this.attachments.get(session);
+    if (attachment === undefined || attachment.slot > tree.slot) return;
+    const ageMs = this.world.nowMs - attachment.atMs;
+    if (tree.session(session) !== undefined && ageMs < FRESH_SHARE * attachment.timeoutMs)
+      this.world.violations.report(
+        'session-kept-alive',
+        `${name} refused to confirm session ${session}, ${Math.round(ageMs)} ms after slot ${attachment.slot} attached it`,
+      );
   }
 
   private checkFence({ name, process }: CoordNode): void {
@@ -97,7 +128,9 @@ export class ConfirmationChecker implements TrafficListener {
     const isOverwritten = [...this.lastProposedSlots].every(
       ([ballot, slot]) => ballot >= leaderBallot || slot <= tree.slot,
     );
-    if (tree.ballot === NO_BALLOT && isOverwritten) return;
+    // The leader cannot know how much of its window the predecessor has used.
+    const coversWindow = tree.slot >= (this.windowEnds.get(leaderBallot) ?? 0);
+    if (tree.ballot === NO_BALLOT && isOverwritten && coversWindow) return;
     this.world.violations.report(
       'ballot-fence',
       `${name} confirmed sessions under ballot ${leaderBallot} at slot ${tree.slot}, after which an earlier ballot's entry can still take effect`,

@@ -15,7 +15,7 @@ import type { CheckerName, Violations } from '../../core/violations.ts';
 export interface LendingRules {
   /** The roles whose tasks can always get their resources by preemption, and who reports a delay. */
   readonly entitled: Readonly<Record<string, CheckerName>>;
-  /** The revocable role. No other has arrays. */
+  /** The revocable role. No other has arrays. `cpus` is the greatest maximum that may be in force. */
   readonly maximum: { readonly role: string; readonly cpus: number };
 }
 

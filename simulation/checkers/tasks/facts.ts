@@ -113,7 +113,10 @@ function mayHaveVerdict(
   if (facts.records.mayBeReopened(taskId)) return true;
   const on = facts.tasks.get(taskId);
   if (on === undefined) return false;
-  const indices = elements === undefined ? undefined : [...parseIndices(elements)!];
+  // An array counts as started once all its elements are cancelled, which can precede its end.
+  const ranges =
+    elements ?? (when === 'started' && !on.hasEnded ? on.request.array?.indices : undefined);
+  const indices = ranges === undefined ? undefined : [...parseIndices(ranges)!];
   const awaited =
     on.isArray && indices ? indices.map((index) => facts.tasks.get(`${taskId}_${index}`)) : [on];
   // An element that is cancelled before its turn never becomes a task.

@@ -52,6 +52,11 @@ export function createMessageTypeFaults(context: FaultContext) {
         { delayMs: random.between(100, random.pick([1000, 4000, 8000])) },
         drawMatcher(context, target),
       ),
+    // A server then lags behind its peers, while its clients reach it at once.
+    slowLinks: (target) => {
+      const node = context.pick(context.servers, target);
+      addFilter({ delayMs: random.between(20, 300) }, (_from, to) => to === node?.name);
+    },
   } satisfies Record<string, Fault>;
 }
 

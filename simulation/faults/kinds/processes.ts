@@ -20,6 +20,7 @@ export function createProcessFaults(context: FaultContext) {
       for (const node of coords) crash(context, node, 'host');
     },
     stopCoord: (target) => stop(context, context.pick(coords, target)),
+    stopMaster: () => stop(context, context.findLeadingMaster()),
     stopAgent: (target) => stop(context, context.pick(context.all('agent'), target)),
     pause: (target) => pause(context, context.pick(nodes, target), drawPauseMs()),
     pauseServer: (target) => pause(context, context.pick(servers, target), drawPauseMs()),

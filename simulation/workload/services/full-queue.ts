@@ -1,7 +1,8 @@
 /**
  * Workload of two large services beside a batch queue that never runs empty: a database on one agent,
  * whose versions differ in size, and a stateless service. Both are updated while their instances crash.
- * A third service waits for the database's room, and must never get it.
+ * A third service waits for the database's room, and must never get it. In half of the runs, a fourth
+ * has several small instances, which crash together.
  * Like the backfill workload, it has its own masters and agents.
  */
 import type { MasterActor } from '#actors/master/master.ts';
@@ -121,12 +122,16 @@ export class FullQueueWorkload implements Workload {
     const policy = this.random.pick(['fcfs', 'lrf', 'capacity', 'drf']);
     this.queue.push({ endpoint: 'policy.set', request: { policy } });
     if (policy === 'capacity') this.queue.push({ endpoint: 'role.set', request: ROLE });
+    if (this.random.chance(0.5)) {
+      this.applyCache();
+      this.repeat(40_000, () => this.crashInstances('cache', Infinity));
+    }
     for (const seconds of BATCH_SECONDS) this.submitArray(seconds);
     for (const name of ['db', 'web'] as const) {
       this.apply(name, true);
       this.repeat(12_000, () => this.apply(name, this.random.chance(0.8)));
     }
-    this.repeat(6000, () => this.crashInstance());
+    this.repeat(6000, () => this.crashInstances(this.random.pick(['db', 'db', 'web']), 1));
     this.world.scheduler.after(this.random.between(8000, 20_000) * 1000, () =>
       this.failOverWithLateAgent(),
     );
@@ -168,6 +173,23 @@ export class FullQueueWorkload implements Workload {
     this.queue.push({ endpoint: 'service.apply', request });
   }
 
+  /** One instance fits beside the stateless service on each of its agents. */
+  private applyCache(): void {
+    const request: ServiceInput = {
+      name: 'cache',
+      count: this.agents.length - 1,
+      command: 'sleep 86400',
+      env: { [taskEnvironment.key]: 'cache', [taskEnvironment.cpus]: '1' },
+      queue: ROLE.role,
+      resources: { cpus: 1, mem: 32 },
+      constraints: [
+        { attribute: 'hostname', not: this.agents[0]!.name },
+        { attribute: 'hostname', unique: true },
+      ],
+    };
+    this.queue.push({ endpoint: 'service.apply', request });
+  }
+
   private applyRival(): void {
     const request: ServiceInput = {
       name: 'rival',
@@ -181,14 +203,18 @@ export class FullQueueWorkload implements Workload {
     this.queue.push({ endpoint: 'service.apply', request });
   }
 
-  /** The leader crashes during the database's backoff, and the next one misses its agent at first. */
+  /**
+   * The leader crashes during the database's backoff, and the next one misses its agent at first.
+   * Other instances end while there is no leader.
+   */
   private failOverWithLateAgent(): void {
     const { scheduler } = this.world;
     const agent = this.agents[0]!.process;
-    this.crashInstance('db');
+    this.crashInstances('db', 1);
     scheduler.after(200 * 1000, () => {
       const leader = this.findLeader();
       leader?.crash('process');
+      this.crashInstances('cache', Infinity);
       agent.pause();
       scheduler.after(1000 * 1000, () => leader?.start());
       scheduler.after(LATE_AGENT_MS * 1000, () => agent.resume());
@@ -201,10 +227,10 @@ export class FullQueueWorkload implements Workload {
     )?.process;
   }
 
-  private crashInstance(name = this.random.pick(['db', 'db', 'web'])): void {
-    const process = this.oracle.listProcesses(name).find(({ end }) => end === undefined);
-    const agent = this.agents.find((one) => one.name === process?.hostname);
-    agent?.taskProcesses.crashProcess(process!);
+  private crashInstances(name: string, countMax: number): void {
+    const running = this.oracle.listProcesses(name).filter(({ end }) => end === undefined);
+    for (const process of running.slice(0, countMax))
+      this.agents.find((one) => one.name === process.hostname)!.taskProcesses.crashProcess(process);
   }
 
   private repeat(intervalMaxMs: number, action: () => void): void {
@@ -222,6 +248,6 @@ export class FullQueueWorkload implements Workload {
     const actor = this.findLeader()?.actor;
     if (actor !== this.leader?.actor) this.leader = actor && { actor, sinceMs: nowMs };
     if (nowMs < (this.leader?.sinceMs ?? nowMs) + SETTLED_AFTER_MS) this.checker.resetQueued();
-    else this.checker.checkQueued('web', nowMs);
+    else for (const name of ['web', 'cache']) this.checker.checkQueued(name, nowMs);
   }
 }

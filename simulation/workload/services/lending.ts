@@ -36,6 +36,7 @@ export class LendingWorkload implements Workload {
   private readonly agents: readonly AgentNode[];
   private readonly isTimed: boolean;
   private readonly queue: Command[] = [];
+  private readonly maximum = { role: BATCH.role, cpus: BATCH.cpus };
   /** The leading master and the agents at the last sample. */
   private actors: readonly unknown[] = [];
   private calmSinceMs = Number.POSITIVE_INFINITY;
@@ -50,7 +51,7 @@ export class LendingWorkload implements Workload {
     this.isTimed = profile.lending === 'timed';
     this.checker = new LendingChecker(violations, {
       entitled: { claimant: 'guarantee-not-delayed', services: 'instance-not-delayed' },
-      maximum: BATCH,
+      maximum: this.maximum,
     });
     this.masters = Array.from({ length: profile.masters }, (_, index) =>
       makeMasterNode(world, index + 1, logOracle),
@@ -113,7 +114,22 @@ export class LendingWorkload implements Workload {
     );
     this.repeat(3000, () => checker.listLive('claimant').length === 0 && this.claim());
     this.repeat(10_000, () => checker.listLive('services').length === 2 && this.applyService());
+    this.repeat(15_000, () => checker.hasLent && this.changeMaximum());
     if (this.isTimed) this.sample();
+  }
+
+  /** A lower maximum ends no ordinary attempt, so it never falls below the cluster's cpus. */
+  private changeMaximum(): void {
+    const { maximum, random, agents } = this;
+    const cpus = random.pick([agents.length * TOTAL.cpus, BATCH.cpus, BATCH.cpus]);
+    maximum.cpus = Math.max(maximum.cpus, cpus);
+    this.queue.push({
+      endpoint: 'role.set',
+      request: { role: BATCH.role, revocable: true, maximum: `cpus=${cpus}` },
+      onAcknowledged: () => {
+        maximum.cpus = cpus;
+      },
+    });
   }
 
   private submitArray(): void {

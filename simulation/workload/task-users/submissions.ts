@@ -22,7 +22,7 @@ export function drawPlainRequest({ random, known }: DrawContext, key: string): S
   const seconds = random.pick([0.05, 0.3, 1, 2.5]);
   const cpus = random.pick([0.5, 1, 2, 3]);
   const mem = random.pick([64, 512, 2048]);
-  const dependsOn = random.chance(0.3) && known.length > 0 ? [random.pick(known).taskId!] : [];
+  const dependsOn = random.chance(0.3) && known.length > 0 ? drawPredecessors(random, known) : [];
   const trap = random.chance(0.1) ? "trap '' TERM; " : '';
   return {
     name: key,
@@ -43,6 +43,15 @@ export function drawPlainRequest({ random, known }: DrawContext, key: string): S
   };
 }
 
+/** Returns any earlier task, which has often ended, and up to two of the latest. */
+function drawPredecessors(random: SeededRandom, known: readonly TaskRecord[]) {
+  const latest = known.slice(Math.max(0, known.length - random.integer(0, 2)));
+  return [
+    random.pick(known).taskId!,
+    ...latest.map(({ taskId }) => ({ taskId: taskId!, when: 'ended' as const })),
+  ];
+}
+
 /** Prefers the latest tasks, which have probably not ended. */
 export function pickRecent({ random, known }: Pick<DrawContext, 'random' | 'known'>): TaskRecord {
   return random.pick(known.slice(-random.pick([1, 3, 6, known.length])));
@@ -57,6 +66,13 @@ const features = {
   endless: ({ random }, request) => ({
     ...withSize(request, 0.25, 32),
     command: `${random.pick(['', "trap '' TERM; "])}${ENDLESS_COMMAND}`,
+  }),
+  // Faults and further commands then meet an attempt that is being stopped.
+  slowStop: ({ random }, request) => ({
+    ...withSize(request, 0.25, 32),
+    command: "trap '' TERM; sleep 8",
+    killGraceSeconds: random.pick([2, 4]),
+    ...(random.chance(0.5) && { timeoutSeconds: 0.5 }),
   }),
   crash: () => ({ command: 'sleep 0.2; kill -9 $$' }),
   retryPolicy: ({ random }, { command }) => ({
@@ -86,6 +102,13 @@ const features = {
       command: 'sleep 0.02',
       requeue: true,
       array: { indices: '1-25' },
+    },
+  // Its elements start and end while the commits of others are under way.
+  wideArray: ({ random }, request) =>
+    random.chance(0.3) && {
+      ...withSize(request, 0.25, 32),
+      command: `sleep ${random.pick([0.005, 0.1])}`,
+      array: { indices: '1-20', atOnce: random.integer(4, 10) },
     },
   gang: ({ random }, { array }) =>
     !array && {

@@ -123,6 +123,9 @@ export class RequestSource {
           watch: kind === 'watch',
         };
       case 'linearizableRead':
+        // Only reads without a session overlap, because a session serves one at a time.
+        if (this.api === 'nats' && random.chance(0.5))
+          return { kind: 'get', path, isSessionless: true };
         return random.chance(0.2)
           ? { kind: 'sync', path }
           : { kind: 'get', path, linearizable: true };

@@ -1,0 +1,72 @@
+/**
+ * Checks that an agent carries out each stop that it has recorded, also after a restart. Most
+ * processes soon exit by themselves, so the end of a run would not show a missing signal.
+ */
+import type { JournalRecord } from '#actors/agent/checkpoint/records.ts';
+import type { AgentNode } from '../../nodes/agent.ts';
+import type { World } from '../../world/world.ts';
+
+const POLL_MS = 100;
+const TOLERANCE_MS = 500;
+/** A kill with a shorter grace period starts that period anew. */
+const GRACE_PERIODS_MAX = 2;
+
+interface Stop {
+  graceMs: number;
+  /** How long the current run of the agent could have acted, and whether it has. */
+  waitedMs: number;
+  isSignalled: boolean;
+}
+
+export class StopChecker {
+  private readonly world: World;
+  private readonly agent: AgentNode;
+  /** By attempt id. */
+  private readonly stops = new Map<string, Stop>();
+
+  constructor(world: World, agent: AgentNode) {
+    this.world = world;
+    this.agent = agent;
+    world.events.listen((node, event) => {
+      if (node !== agent.name || event !== 'process started') return;
+      for (const stop of this.stops.values()) {
+        stop.waitedMs = 0;
+        stop.isSignalled = false;
+      }
+    });
+    this.poll();
+  }
+
+  onDurable(record: JournalRecord): void {
+    if (record.kind !== 'stopping') return;
+    const stop = this.stops.get(record.attemptId) ?? {
+      graceMs: 0,
+      waitedMs: 0,
+      isSignalled: false,
+    };
+    stop.graceMs = Math.max(stop.graceMs, record.graceMs);
+    this.stops.set(record.attemptId, stop);
+  }
+
+  onSignal(attemptId: string): void {
+    const stop = this.stops.get(attemptId);
+    if (stop !== undefined) stop.isSignalled = true;
+  }
+
+  private poll(): void {
+    this.world.scheduler.after(POLL_MS * 1000, () => this.poll());
+    const { name, process, disk, taskProcesses } = this.agent;
+    if (this.stops.size === 0 || !process.isRunning || disk!.queueLength > 0) return;
+    for (const { sandbox } of taskProcesses.running()) {
+      const stop = this.stops.get(sandbox);
+      if (stop === undefined || process.actor?.state() === 'stopped') continue;
+      stop.waitedMs += POLL_MS;
+      const limitMs = TOLERANCE_MS + (stop.isSignalled ? GRACE_PERIODS_MAX * stop.graceMs : 0);
+      if (stop.waitedMs > limitMs)
+        this.world.violations.report(
+          'agent-stops',
+          `${name} has not ${stop.isSignalled ? 'killed' : 'signalled'} ${sandbox} within ${limitMs} ms of its stop`,
+        );
+    }
+  }
+}
