@@ -20,6 +20,9 @@ export class EndChecker {
   /** The positions that were delivered, by task. */
   private readonly delivered = new Map<string, Set<string>>();
 
+  /** The highest committed number, by term. */
+  private readonly lastNumbers = new Map<string | undefined, number>();
+
   /** In an upgraded cluster, the first ends have no position. */
   constructor(violations: Violations, isUpgraded: boolean) {
     this.violations = violations;
@@ -30,6 +33,14 @@ export class EndChecker {
     const before = this.tasks.get(taskId);
     const isEnd = isFinal(node.state) && !(before && isFinal(before.node.state));
     this.tasks.set(taskId, { node, endCount: (before?.endCount ?? 0) + Number(isEnd) });
+    // The oracle may report an element's write late.
+    if (/_\d+$/.test(taskId)) return;
+    for (const { number, term } of node.ends ?? []) {
+      if (number === undefined || before?.node.ends?.some((end) => end.number === number)) continue;
+      const last = this.lastNumbers.get(term) ?? 0;
+      if (number <= last) this.report(`end ${number} of ${taskId} is committed after end ${last}`);
+      this.lastNumbers.set(term, number);
+    }
   }
 
   onPage(after: string, { ends }: EndsReply): void {

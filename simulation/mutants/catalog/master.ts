@@ -47,6 +47,17 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'archived-ends-skipped',
+    description: 'A consumer skips the ends of tasks that have moved to the history.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/ends/reader.ts',
+        find: 'const entry = locate(number);',
+        replace: 'const entry = sequence.tasks.get(number); if (entry === undefined) continue;',
+      },
+    ],
+  },
+  {
     name: 'archived-end-numbers-reused',
     description: 'A new leader reuses the numbers of ends that are only in the history.',
     edits: [
