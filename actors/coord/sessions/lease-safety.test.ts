@@ -190,3 +190,27 @@ test.each([1, 2])('a new leader does not confirm a session that has ended, seed 
   expect(hasSession(owner, session)).toBe(true);
   expect(lease.isValid).toBe(false);
 });
+
+test('a close at a coord that does not know the session yet keeps its timeout', () => {
+  const cluster = new Cluster().ready();
+  const { server } = cluster.world;
+  const [client, leader, lagging] = [cluster.client(), cluster.leader()!, cluster.follower()];
+  // The lagging coord receives only the closes, and no other coord receives them.
+  server.intercept = ({ to, subject }) =>
+    (to === lagging.process.name) === (subject === subjects.session('close')) ? 'deliver' : 'lose';
+  const sendCopies = (subject: string, body: Body) => {
+    const copies = Array.from({ length: 20 }, () => client.send(subject, body));
+    cluster.run(50);
+    return copies;
+  };
+  const openings = sendCopies(subjects.session('open'), { timeoutMs: TIMEOUT_MS });
+  const { sessionId, password } = openings.find(({ reply }) => reply !== undefined)!.reply!;
+  const closes = sendCopies(subjects.session('close'), { sessionId, password });
+  const stored = leader.process.actor!.tree().session(sessionId as SessionId);
+  expect(stored?.timeoutMs).toBe(TIMEOUT_MS);
+
+  server.intercept = () => 'deliver';
+  cluster.until('the end of the session', () => !hasSession(leader, { sessionId }));
+  cluster.run(100);
+  expect(closes.map(({ reply }) => reply)).toContainEqual({});
+});

@@ -171,7 +171,9 @@ export class SessionRequestHandler {
     const id = sessionId as SessionId;
     const owned = this.sessions.find(id);
     if (owned === undefined) {
-      this.attachAndClose(request, id, password);
+      this.ifSessionExists(id, request, () =>
+        submitOrFail(request, () => this.attachAndClose(request, id, password)),
+      );
       return;
     }
     if (owned.options.password !== password) throw new MesozooError('SESSION_EXPIRED');
@@ -181,10 +183,12 @@ export class SessionRequestHandler {
 
   /**
    * Attaching first verifies the password, and fences off writes that the previous owner still has
-   * in flight.
+   * in flight. An attach also sets the timeout, on which leases rely, so the session must be known.
    */
   private attachAndClose(request: PendingRequest, id: SessionId, password: string): void {
-    const timeoutMs = this.quorum.state().session(id)?.timeoutMs ?? limits.sessionTimeoutDefaultMs;
+    // The caller may have been told at the deadline that nothing was changed.
+    if (request.isAnswered) return;
+    const { timeoutMs } = this.quorum.state().session(id)!;
     const operation = { session: id, number: 0, identities: ANONYMOUS };
     const body = {
       kind: 'attachSession',
@@ -198,7 +202,7 @@ export class SessionRequestHandler {
         return;
       }
       assert(attached.kind === 'session', `attaching a session returned ${attached.kind}`);
-      try {
+      submitOrFail(request, () =>
         this.quorum.submit(
           {
             ...operation,
@@ -206,11 +210,8 @@ export class SessionRequestHandler {
             body: { kind: 'closeSession', expired: false },
           },
           (result) => answerClosed(request, result),
-        );
-      } catch (error) {
-        if (!(error instanceof MesozooError)) throw error;
-        request.fail(error);
-      }
+        ),
+      );
     });
     request.isSubmitted = true;
   }
@@ -259,6 +260,16 @@ export class SessionRequestHandler {
 
   private randomHex(bytes: number): string {
     return Buffer.from(this.ports.random.bytes(bytes)).toString('hex');
+  }
+}
+
+/** For callbacks, in which no caller would turn a refused submission into a reply. */
+function submitOrFail(request: PendingRequest, submit: () => void): void {
+  try {
+    submit();
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    request.fail(error);
   }
 }
 
