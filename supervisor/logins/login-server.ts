@@ -31,6 +31,8 @@ const CALLERS_MAX = 256;
 const DIRECTORY_MODE = 0o1733;
 /** Not TMPDIR, which may be private to this account. */
 const CHALLENGE_ROOT = '/tmp';
+/** The size of `sun_path`. */
+const ADDRESS_BYTES = 108;
 
 /** Rejects with PORT_TAKEN if another process owns the login socket for this NATS port. */
 export async function startLoginServer(
@@ -38,7 +40,7 @@ export async function startLoginServer(
   resolveLogin: LoginResolver,
 ): Promise<{ close(): void }> {
   const callers = new Set<Socket>();
-  const server = createServer((socket) => {
+  const accept = (socket: Socket) => {
     if (callers.size >= CALLERS_MAX)
       for (const oldest of callers.values().take(1)) oldest.destroy();
     callers.add(socket);
@@ -48,25 +50,28 @@ export async function startLoginServer(
       callers.delete(socket);
     });
     void serve(socket, natsPort, resolveLogin);
-  });
-  await once(server.listen(getLoginSocketAddress(natsPort)), 'listening').catch(
-    (cause: unknown) => {
-      throw new MesozooError(
-        'PORT_TAKEN',
-        `another process serves logins for port ${natsPort} (find it with "ss -xlp | grep mesozoo-login"): ` +
-          'stop it, or shift all ports with --port-offset 100',
-        { cause },
-      );
-    },
-  );
-  // A failed accept affects only that client.
-  server.on('error', () => undefined);
-  return {
-    close() {
-      server.close();
-      for (const socket of callers) socket.destroy();
-    },
   };
+  const address = getLoginSocketAddress(natsPort);
+  // A client on Node 20 pads the name with zeros, which makes it another name.
+  const servers = [address, address.padEnd(ADDRESS_BYTES, '\0')].map((name) =>
+    createServer(accept).listen(name),
+  );
+  const close = () => {
+    for (const server of servers) server.close();
+    for (const socket of callers) socket.destroy();
+  };
+  await Promise.all(servers.map((server) => once(server, 'listening'))).catch((cause: unknown) => {
+    close();
+    throw new MesozooError(
+      'PORT_TAKEN',
+      `another process serves logins for port ${natsPort} (find it with "ss -xlp | grep mesozoo-login"): ` +
+        'stop it, or shift all ports with --port-offset 100',
+      { cause },
+    );
+  });
+  // A failed accept affects only that client.
+  for (const server of servers) server.on('error', () => undefined);
+  return { close };
 }
 
 async function serve(socket: Socket, natsPort: number, resolveLogin: LoginResolver): Promise<void> {
