@@ -6,6 +6,8 @@ describe('usage', () => {
   test.each([
     [['pss'], 2, /unknown command 'pss'\n\(Did you mean ps\?\)/],
     [['ps', '--jsn'], 2, /unknown option '--jsn'\n\(Did you mean --json\?\)/],
+    [['ps', '--password=hidden'], 2, /unknown option '--password=\*\*\*'/],
+    [['ps', '-s', 'nats://a:hid"den@b'], 2, /^(?!.*hid).*nats:\/\/\*\*\*@b/s],
     [['ps', '--state', 'runing'], 2, /no state "runing". Did you mean "running"\?/],
     [['zk', 'gett', '/'], 2, /unknown command 'gett'\n\(Did you mean get\?\)/],
     [['submit'], 2, /specify a command, for example: mesozoo submit -- echo hi/],

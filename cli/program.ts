@@ -113,9 +113,18 @@ export async function runCommandLine(
     return exitCode;
   } catch (error) {
     const message = formatError(error);
-    if (message !== undefined) platform.stderr.write(`mesozoo: ${message}\n`);
+    if (message !== undefined) platform.stderr.write(`mesozoo: ${maskSecrets(message, args)}\n`);
     return errorToExitCode(error);
   }
+}
+
+/** Errors quote a misplaced argument or a mistyped option, which may contain a login. */
+function maskSecrets(message: string, args: readonly string[]): string {
+  let masked = message.replace(/(?<=unknown option '[^'=]*=).*'/s, "***'");
+  for (const login of args.flatMap((word) => word.match(/:\/\/.*@/s) ?? []))
+    for (const quoted of [login, JSON.stringify(login).slice(1, -1)])
+      masked = masked.replaceAll(quoted, '://***@');
+  return masked;
 }
 
 /** After an upgrade, a command that works on a data directory runs in that directory's release. */
@@ -144,6 +153,7 @@ export async function createProgram(
     .configureOutput({
       writeOut: (text) => stdout.write(text),
       writeErr: (text) => stderr.write(text),
+      outputError: (text, write) => write(maskSecrets(text, args)),
     })
     .enablePositionalOptions()
     .showHelpAfterError('(add --help for usage)')
