@@ -109,6 +109,8 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
   }
 }
 
+const ACCOUNT_LIMIT_DELAY_MS = 1000;
+
 /** Exits if the current NATS server, or a later one, has too low a limit. A restart tries again. */
 function requirePayloadLimit(transport: Transport, log: ProcessLogger): void {
   const check = () => {
@@ -116,7 +118,11 @@ function requirePayloadLimit(transport: Transport, log: ProcessLogger): void {
     if (refusal !== undefined) crash(log, refusal);
   };
   check();
-  transport.onConnection(check);
+  transport.onConnection(() => {
+    check();
+    // The limit of an account or user is announced just after the reconnect.
+    setTimeout(check, ACCOUNT_LIMIT_DELAY_MS).unref();
+  });
 }
 
 /**
