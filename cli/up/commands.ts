@@ -3,7 +3,6 @@
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { NatsAddress } from '#runtime/nats/login/address.ts';
 import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
 import { version } from '#runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
@@ -25,6 +24,7 @@ import {
   prepareExternalNats,
   replaceAddressArguments,
   resolveExternalAddress,
+  type WrittenAddress,
 } from './external-nats.ts';
 import { printSummary, printUnitLogins } from './summary.ts';
 import { createTerminal, type Terminal, wantsColour, writeStdout } from './terminal.ts';
@@ -136,7 +136,7 @@ export function addHostOptions(command: Command): Command {
 export async function runUp(
   rawOptions: Record<string, unknown>,
   args = process.argv.slice(2),
-  external?: NatsAddress,
+  external?: WrittenAddress,
 ): Promise<void> {
   const data = resolveDataDirectory(rawOptions);
   await resumeReplacement(data);

@@ -28,10 +28,15 @@ import { type AddressOptions, resolveAddress } from '../core/config/address.ts';
 const ROLE_VARIABLES = ['MESOZOO_COORD_SECRET', 'MESOZOO_MASTER_SECRET', 'MESOZOO_AGENT_SECRET'];
 const hasRoleVariables = () => ROLE_VARIABLES.some((name) => process.env[name]);
 
+export interface WrittenAddress extends NatsAddress {
+  /** A context has the whole login, so nothing is added from the saved one. */
+  readonly isComplete: boolean;
+}
+
 /** Returns undefined if the options name no server. Rejects with BAD_ARGUMENT. */
 export async function resolveExternalAddress(
   options: AddressOptions,
-): Promise<NatsAddress | undefined> {
+): Promise<WrittenAddress | undefined> {
   if (options.nats === undefined && options.context === undefined) return undefined;
   // Beside the roles' passwords, these variables are the login of the shell's commands.
   const hidden = hasRoleVariables() && { MESOZOO_CREDS: '', MESOZOO_NKEY: '' };
@@ -41,7 +46,7 @@ export async function resolveExternalAddress(
       'BAD_ARGUMENT',
       `the context ${options.context} is for the cluster "${address.cluster}", but "mesozoo up" starts "${DEFAULT_CLUSTER}": use another context`,
     );
-  return address;
+  return { ...address, isComplete: options.context !== undefined };
 }
 
 /**
@@ -50,14 +55,14 @@ export async function resolveExternalAddress(
  */
 export async function prepareExternalNats(
   data: DataDirectory,
-  written: NatsAddress,
+  written: WrittenAddress,
   reporter: Reporter,
 ): Promise<void> {
   // Refuses the directory of a newer release.
   data.readCluster();
   makeTraversable(data.path);
   const { url } = written;
-  const saved = readExternalNats(data, url);
+  const saved = written.isComplete ? undefined : readExternalNats(data, url);
   const savedCredentials = hasRoleVariables() ? undefined : saved?.servers?.credentials;
   const { servers, client, report } = await chooseLogins(data, {
     url,
@@ -74,7 +79,8 @@ export async function prepareExternalNats(
   saveExternalNats(data, { servers: servers && { ...servers, tls }, client: { ...client, tls } });
   for (const name of [...LOGIN_VARIABLES, ...(servers ? ROLE_VARIABLES : [])])
     delete process.env[name];
-  if (report.warning !== undefined) reporter.line(`warning: ${report.warning}`);
+  for (const warning of [report.warning, report.streamWarning])
+    if (warning !== undefined) reporter.line(`warning: ${warning}`);
 }
 
 /** The report's warning concerns the clients' login. */

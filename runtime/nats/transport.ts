@@ -26,6 +26,11 @@ import { formatServiceError, toServiceErrorCode } from './service-error.ts';
 import { ServiceRegistry } from './services.ts';
 
 const NO_RESPONDERS = 503;
+/** Such as `{"stream":"A","seq":1}`. A stream's error has a numeric code, unlike mesozoo's. */
+const STREAM_ACKNOWLEDGEMENT =
+  /^\{("error":\{"code":\d|"stream":"[^"]*", ?("domain":"[^"]*", ?)?"seq":\d)/;
+const ACKNOWLEDGEMENT_BYTES_MAX = 1024;
+const OPENING_BRACE = 0x7b;
 
 export async function ignoreNatsErrors(operation: () => Promise<void>): Promise<void> {
   try {
@@ -128,10 +133,12 @@ export class NatsTransport implements Transport {
     handler: (delivery: Delivery) => void,
     options?: { queue?: string },
   ): Subscription {
+    const isInbox = subject.startsWith(this.inbox);
     const open = () =>
       this.connection.subscribe(subject, {
         ...(options?.queue !== undefined && { queue: options.queue }),
         callback: (error, message) => {
+          if (error === null && isInbox && isStreamAcknowledgement(message.data)) return;
           if (error === null) return deliver(message, handler);
           this.log.error('subscription rejected', { subject, error });
           this.rejectedSubscriptions.add(reopen);
@@ -141,8 +148,7 @@ export class NatsTransport implements Transport {
     const reopen = () => {
       subscription = open();
     };
-    const stopListening =
-      subject.startsWith(this.inbox) && this.violations?.listen(subject, handler);
+    const stopListening = isInbox && this.violations?.listen(subject, handler);
     let unsubscribed = false;
     return {
       unsubscribe: () => {
@@ -282,6 +288,12 @@ export class NatsTransport implements Transport {
     this.log.info(connected ? 'NATS connected' : 'NATS disconnected');
     for (const handler of this.connectionHandlers) handler(connected);
   }
+}
+
+/** A JetStream stream answers each request that it captures, which would pass for a success. */
+function isStreamAcknowledgement(payload: Uint8Array): boolean {
+  if (payload[0] !== OPENING_BRACE || payload.length > ACKNOWLEDGEMENT_BYTES_MAX) return false;
+  return STREAM_ACKNOWLEDGEMENT.test(Buffer.from(payload).toString());
 }
 
 /** The server passes on any bytes as headers, and the package throws when it parses invalid ones. */

@@ -9,6 +9,13 @@ import { readSavedNats } from '../config/external-nats.ts';
 import { inspectNats } from '../nats/external-check.ts';
 import { error, ok, type Verdict, type Verdicts, warning } from './finding.ts';
 
+const HAS_PERMISSIONS = "has the servers' permissions";
+
+/** Whether `checkExternalNats` has found a login with which `mesozoo up` can start servers. */
+export function admitsServers(verdicts: readonly Verdict[]): boolean {
+  return verdicts.some(({ text }) => text.endsWith(HAS_PERMISSIONS));
+}
+
 /** Checks each of the `named` servers, or else those of the last `up --nats`. */
 export async function* checkExternalNats(
   data: DataDirectory,
@@ -33,9 +40,7 @@ async function checkServer(address: ClusterAddress): Promise<Verdict[]> {
   try {
     const report = await inspectNats(address, address.cluster);
     const [denied] = report.deniedToServers;
-    const use = denied
-      ? `lacks the servers' permissions (may not ${denied})`
-      : "has the servers' permissions";
+    const use = denied ? `lacks the servers' permissions (may not ${denied})` : HAS_PERMISSIONS;
     const sizeError = checkPayloadLimit(report.maxPayloadBytes);
     return [
       ok(
@@ -43,6 +48,7 @@ async function checkServer(address: ClusterAddress): Promise<Verdict[]> {
       ),
       ...(sizeError ? [error(`${address.url}: ${sizeError.message}`)] : []),
       ...(report.warning ? [warning(report.warning)] : []),
+      ...(report.streamWarning ? [warning(report.streamWarning)] : []),
     ];
   } catch (cause) {
     if (!(cause instanceof MesozooError)) throw cause;

@@ -20,6 +20,8 @@ export interface NatsReport {
   readonly deniedToServers: readonly string[];
   /** Set if the login can send requests in the name of any user. */
   readonly warning: string | undefined;
+  /** Set if a JetStream stream captures requests, and the login may list streams. */
+  readonly streamWarning: string | undefined;
 }
 
 /** Rejects with AUTH_FAILED, UNAVAILABLE or BAD_ARGUMENT if it cannot connect. */
@@ -40,13 +42,17 @@ export async function inspectNats(address: NatsAddress, cluster: string): Promis
     // Without an answer, either no master runs yet, or the account imports only its own subjects.
     const actsAsAnyUser =
       !denied.includes(`publish to ${asOther}`) &&
-      ((await isAnswered(connection, asOther)) ||
-        !(await isAnswered(connection, createSubjects(cluster).task('get'))));
+      ((await ask(connection, asOther)) !== undefined ||
+        (await ask(connection, createSubjects(cluster).task('get'))) === undefined);
     const deniedToServers = denied.map((action) => action.replace(NOBODY, '*'));
     const warning = actsAsAnyUser
       ? `${address.url} does not tell users apart: ${formatIdentity(address)} can act as any user of mesozoo, and run commands on its hosts; see "Whom mesozoo trusts" in ${EXTERNAL_NATS_GUIDE}`
       : undefined;
-    return { version, maxPayloadBytes, isEncrypted, deniedToServers, warning };
+    const stream = await findRequestStream(connection, cluster);
+    const streamWarning =
+      stream &&
+      `the JetStream stream ${stream} stores requests to mesozoo with their secrets, and may answer them first: limit its subjects to ${cluster}.task.events.>`;
+    return { version, maxPayloadBytes, isEncrypted, deniedToServers, warning, streamWarning };
   } finally {
     await connection.close();
   }
@@ -75,12 +81,19 @@ async function listDenied(connection: NatsConnection, cluster: string, request: 
   return [...denied];
 }
 
-async function isAnswered(connection: NatsConnection, subject: string): Promise<boolean> {
+/** Returns the name of a stream with a subject such as `mz.task.submit` or `mz.>`. */
+async function findRequestStream(connection: NatsConnection, cluster: string) {
+  if (!connection.info?.jetstream) return undefined;
+  const reply = await ask(connection, '$JS.API.STREAM.NAMES', { subject: `${cluster}.*.*` });
+  return reply?.json<{ streams?: string[] | null }>().streams?.[0];
+}
+
+/** Returns the first reply, if there is one. */
+async function ask(connection: NatsConnection, subject: string, request = {}) {
   try {
-    await connection.request(subject, '{}', { timeout: REPLY_MS });
-    return true;
+    return await connection.request(subject, JSON.stringify(request), { timeout: REPLY_MS });
   } catch (error) {
     if (!(error instanceof NatsError)) throw error;
-    return false;
+    return undefined;
   }
 }

@@ -42,6 +42,7 @@ async function openPlainShell() {
 test('a server with default settings', async () => {
   const { host } = await startNode();
   const { run, runBanner, attempt } = await openPlainShell();
+  expect((await attempt(`mesozoo doctor --nats ${host}`)).output).toMatch(/! cluster +no cluster/);
   const banner = await run(`${SMALL} --nats nats://${host}`);
   expect(banner).toContain(WARNING);
   await runBanner(banner);

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { connect as connectPlain } from 'nats';
 import { createUser } from 'nkeys.js';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '#cli/client.ts';
@@ -11,6 +12,7 @@ import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { type NatsLogin, readAddress, toVariables } from '#runtime/nats/login/address.ts';
 import { connectRole } from '#runtime/nats/role-connection.ts';
+import { inspectNats } from '#supervisor/nats/external-check.ts';
 import { createAuthority } from '../support/certificates.ts';
 import { ensurePythonModule } from '../support/python.ts';
 import { createDirectory, createOperatorMode, PATIENT, startNode } from './deployment.ts';
@@ -156,4 +158,30 @@ accounts { JOBS { users: [{ user: a, password: b }] }, GUESTS { users: [{ user: 
   );
   await probe.start();
   expect(probe.isAllowed()).toBe(false);
+});
+
+test('the answer of a JetStream stream does not pass for a reply, and causes a warning', async () => {
+  const { host } = await startNode(`jetstream { store_dir: "${createDirectory()}", domain: hub }`);
+  const nats = await connectPlain({ servers: host });
+  onTestFinished(() => nats.close());
+  const { streams } = await nats.jetstreamManager(PATIENT);
+  await streams.add({ name: 'EVENTS', subjects: ['mz.task.events.>'] });
+  expect((await inspectNats({ url: host }, 'mz')).streamWarning).toBeUndefined();
+
+  await streams.add({ name: 'REQUESTS', subjects: ['mz.task.kill'], max_msg_size: 100 });
+  const readWarning = async () => (await inspectNats({ url: host }, 'mz')).streamWarning;
+  await expect.poll(readWarning, PATIENT).toContain('REQUESTS');
+  // Replies after the stream has.
+  nats.subscribe('_INBOX.>', {
+    callback: (_, message) => {
+      if (message.string().includes('REQUESTS')) nats.publish(message.subject, '{"isReal":true}');
+    },
+  });
+  await nats.flush();
+  const client = await connectCluster({ url: host, cluster: 'mz' });
+  onTestFinished(client.close);
+  for (const taskId of ['stored', 'refused'.repeat(100)])
+    expect(await client.request('mz.task.kill', { taskId }, { idempotent: true })).toEqual({
+      isReal: true,
+    });
 });

@@ -17,7 +17,7 @@ import {
   warning,
 } from '#supervisor/diagnostics/finding.ts';
 import { CLOCK_TOLERANCE_MS, checkHost } from '#supervisor/diagnostics/host-checks.ts';
-import { checkExternalNats } from '#supervisor/diagnostics/nats-checks.ts';
+import { admitsServers, checkExternalNats } from '#supervisor/diagnostics/nats-checks.ts';
 import {
   type AssessedStatus,
   describePendingFinalization,
@@ -53,6 +53,8 @@ export async function diagnose(
   const data = resolveDataDirectory(command.opts());
   const { portOffset } = parseUpOptions({ portOffset: command.opts().portOffset });
   const { address, source } = await resolveClusterOptions(command, platform.env);
+  const named = isImplicitSource(source) ? undefined : address;
+  const nats = await collectFindings({ nats: checkExternalNats(data, named) });
   let report: ClusterReport | undefined;
   async function* connectAndCheck(): Verdicts {
     let target = address;
@@ -68,6 +70,9 @@ export async function diagnose(
         readHealth(connection, TIMEOUT_MS),
         orUndefined(queryProcesses(connection, {})),
       ]);
+      const isSilent = status.coords.length === 0 && !status.state && !processes?.length;
+      if (isSilent && !data.exists() && admitsServers(nats))
+        return yield warning('no cluster answers on this NATS: start one with "mesozoo up"');
       report = { ...status, processes };
       yield* checkCluster(report);
       yield* checkAgentLimits(report, data.exists() ? hostname() : undefined);
@@ -75,8 +80,6 @@ export async function diagnose(
       await connection.close();
     }
   }
-  const named = isImplicitSource(source) ? undefined : address;
-  const nats = await collectFindings({ nats: checkExternalNats(data, named) });
   const hasExternalNats = nats.some(({ level }) => level === 'ok');
   const findings = [
     ...(await checkHost(data, portOffset, hasExternalNats)),

@@ -425,6 +425,9 @@ class Cluster:
         except nats.errors.MaxPayloadError as cause:
             raise MesozooError("PAYLOAD_TOO_LARGE", "request is too large", True) from cause
         reply: dict[str, Any] = json.loads(message.data)
+        if "stream" in reply and "seq" in reply:
+            problem = f"the JetStream stream {reply['stream']} has answered on {subject}"
+            raise MesozooError("INTERNAL", f"{problem}: remove that subject from it", False)
         if error := reply.get("error"):
             raise MesozooError(error["code"], error["message"], error["definite"])
         return reply
