@@ -159,8 +159,10 @@ test('a position stays invalid when older data are put back and reuse its number
   expect([position, '1'].map(getErrorCode)).toEqual(['POSITION_INVALID', 'BAD_REQUEST']);
 });
 
-test('a task retains a limited number of ends, and the loss of one is an error', () => {
+test('a task retains a limited number of ends, and the loss of one affects only its readers', () => {
   start();
+  cluster.ask('user.add', { name: 'ada' });
+  const earlier = endTask({}, 'as.ada.');
   const { position } = read('now');
   const taskId = endTask();
   for (let count = 0; count < limits.endsPerTask; count++) {
@@ -169,6 +171,9 @@ test('a task retains a limited number of ends, and the loss of one is an error',
   }
   expect(getErrorCode(position)).toBe('POSITION_EXPIRED');
   expect(readIds('oldest')).toHaveLength(limits.endsPerTask);
+  expect(read('oldest', { owner: 'local' }).ends).toHaveLength(limits.endsPerTask);
+  endTask({}, 'as.ada.');
+  expect(read('oldest', {}, 'as.ada.')).toMatchObject({ ends: [{ taskId: earlier }], more: true });
 });
 
 test('large ends take several pages', () => {

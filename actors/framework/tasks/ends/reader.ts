@@ -39,8 +39,8 @@ export interface EndReaderDeps {
 
 export class EndReader {
   private readonly deps: EndReaderDeps;
-  /** The highest number whose end is known to be gone. */
-  private expired = 0;
+  /** By the owner of a query: the highest number at which it has failed for a missing end. */
+  private readonly expired = new Map<string | undefined, number>();
 
   constructor(deps: EndReaderDeps) {
     this.deps = deps;
@@ -76,13 +76,28 @@ export class EndReader {
   }
 
   /**
-   * Returns the lowest number after which all ends are retained. Retention does not remove tasks in
-   * the order of their numbers, so this searches from the newest. Throws UNAVAILABLE or NO_HISTORY.
+   * Returns the lowest number after which all ends of the owner, or of all owners, are retained.
+   * Retention does not remove tasks in the order of their numbers, so this searches from the newest.
+   * Throws UNAVAILABLE or NO_HISTORY.
    */
-  *findOldest(): Steps<number> {
-    const { sequence, health } = this.deps;
-    const lowest = Math.max(this.expired, sequence.positions.oldest!);
-    for (let upTo = sequence.getLast(); upTo > lowest; upTo -= NUMBERS_PER_STEP) {
+  *findOldest(owner: string | undefined): Steps<number> {
+    const { sequence } = this.deps;
+    const lowest = Math.max(this.expired.get(owner) ?? 0, sequence.positions.oldest!);
+    let gap = yield* this.findLastGap(lowest, sequence.getLast(owner));
+    while (owner !== undefined && gap > lowest) {
+      const previous = this.findNext(gap, owner)?.previous ?? gap;
+      if (previous >= gap) break;
+      // The missing end was another owner's.
+      yield;
+      gap = yield* this.findLastGap(lowest, previous);
+    }
+    return gap;
+  }
+
+  /** Returns the highest number in this range whose end is missing, or else `lowest`. */
+  private *findLastGap(lowest: number, highest: number): Steps<number> {
+    const { health } = this.deps;
+    for (let upTo = highest; upTo > lowest; upTo -= NUMBERS_PER_STEP) {
       const after = Math.max(lowest, upTo - NUMBERS_PER_STEP);
       const locate = this.createLocator(after, upTo);
       for (let number = upTo; number > after; number--) {
@@ -130,7 +145,7 @@ export class EndReader {
     const next = owner === undefined ? undefined : this.findNext(after, owner);
     if (next !== undefined && next.previous! <= after) return next.number! - 1;
     health.requireComplete();
-    this.expired = Math.max(this.expired, after + 1);
+    this.expired.set(owner, Math.max(this.expired.get(owner) ?? 0, after + 1));
     throw describeExpired(sequence.positions.format(after));
   }
 

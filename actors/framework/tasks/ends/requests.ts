@@ -67,7 +67,7 @@ export class EndRequests {
       else
         refuse(new MesozooError('TOO_MANY_REQUESTS', 'too many requests wait for ends: try again'));
     };
-    scans.answer(this.findStart(request.after), begin, refuse);
+    scans.answer(this.findStart(request.after, owner), begin, refuse);
   }
 
   /** Answers the polls that have an end or have timed out. Call it after a batch is numbered. */
@@ -91,11 +91,11 @@ export class EndRequests {
     this.polls.clear();
   }
 
-  private *findStart(after: string): Steps<number> {
+  private *findStart(after: string, owner: string | undefined): Steps<number> {
     const { ends } = this.components;
     const last = ends.getLast();
     if (ends.positions.oldest === undefined) ends.positions.claimTerm(last);
-    if (after === 'oldest') return yield* this.reader.findOldest();
+    if (after === 'oldest') return yield* this.reader.findOldest(owner);
     return after === 'now' ? last : ends.positions.parse(after, last);
   }
 
