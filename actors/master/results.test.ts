@@ -95,20 +95,24 @@ describe('retries', () => {
     nonRetryableExitCodes: [65],
   };
 
-  test('back off up to the limit, also across a failover', () => {
-    const launches = endAttemptsWith(1);
-    const taskId = cluster.submit({ name: 'a', retry });
-    cluster.run(5000);
-    expect(cluster.ask('task.explain', { taskId }).summary).toMatch(
-      /^attempt 3 of 5 .* factor of 3, up to 12 s/,
-    );
-    cluster.failOver(master);
-    cluster.run(25_000);
-    const delays = launches
-      .slice(1)
-      .map(({ atMs }, at) => Math.floor((atMs - launches[at]!.atMs) / 1000));
-    expect(delays).toEqual([1, 3, 9, 12]);
-  });
+  test.each([{}, { array: { indices: '1' } }, { gang: { ranks: 2, perAgent: 2 } }])(
+    'back off up to the limit, also across a failover: %o',
+    (fields) => {
+      const launches = endAttemptsWith(1);
+      const taskId = cluster.submit({ name: 'a', retry, ...fields }) + (fields.array ? '_1' : '');
+      cluster.run(5000);
+      expect(cluster.ask('task.explain', { taskId }).summary).toMatch(
+        /^attempt 3 of 5 .* factor of 3, up to 12 s/,
+      );
+      cluster.failOver(master);
+      cluster.run(25_000);
+      const starts = launches.filter((_, at) => at % (fields.gang?.ranks ?? 1) === 0);
+      const delays = starts
+        .slice(1)
+        .map(({ atMs }, at) => Math.floor((atMs - starts[at]!.atMs) / 1000));
+      expect(delays).toEqual([1, 3, 9, 12]);
+    },
+  );
 
   test.each([{}, { gang: { ranks: 2, perAgent: 2 } }])('end at a named exit code: %o', (fields) => {
     endAttemptsWith(65);
