@@ -101,6 +101,15 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
         with self.assertRaisesRegex(mesozoo.MesozooError, "UNAVAILABLE"):
             await impatient.request("task.unheard", {})
 
+    async def test_outage_of_nats(self) -> None:
+        connection = self.cluster.connection
+        self.assertEqual(connection.options["max_reconnect_attempts"], -1)
+        impatient = mesozoo.Cluster(connection, retry_seconds=0)
+        with mock.patch.object(type(connection), "is_connected", False):
+            with self.assertRaisesRegex(mesozoo.MesozooError, "UNAVAILABLE") as caught:
+                await impatient.submit(name="unsent", command="true")
+        self.assertTrue(caught.exception.definite)
+
     async def test_unknown_outcome(self) -> None:
         cluster = mesozoo.Cluster(self.cluster.connection, retry_seconds=600)
         for failure in (MaxPayloadError(), ConnectionClosedError(), asyncio.CancelledError()):

@@ -401,6 +401,8 @@ class Cluster:
         """Reconnects if the leader does not answer here, because this server may lack a route."""
         if len(self.connection.servers) < 2 or time.monotonic() < self._next_server_check:
             return
+        if not self.connection.is_connected:
+            return
         self._next_server_check = time.monotonic() + _SERVER_CHECK_SECONDS
         try:
             await self.connection.request("$SRV.PING.mesozoo-tasks", timeout=_SERVER_CHECK_SECONDS)
@@ -414,6 +416,9 @@ class Cluster:
             # The password may have been rotated.
             if not self.connection.is_connected and self.log_in_again:
                 self.connection = await self.log_in_again()
+        # nats-py would buffer the request, and send it however long after its call has failed.
+        if not self.connection.is_connected and not self.connection.is_closed:
+            raise MesozooError("UNAVAILABLE", f"no connection to NATS for {subject}", True)
         try:
             message = await self.connection.request(
                 subject, payload, timeout=_REPLY_SECONDS, headers=headers or None
@@ -465,17 +470,25 @@ async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[C
         renewed = await asyncio.to_thread(_authenticate_locally, port)
         options.update(renewed or {})
         if cluster.connection.is_closed:
-            return await nats.connect(urls, **options)
+            return await _open_connection(urls, options)
         cluster.connection.options.update(user=options["user"], password=options["password"])
         return cluster.connection
 
-    cluster = Cluster(await nats.connect(urls, **options), name)
+    cluster = Cluster(await _open_connection(urls, options), name)
     cluster.log_in_again = log_in_again if login else None
     try:
         yield cluster
     finally:
         cluster.log_in_again = None
         await cluster.connection.close()
+
+
+async def _open_connection(urls: list[str], options: Mapping[str, Any]) -> Client:
+    """By default, nats-py would close the connection for good after an outage of two minutes."""
+    connection = await nats.connect(urls, **options)
+    # As an argument, this would also make the first connection wait without a limit.
+    connection.options["max_reconnect_attempts"] = options.get("max_reconnect_attempts", -1)
+    return connection
 
 
 def _get_owner(login: Mapping[str, Any]) -> str:
