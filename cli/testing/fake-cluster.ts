@@ -25,6 +25,7 @@ export interface CommandResult {
 }
 
 export class FakeCluster {
+  workingDirectory: Platform['workingDirectory'];
   /** Whether standard output is a terminal. */
   terminal = false;
   /** Set this to simulate an interactive terminal. */
@@ -52,6 +53,7 @@ export class FakeCluster {
     const text = (piece: string | Uint8Array) =>
       typeof piece === 'string' ? piece : Buffer.from(piece).toString('utf8');
     const platform: Platform = {
+      workingDirectory: this.workingDirectory,
       stdout: {
         write: (piece, taken) => {
           stdout += text(piece);

@@ -1,5 +1,6 @@
 /** What the differential test cannot show as one ordinary user, or without waiting. */
 import { expect, test } from 'vitest';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { AttemptView } from '#protocol/tasks/task-views.ts';
 import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
 import type { SlurmContext } from '../command.ts';
@@ -36,6 +37,18 @@ test('srun starts no step in a suspended job', async () => {
   await expect(runStepInJob(call, '1', new Options([]), ['true'], {} as Caller)).rejects.toThrow(
     'it is suspended',
   );
+});
+
+test('sbatch says that its job exists if it fails after the submission', async () => {
+  const cluster = new FakeCluster();
+  cluster.workingDirectory = () => ({ directory: () => '/proc', umask: 0o22 });
+  cluster.replies['cluster.agents'] = () => ({ agents: [], more: false });
+  cluster.replies['task.submit'] = () => ({ taskId: 'a', number: 7, state: 'TASK_QUEUED' });
+  cluster.replies['task.get'] = () => {
+    throw new MesozooError('AUTH_FAILED');
+  };
+  const { stderr } = await cluster.run('slurm', 'sbatch', '--wrap', 'true');
+  expect(stderr).toContain('job 7 was submitted');
 });
 
 test("sshare's EffectvUsage is the user's part of the account's RawUsage", async () => {

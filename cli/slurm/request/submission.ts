@@ -1,5 +1,6 @@
 /** Translates a job of sbatch or srun into a task request, and submits it. */
 import { resolve } from 'node:path';
+import { MesozooError, rewordError } from '#protocol/core/errors.ts';
 import { STEP_PORTS } from '#protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { PlanReply, TaskView } from '#protocol/tasks/task-views.ts';
@@ -70,8 +71,11 @@ export async function submitJob(
       call.report(formatPlan(await requestTask(call, 'plan', complete), request));
       return undefined;
     }
-    const { taskId } = await submitTask(await call.connect(), complete);
-    return await requestTask(call, 'get', { taskId });
+    const { taskId, number } = await submitTask(await call.connect(), complete);
+    return await requestTask(call, 'get', { taskId }).catch((error) => {
+      if (!(error instanceof MesozooError)) throw error;
+      throw rewordError(error, `job ${number} was submitted, but cannot be read: ${error.message}`);
+    });
   } finally {
     submitEnvironment.cleanUp();
   }
