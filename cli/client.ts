@@ -38,7 +38,7 @@ import type {
   WaitOptions,
 } from './client-types.ts';
 import { DEFAULT_URL, resolveAddress } from './core/config/address.ts';
-import { followEnds } from './tasks/ends.ts';
+import { followEnds, readEnds } from './tasks/ends.ts';
 import { followEvents, readOutput } from './tasks/follow.ts';
 import { listTaskPages } from './tasks/lookup.ts';
 import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
@@ -146,7 +146,7 @@ class TaskClient implements Client {
     if ('after' in options)
       throw new MesozooError('BAD_ARGUMENT', 'after: pass it alone, as in events({ after })');
     if (typeof task === 'object' && !('taskId' in task))
-      return this.readEnds({ ...options, ...task });
+      return this.iterateEnds({ ...options, ...task });
     return this.iterate<TaskEvent>(
       async (emit, connection, signal) => {
         if (task !== undefined)
@@ -202,14 +202,18 @@ class TaskClient implements Client {
     return this.connection.close();
   }
 
-  private readEnds({ after, signal }: EndsOptions): AsyncIterable<TaskEnd> {
+  private iterateEnds({ after, signal }: EndsOptions): AsyncIterable<TaskEnd> {
     // Starting at "now" in place of a position that was never stored would lose ends.
     if (typeof after !== 'string')
-      throw new MesozooError('BAD_ARGUMENT', 'after: expected a position, "now" or "oldest"');
-    const request: Connection['request'] = (...args) =>
-      this.call((connection) => connection.request<never>(...args), signal);
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        'after: expected a position, "now" or "oldest"; for all changes, call events(undefined, { signal })',
+      );
     const owner = this.connection.owner === LOCAL_USER ? undefined : this.connection.owner;
-    return this.untilClosed(followEnds({ ...this.connection, request }, { after, owner }), signal);
+    const ends = followEnds(after, (page) =>
+      this.call((connection) => readEnds(connection, { ...page, owner }), signal),
+    );
+    return this.untilClosed(ends, signal);
   }
 
   private async *untilClosed<Item>(items: AsyncIterable<Item>, signal: AbortSignal | undefined) {
@@ -283,7 +287,8 @@ class TaskClient implements Client {
     outer: AbortSignal | undefined,
     endsWithClient = false,
   ): AsyncIterable<Item> {
-    const emitter = new EventEmitter();
+    // An error after the loop has been left must not be thrown as unhandled.
+    const emitter = new EventEmitter().on('error', () => undefined);
     const items = on(emitter, 'item', { close: ['end'] });
     const left = new AbortController();
     const emit = (item: Item) => void emitter.emit('item', item);
@@ -292,10 +297,7 @@ class TaskClient implements Client {
       AbortSignal.any(outer ? [outer, left.signal] : [left.signal]),
     ).then(
       () => emitter.emit('end'),
-      (error) => {
-        const isEnd = left.signal.aborted || (endsWithClient && error === this.closed);
-        emitter.emit(isEnd ? 'end' : 'error', error);
-      },
+      (error) => emitter.emit(endsWithClient && error === this.closed ? 'end' : 'error', error),
     );
     return (async function* () {
       try {

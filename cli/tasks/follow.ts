@@ -1,4 +1,4 @@
-/** Follows the events and the output of one task, for `mesozoo/client`. */
+/** Follows the events and the output of one task. */
 
 import type { MesozooError } from '#protocol/core/errors.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
@@ -28,9 +28,10 @@ export async function followEvents(
   await followTask(connection, taskId, { streams: [], untilEnd: true, signal }, { changed });
 }
 
-function toEvent(task: TaskView): TaskEvent {
+/** Returns the event of the task's current state, in place of one that may have been lost. */
+export function toEvent(task: TaskView): TaskEvent {
   const { taskId, number, name, state, reason, message, exitCode, signal, attempt } = task;
-  const atMs = task.history.at(-1)?.atMs ?? task.submittedAtMs;
+  const atMs = task.endedAtMs ?? task.history.at(-1)?.atMs ?? task.submittedAtMs;
   const { attemptId, agentId, used } = attempt ?? {};
   return {
     taskId,
@@ -42,6 +43,8 @@ function toEvent(task: TaskView): TaskEvent {
     message,
     exitCode,
     signal,
+    killedAfterSeconds: task.killedAfterSeconds,
+    memoryKill: task.memoryKill,
     attemptId,
     agentId,
     used,

@@ -75,8 +75,8 @@ export class NatsTransport implements Transport {
     this.inbox = `${chooseInboxPrefix(options)}.${Buffer.from(readRandomBytes(12)).toString('hex')}${origin}`;
     this.owner = options.owner;
     this.replyPrefixes = options.replyPrefixes;
-    this.violations =
-      options.role === 'client' ? new PermissionViolations(formatIdentity(options)) : undefined;
+    const identity = options.isShared ? "the application's connection" : formatIdentity(options);
+    this.violations = options.role === 'client' ? new PermissionViolations(identity) : undefined;
     // Coords and masters stay: their elections find a leader that has the routes it needs.
     const mayMove = !options.isShared && (options.role === 'client' || options.role === 'agent');
     this.servers = mayMove
@@ -242,7 +242,9 @@ export class NatsTransport implements Transport {
     }
   }
 
-  private handleServerError({ data: code, permissionContext: context }: Status): void {
+  private handleServerError(status: Status & { error?: Status['permissionContext'] }): void {
+    // A shared connection may be of nats.js 3, which has the operation and subject in `error`.
+    const { data: code, permissionContext: context = status.error } = status;
     const { options } = this;
     if (code === ErrorCode.AuthorizationViolation) this.authRejectionCount += 1;
     if (code === ErrorCode.AuthorizationViolation && options.onAuthRejected !== undefined) {

@@ -66,8 +66,14 @@ describe('events', () => {
     const running = cluster.run('events', 't1', '--json');
     await untilTrue(() => cluster.isSubscribed('task.events.'));
     cluster.publish = () => undefined;
-    task.step('TASK_FAILED', { exitCode: 3 });
+    const labels = { order: '7' };
+    task.step('TASK_FAILED', { exitCode: 3, request: { ...task.view.request, labels } });
     const { stdout } = await running;
-    expect(JSON.parse(stdout)).toMatchObject({ taskId: 't1', state: 'TASK_FAILED', exitCode: 3 });
+    expect(JSON.parse(stdout)).toMatchObject({
+      taskId: 't1',
+      state: 'TASK_FAILED',
+      exitCode: 3,
+      labels,
+    });
   }, 20_000);
 });

@@ -16,7 +16,8 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatLocalClock } from '../../format/times.ts';
-import { followEnds } from '../../tasks/ends.ts';
+import { followEnds, readEnds } from '../../tasks/ends.ts';
+import { toEvent } from '../../tasks/follow.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { watchTaskEvents } from '../../tasks/stream.ts';
 
@@ -83,15 +84,14 @@ export function addEvents(program: Command, deps: CommandDeps): void {
 async function printEnds(context: Context, after: string): Promise<number> {
   const { connection } = context;
   const stopped = new AbortController();
-  const request: Connection['request'] = (subject, body, options) =>
-    connection.request(subject, body, { ...options, signal: stopped.signal });
   let hasWarned = false;
   const onNoAnswer = () => {
-    if (!hasWarned && !stopped.signal.aborted) context.report('No master answers; still trying');
+    if (!hasWarned) context.report('No master answers; still trying');
     hasWarned = true;
   };
+  const options = { signal: stopped.signal, onNoAnswer };
   const print = async () => {
-    for await (const end of followEnds({ ...connection, request }, { after, onNoAnswer })) {
+    for await (const end of followEnds(after, (page) => readEnds(connection, page, options))) {
       if (context.json) context.printJson(end, 'line');
       else context.print(`${end.position}  ${formatEvent(end, context.coloured)}\n`);
     }
@@ -117,11 +117,7 @@ function pollForEnd(connection: Connection, taskId: string, onEnded: (event: Tas
       .catch(() => undefined);
     if (isStopped) return;
     if (task === undefined || !isFinal(task.state)) timer = clock.after(POLL_MS, poll);
-    else {
-      const { number, name, state, endedAtMs, reason, message, exitCode, signal } = task;
-      const atMs = endedAtMs ?? clock.wallMs();
-      onEnded({ taskId, number, name, state, atMs, reason, message, exitCode, signal });
-    }
+    else onEnded(toEvent(task));
   };
   let timer = clock.after(POLL_MS, poll);
   return {
