@@ -15,7 +15,7 @@ type Listener = { readonly subject: string; readonly handler: (delivery: Deliver
 export class PermissionViolations {
   private readonly identity: string;
   private readonly listeners = new Set<Listener>();
-  private recentRequests: { readonly subject: string; readonly reply: string }[] = [];
+  private readonly recentRequests: { readonly subject: string; readonly reply: string }[] = [];
 
   /** `identity` is used in error messages, for example `the user ada`. */
   constructor(identity: string) {
@@ -37,17 +37,21 @@ export class PermissionViolations {
       this.recentRequests.shift();
   }
 
-  rejectRequests(subject: string): void {
-    const replies = this.recentRequests.filter((each) => each.subject === subject);
-    this.recentRequests = this.recentRequests.filter((each) => each.subject !== subject);
+  /**
+   * Call it once for each violation. It rejects the newest request, because earlier ones may have
+   * passed before the permission was withdrawn.
+   */
+  rejectRequest(subject: string): void {
+    const index = this.recentRequests.findLastIndex((each) => each.subject === subject);
+    if (index < 0) return;
+    const { reply } = this.recentRequests.splice(index, 1)[0]!;
     const error = new MesozooError(
       'NOT_ALLOWED',
       `NATS does not allow ${this.identity} to send requests on ${subject}; run "mesozoo whoami" to see your permissions`,
     );
     const payload = encode({ error: error.toBody() }, 'json');
-    for (const { reply } of replies)
-      for (const listener of [...this.listeners])
-        if (matchesSubject(listener.subject, reply)) listener.handler({ subject: reply, payload });
+    for (const listener of [...this.listeners])
+      if (matchesSubject(listener.subject, reply)) listener.handler({ subject: reply, payload });
   }
 }
 

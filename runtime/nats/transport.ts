@@ -255,7 +255,7 @@ export class NatsTransport implements Transport {
     this.log.warn('NATS error', { code, context });
     if (context?.operation === 'publish' && context.subject.startsWith('$SRV.PING.'))
       this.mayPing = false;
-    if (context?.operation === 'publish') this.violations?.rejectRequests(context.subject);
+    if (context?.operation === 'publish') this.violations?.rejectRequest(context.subject);
   }
 
   expectClose(): void {
