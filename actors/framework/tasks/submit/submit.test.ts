@@ -17,7 +17,8 @@ test('at the limit, a new task is rejected but a repeated submission succeeds', 
   } as unknown as TaskStore;
   const random = { next: () => 0.5, bytes: () => new Uint8Array() };
   const lifecycle = { leases: { requireLive: () => undefined } };
-  const deps = { taskStore, random, lifecycle } as unknown as SubmitDeps;
+  const getRecordBytesMax = () => limits.storedTaskBytes;
+  const deps = { taskStore, random, lifecycle, getRecordBytesMax } as unknown as SubmitDeps;
   expect(() => submitTask(deps, { owner: 'local', request: request() })).toThrow(
     /200000 tasks are already waiting or running/,
   );
