@@ -103,4 +103,17 @@ export const clientMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'watch-outlives-lost-deletion',
+    description: 'A watch that is set again takes the later zxid, and fires after a deletion has.',
+    fix: 'ba2afa15',
+    edits: [
+      {
+        file: 'actors/client/watches/watch-manager.ts',
+        find: 'if (missed === undefined) return;',
+        replace:
+          'if (missed === undefined) return this.watches.set(toWatch(kind, path, result) ?? watch);',
+      },
+    ],
+  },
 ];

@@ -161,4 +161,22 @@ export const leaseMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'close-changes-timeout',
+    description:
+      'A lagging coord attaches a session with the default timeout in order to close it.',
+    fix: '1054ab08',
+    edits: [
+      {
+        file: 'actors/coord/api/nats/session-requests.ts',
+        find: 'this.ifSessionExists(id, request, () =>\n        submitOrFail',
+        replace: 'submitOrFail(request, () => submitOrFail',
+      },
+      {
+        file: 'actors/coord/api/nats/session-requests.ts',
+        find: 'this.quorum.state().session(id)!',
+        replace: 'this.quorum.state().session(id) ?? { timeoutMs: 10_000 }',
+      },
+    ],
+  },
 ];
