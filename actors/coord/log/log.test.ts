@@ -481,6 +481,16 @@ describe('the identity', () => {
     );
   });
 
+  it.each(['missing', 'damaged'])('has its %s copy restored at the next start', (fault) => {
+    const storage = new FakeStorage();
+    openLog(storage);
+    if (fault === 'missing') storage.remove(IDENTITY_COPY_FILE, () => undefined);
+    else storage.corrupt(IDENTITY_COPY_FILE, 3);
+    storage.settle();
+    expect(openLog(storage).recovered.mayVote).toBe(true);
+    expect(storage.read(IDENTITY_COPY_FILE)).toEqual(storage.read(IDENTITY_FILE));
+  });
+
   it('is kept when a bootstrap of the same cluster is given again', () => {
     const storage = new FakeStorage();
     openLog(storage, { bootstrap: false });

@@ -77,7 +77,7 @@ export function openData(options: OpenOptions): OpenedData {
   if (lost.length > 0) {
     log.error('log damaged', { lost, formerDisk: found.disk, disk: identity.disk });
   }
-  if (isNew || identity !== found) {
+  if (isNew || identity !== found || !hasIntactCopy(storage)) {
     saveIdentity(storage, identity, stopOnFailure);
   }
   // Storage keeps the order of calls, so the identity is saved first. From then on this disk cannot
@@ -167,6 +167,14 @@ function readIdentity(
   throw new MesozooError(
     'WRONG_DATA_DIRECTORY',
     `cannot identify the data directory (${errors.map(({ message }) => message).join('; ')}): empty the data directory, and the member will rejoin and fetch everything from its peers`,
+  );
+}
+
+/** The copy of the identity may have rotted, or a crash may have come between the two writes. */
+function hasIntactCopy(storage: Storage): boolean {
+  return (
+    storage.list().some(({ name }) => name === IDENTITY_COPY_FILE) &&
+    Buffer.compare(storage.read(IDENTITY_FILE), storage.read(IDENTITY_COPY_FILE)) === 0
   );
 }
 
