@@ -86,6 +86,7 @@ export class PublishWorkload implements Workload {
     world.server.intercept = ({ subject, to, payload }) =>
       subject === subjects.task('submit') ? this.route(to, payload) : 'deliver';
     this.recordDeliveries();
+    this.excuseLeadersWithoutReceipts(logOracle);
     world.events.listen((name, event) => {
       if (event === 'process started') this.slowDownIfRestarted(name);
     });
@@ -134,6 +135,26 @@ export class PublishWorkload implements Workload {
       const actor = this.nodes.find(({ name }) => name === to)!.process.actor!;
       this.heardAtMs.set(actor, (this.heardAtMs.get(actor) ?? new Map()).set(publish, world.nowMs));
     };
+  }
+
+  /**
+   * No standby listens before the cluster has receipts. A leader from that time that is deposed
+   * without them must drop its requests, because it cannot tell which of them a successor has served.
+   */
+  private excuseLeadersWithoutReceipts(logOracle: LogOracle): void {
+    const earlyLeaders = new Set<string>();
+    let hasReceipts = false;
+    logOracle.onSlot((slot) => {
+      for (const operation of appliedOperations(slot))
+        hasReceipts ||= operation.kind === 'create' && operation.path === treePaths.receipts;
+    });
+    this.world.events.listen((name, event) => {
+      if (!ROLE_CHANGE.test(event)) return;
+      const wasEarlyLeader = earlyLeaders.delete(name);
+      if (event.endsWith('> leading') && !hasReceipts) earlyLeaders.add(name);
+      if (event.endsWith('leading > off') && wasEarlyLeader)
+        this.heardAtMs.delete(this.nodes.find((node) => node.name === name)!.process.actor!);
+    });
   }
 
   /** Notes that all that this master has heard, also as a standby, must have an outcome. */
