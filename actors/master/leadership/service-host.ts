@@ -96,6 +96,15 @@ function confirmEnded(kernel: Kernel, agentId: AgentId, attemptId: AttemptId): b
   if (kernel.maintenance.isGone(agentId)) return true;
   const agent = kernel.agents.get(agentId);
   if (agent === undefined) return false;
+  // The previous leader may have committed the service's record of the loss, but not the task's.
+  // The agent sends no update for an attempt that it abandons, so the launch would never end.
+  const launch = agent.attempts.get(attemptId);
+  if (launch !== undefined)
+    kernel.launchLifecycle.send(launch, 'ATTEMPT_LOST', {
+      atMs: kernel.clock.wallMs(),
+      reason: 'REASON_AGENT_REMOVED',
+      message: `the previous leader had given up the attempt on the agent ${agentId}`,
+    });
   agent.awaitedEnds ??= new Map();
   const { awaitedEnds } = agent;
   if (awaitedEnds.get(attemptId)) return awaitedEnds.delete(attemptId);

@@ -125,3 +125,38 @@ test('it is killed and replaced if the record of its task is invalid', () => {
   world.failOver();
   expectReplacement();
 });
+
+test.each(['service-instances', 'tasks'])(
+  'it is replaced if the commit of its loss is cut before the write to %s',
+  (directory) => {
+    world = new ServiceCluster(undefined, { multiOperationsMax: 3 });
+    world.deploy(singleton);
+    agent = world.running[0]!.agent;
+    const { taskId } = world.status.instances[0]!;
+    agent.silent = true;
+    const { coord } = world.cluster;
+    const { refuse } = coord;
+    let isCut = false;
+    coord.refuse = (name, request) => {
+      if (name !== 'multi') return undefined;
+      const service = new TextDecoder().decode(coord.nodes.get('/mesozoo/services/web')!.data);
+      isCut ||=
+        service.includes('unconfirmed') &&
+        JSON.stringify(request).includes(`/mesozoo/${directory}/`);
+      if (!isCut) return undefined;
+      world.master.kill();
+      return 'NO_NODE';
+    };
+    world.run(75_000);
+    expect(isCut).toBe(true);
+    coord.refuse = refuse;
+    agent.silent = false;
+    agent.slowToAbandon = true;
+    world.failOver();
+    world.run(5_000);
+    expect(world.started).toHaveLength(1);
+    agent.slowToAbandon = false;
+    expectReplacement();
+    expect(world.cluster.get(taskId as TaskId).state).toBe('TASK_LOST');
+  },
+);

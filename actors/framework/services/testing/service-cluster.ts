@@ -36,11 +36,15 @@ export class ServiceCluster {
   readonly started: FakeProcess[] = [];
   /** The extremes since the last `deploy`, measured on the agents at every message. */
   bounds = { readyMin: Number.POSITIVE_INFINITY, runningMax: 0 };
-  master = this.cluster.master('m1', { reservedPorts: [4222] });
+  master: ReturnType<SmallCluster['master']>;
 
   /** `totals` has each agent's differences from the default resources. */
-  constructor(totals: readonly Partial<StandardResources>[] = [{}, {}, {}]) {
+  constructor(
+    totals: readonly Partial<StandardResources>[] = [{}, {}, {}],
+    limits: { readonly multiOperationsMax?: number } = {},
+  ) {
     const { cluster } = this;
+    this.master = cluster.master('m1', { reservedPorts: [4222], limits });
     cluster.lead(this.master);
     for (const total of totals) this.addAgent({}, total);
     cluster.world.intercept = () => {
