@@ -25,6 +25,7 @@ import type { HistoryStore } from '../../ports/history-store.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
 import { Scheduler } from '../sdk/scheduler.ts';
 import { ServicesFramework } from '../services/services-framework.ts';
+import { interleavePuts } from '../services/store/write-order.ts';
 import { TaskIo } from './actions/task-io.ts';
 import type { TaskComponents } from './api/components.ts';
 import { createCronHandlers } from './api/cron-handlers.ts';
@@ -339,7 +340,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     return concatWriteGroups([
       services.puts,
       this.ends.positions.takeChanges(),
-      tasks,
+      interleavePuts(tasks, services.deferred),
       services.deletes,
       this.schedules.store.takeChanges(acl, this.deps.acl),
       this.archiver.takeChanges(),

@@ -70,6 +70,7 @@ export function needsBeforeDeploy(
  */
 export function advancePreparation(deps: ApplicationDeps, service: Service): boolean {
   service.volatile.waitingFor = undefined;
+  recoverCommand(deps, service);
   observeCommand(deps, service);
   if (!isPreparing(service)) return false;
   const { chart, preparation } = getDeployment(service);
@@ -219,6 +220,19 @@ function startCommand(deps: ApplicationDeps, service: Service, version: Version)
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     failCommand(deps, service, 'could not be started', error.message);
+  }
+}
+
+/** Tracks a command again if the previous leader committed its end in the service's record only. */
+function recoverCommand({ tasks, store }: ApplicationDeps, service: Service): void {
+  if (service.beforeDeploy && tasks.get(service.beforeDeploy.taskId)) return;
+  for (const { beforeDeployTaskId: taskId, number } of service.deployments) {
+    if (taskId === undefined) continue;
+    const task = tasks.get(taskId);
+    if (task === undefined || isFinal(task.state)) continue;
+    service.beforeDeploy = { taskId, deployment: number };
+    store.saveService(service);
+    return;
   }
 }
 

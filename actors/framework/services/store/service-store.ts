@@ -40,6 +40,7 @@ import { inspectServices } from './inspection.ts';
 import { RecordDirectory } from './record-directory.ts';
 import { configRecord, instanceRecord, serviceRecord, versionRecord } from './record-schemas.ts';
 import { disambiguate, fromOldVersion, type OldVersion, toOldVersion } from './versions-v1-1.ts';
+import type { DeferredPut } from './write-order.ts';
 
 /** The records of versions from releases 1.0 and 1.1 have no `format`. */
 const VERSION_FORMAT = 2;
@@ -54,6 +55,8 @@ export class ServiceStore {
   private readonly deps: ServiceDeps;
   private readonly reader: TreeReader;
   private readonly instances = new Map<string, Instance>();
+  /** The instances whose task has ended since the last batch, by the paths of their records. */
+  private readonly withEndedTask = new Map<string, Instance>();
   private readonly versionRecords = new RecordDirectory<Version>(
     treePaths.serviceVersions,
     (version) => toStoredVersion(version, this.deps.serviceHost.clusterVersion()),
@@ -113,8 +116,8 @@ export class ServiceStore {
     for (const collection of Object.values(this.inspected ?? {})) collection.unregister();
   }
 
-  /** Returns the turn's writes. The tasks go between the two, so that every task has its instance. */
-  takeChanges(): { puts: WriteGroup[]; deletes: WriteGroup[] } {
+  /** Returns the turn's writes. The tasks and `deferred` (write-order.ts) go between the other two. */
+  takeChanges(): { puts: WriteGroup[]; deferred: DeferredPut[]; deletes: WriteGroup[] } {
     // Only the system may read these records, because they contain commands.
     const acl = this.deps.acl.filter(({ scheme }) => scheme === 'digest');
     const all = [
@@ -124,8 +127,17 @@ export class ServiceStore {
       this.ends.records,
       this.instanceRecords,
     ];
+    const puts: WriteGroup[] = [];
+    const deferred: DeferredPut[] = [];
+    for (const group of all.flatMap((records) => records.takePuts(acl))) {
+      const instance = this.withEndedTask.get(group[0]!.path);
+      if (instance === undefined) puts.push(group);
+      else deferred.push({ taskId: instance.taskId, group });
+    }
+    this.withEndedTask.clear();
     return {
-      puts: all.flatMap((records) => records.takePuts(acl)),
+      puts,
+      deferred,
       deletes: all.toReversed().flatMap((records) => records.takeDeletes()),
     };
   }
@@ -266,6 +278,8 @@ export class ServiceStore {
   sendToInstance(instance: Instance, event: InstanceEvent): void {
     const { clock } = this.deps.ports;
     const before = instance.chart.value;
+    if (event === 'TASK_ENDED' || event === 'CRASHED')
+      this.withEndedTask.set(`${treePaths.serviceInstances}/${instance.id}`, instance);
     instance.chart = instanceChart.advance(instance.chart, event).next;
     if (instance.chart.value !== before) {
       instance.sinceMs = clock.wallMs();
