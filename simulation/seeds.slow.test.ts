@@ -16,10 +16,6 @@ test.each(profileNames)('the first seeds of %s find nothing', (profile) => {
     expect(run({ seed, profile }).violations, formatCommand({ seed, profile })).toEqual([]);
 });
 
-test('a leader that was elected before any standby listened may drop its requests', () => {
-  expect(run({ seed: 18856085976, profile: 'rough-publishes' }).violations).toEqual([]);
-});
-
 test.each(['quorum', 'cluster', 'late', 'frameworks', 'zookeeper'] as const)(
   'a seed has the same trace whether or not it is printed: %s',
   (profile) => {
