@@ -2,7 +2,7 @@
  * Faults of disks. They never damage more than a minority of the coords' disks, because the
  * system's guarantees end there.
  */
-import { IDENTITY_COPY_FILE } from '#actors/coord/log/identity.ts';
+import { IDENTITY_COPY_FILE, IDENTITY_FILE } from '#actors/coord/log/identity.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type CoordNode, isDamaged } from '../../nodes/coord.ts';
 import type { ClusterNode } from '../../nodes/node.ts';
@@ -42,8 +42,9 @@ export function createDiskFaults(context: FaultContext, logOracle: LogOracle) {
       const node = context.pick(listExpendable(coords), target);
       if (node === undefined) return;
       crashForDamage(node);
-      // Between its first two writes, a coord has one identity file, whose loss needs an operator.
-      if (node.disk.readDurable(IDENTITY_COPY_FILE).length === 0) return;
+      // Until the copy is written or restored, the loss of the identity file needs an operator.
+      const copy = node.disk.readDurable(IDENTITY_COPY_FILE);
+      if (Buffer.compare(copy, node.disk.readDurable(IDENTITY_FILE)) !== 0) return;
       world.trace.record(node.name, 'rot', JSON.stringify(node.disk.rot()));
     },
   } satisfies Record<string, Fault>;
