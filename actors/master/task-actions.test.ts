@@ -67,6 +67,18 @@ describe('times', () => {
     expect(settled(id)).toMatchObject({ state: 'TASK_KILLED', reason: 'REASON_DEADLINE_REACHED' });
   });
 
+  test('a drain remains the reason if the task ends before its deadline is enforced', () => {
+    const { cluster, agent, settled, inSeconds } = started();
+    const deadlineAtMs = inSeconds(5);
+    const id = cluster.submit({ name: 'n', deadlineAtMs, requeue: false });
+    const { attemptId } = settled(id).attempt!;
+    agent.slowToKill = true;
+    cluster.ask('cluster.drain', { agentId: 'a1', withinSeconds: 0 });
+    cluster.run(deadlineAtMs + 1 - inSeconds(0));
+    agent.status(attemptId as never, 'TASK_KILLED', { reason: 'REASON_TASK_KILLED' });
+    expect(settled(id)).toMatchObject({ state: 'TASK_KILLED', reason: 'REASON_AGENT_DRAINING' });
+  });
+
   test('a deadline before the begin is refused', () => {
     const { cluster, inSeconds } = started();
     const request = {

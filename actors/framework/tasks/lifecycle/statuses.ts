@@ -114,6 +114,8 @@ export function withCause(
     };
   const isLate = (task.request.deadlineAtMs ?? Number.POSITIVE_INFINITY) <= clock.wallMs();
   if (value !== 'killed' || !isLate) return details;
+  // An eviction can end the attempt before the tick that enforces the deadline.
+  if (before.isActive && !task.chart.context.killRequested) return details;
   return {
     ...details,
     ...PAST_DEADLINE,
