@@ -18,7 +18,10 @@ export class RegistryChecker {
   private readonly world: World;
   private readonly master: ClusterNode;
   /** By agent id: since when the master has needed a registration without asking for one. */
-  private readonly waits = new Map<string, { sinceMs: number; registrationCount: number }>();
+  private readonly waits = new Map<
+    string,
+    { agent: Agent; sinceMs: number; registrationCount: number }
+  >();
 
   constructor(world: World, master: ClusterNode) {
     this.world = world;
@@ -39,6 +42,9 @@ export class RegistryChecker {
       this.waits.clear();
       return;
     }
+    // A removed agent that returns has a new record, which counts its registrations from zero.
+    for (const [id, { agent }] of this.waits)
+      if (kernel.agents.get(agent.id) !== agent) this.waits.delete(id);
     for (const agent of kernel.agents.all()) {
       this.checkRequests(kernel, agent);
       this.checkPorts(kernel, agent);
@@ -55,7 +61,7 @@ export class RegistryChecker {
       wait?.registrationCount !== registrationCount ||
       wait.sinceMs < this.master.process.connectedAtMs
     )
-      this.waits.set(id, { sinceMs: nowMs, registrationCount });
+      this.waits.set(id, { agent, sinceMs: nowMs, registrationCount });
     else if (nowMs - wait.sinceMs > intervalMs + TOLERANCE_MS)
       violations.report(
         'registration-completes',
