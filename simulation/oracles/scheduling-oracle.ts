@@ -4,6 +4,7 @@
  */
 
 import type { LaunchNode } from '#actors/master/model/launch.ts';
+import type { Holder } from '#actors/master/scheduling/allocator/backfiller.ts';
 import type { MaintenanceRecord } from '#actors/master/state/maintenance.ts';
 import type { PolicySetting, RoleSettingsView } from '#protocol/cluster/role-api.ts';
 import type { ResourceRequest } from '#protocol/resources/resources.ts';
@@ -41,6 +42,8 @@ export class SchedulingOracle {
   readonly launches = new Map<string, LiveLaunch>();
   /** Queued tasks by task id. */
   readonly waiting = new Map<string, NamedRequest>();
+  /** The backfill reservations, which the leader stores up to a second late. */
+  reservations: readonly Holder[] = [];
   private readonly requests = new Map<string, NamedRequest>();
   private readonly launchChanges = new LaunchChanges();
   private readonly nowMs: () => number;
@@ -81,6 +84,7 @@ export class SchedulingOracle {
     const [kind, rest] = parsePath(path);
     if (kind === undefined) return;
     if (kind === 'policy') this.policy = JSON.parse(text);
+    else if (kind === 'reservations') this.reservations = JSON.parse(text);
     else if (kind === 'role' && text === '') this.roles.delete(rest);
     else if (kind === 'role') this.roles.set(rest, JSON.parse(text));
     else if (kind === 'maintained') {
@@ -123,6 +127,7 @@ const patterns = {
   state: new RegExp(`^${treePaths.tasks}/[0-9a-f]{2}/([^/]+)/state$`),
   task: new RegExp(`^${treePaths.tasks}/[0-9a-f]{2}/([^/]+)$`),
   policy: new RegExp(`^${treePaths.policy}()$`),
+  reservations: new RegExp(`^${treePaths.backfill}/reservations()$`),
 } as const;
 type Kind = keyof typeof patterns;
 

@@ -4,6 +4,7 @@
  */
 import { expect, test } from 'vitest';
 import type { LaunchNode } from '#actors/master/model/launch.ts';
+import type { AgentId, RequestId } from '#protocol/core/ids.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
 import type { Violation } from '../../core/violations.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
@@ -16,7 +17,12 @@ import { SteadyStateChecker } from './steady-state.ts';
 const halves = { weight: 1, priority: 0, guarantee: '50%' };
 
 /** Two agents of 4 cpus run four tasks of role `a`, while one task of role `b` waits. */
-function found(cpus: number, policy: 'capacity' | 'fcfs', looks = 8): readonly Violation[] {
+function found(
+  cpus: number,
+  policy: 'capacity' | 'fcfs',
+  looks = 8,
+  reservedFor: readonly string[] = [],
+): readonly Violation[] {
   const { violations } = new World({ seed: 1 });
   const nodes = ['n1', 'n2'].map((name) => ({
     name,
@@ -29,6 +35,9 @@ function found(cpus: number, policy: 'capacity' | 'fcfs', looks = 8): readonly V
     () => undefined,
   );
   oracle.policy = { policy, strict: false };
+  oracle.reservations = reservedFor.map(
+    (id, index) => [id as RequestId, [`n${index + 1}` as AgentId]] as const,
+  );
   for (const role of ['a', 'b']) oracle.roles.set(role, halves);
   for (const [index, agentId] of ['n1', 'n1', 'n2', 'n2'].entries()) {
     const resources = { ...AGENT, cpus, mem: 1024 * cpus, disk: 0, ports: [] };
@@ -57,6 +66,12 @@ test.each([
   ['a finding needs enough consecutive samples', found(2, 'capacity', 7)],
 ])('%s', (_, violations) => {
   expect(violations).toEqual([]);
+});
+
+test('a task that fits may wait only if all its agents are reserved for others', () => {
+  expect(found(1, 'fcfs', 8, ['c1', 'c2'])).toEqual([]);
+  expect(found(1, 'fcfs', 8, ['c1'])).toHaveLength(1);
+  expect(found(1, 'fcfs', 8, ['c1', 'b1'])).toHaveLength(1);
 });
 
 test('reports a task that waits although it fits', () => {

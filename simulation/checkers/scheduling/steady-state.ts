@@ -90,7 +90,10 @@ export class SteadyStateChecker {
     }
   }
 
-  /** The task must fit on two agents, because one agent may be held by a backfill reservation. */
+  /**
+   * The task must fit on two agents, because one agent may be held by a backfill reservation. If
+   * other requests have stored reservations on all of those agents, it may wait too.
+   */
   private *findStarvedTasks(): Generator<[CheckerName, string]> {
     if (this.oracle.policy?.strict === true) return;
     const open = this.agentViews.listAvailable(this.oracle);
@@ -100,7 +103,12 @@ export class SteadyStateChecker {
       const found = open.filter(
         ({ agent, free }) => fits(free, resources) && this.mayRunOn(request, agent),
       );
-      if (found.length >= 2 && !this.needsHeadroom(request))
+      const areAllReserved = found.every(({ agent }) =>
+        this.oracle.reservations.some(
+          ([holder, agentIds]) => holder !== taskId && agentIds.includes(agent.agentId),
+        ),
+      );
+      if (found.length >= 2 && !areAllReserved && !this.needsHeadroom(request))
         yield ['work-conserving', `${taskId} waits although it fits`];
     }
   }
