@@ -135,7 +135,7 @@ export class Cluster {
 
   /** Adds the task clients, and the workloads that share their masters and agents. */
   private addTaskWorkloads(): void {
-    const { world, logOracle, profile, loadCycle } = this;
+    const { world, logOracle, profile, loadCycle, nodes } = this;
     const tasks = this.add(new TaskWorkload({ world, logOracle, profile, loadCycle }));
     this.tasks = tasks;
     const { launches, processes, agents } = tasks;
@@ -154,7 +154,9 @@ export class Cluster {
     if (profile.services)
       this.add(new serviceWorkloads[`${profile.services}`](world, logOracle, tasks));
     if (profile.day)
-      this.add(new OperatorsWorkload({ world, logOracle, loadCycle, agents, agentTotal: AGENT }));
+      this.add(
+        new OperatorsWorkload({ world, logOracle, loadCycle, nodes, agents, agentTotal: AGENT }),
+      );
   }
 
   private addWorkloadsWithOwnMasters(): void {

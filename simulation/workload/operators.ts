@@ -2,6 +2,7 @@
  * Workload of an operator, with the checks of quotas, constraints, guarantees and agent
  * maintenance.
  */
+import { Leadership } from '#actors/master/leadership/leadership.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { AgentViews } from '../checkers/scheduling/agent-views.ts';
 import { checkLaunch } from '../checkers/scheduling/launch-rules.ts';
@@ -24,6 +25,7 @@ export interface OperatorsWorkloadOptions {
   readonly world: World;
   readonly logOracle: LogOracle;
   readonly loadCycle: LoadCycle;
+  readonly nodes: readonly ClusterNode[];
   readonly agents: readonly AgentNode[];
   readonly agentTotal: Resources;
 }
@@ -35,6 +37,7 @@ export class OperatorsWorkload implements Workload {
   private readonly oracle: SchedulingOracle;
   private readonly settled: SteadyStateChecker;
   private stopped = false;
+  private wasCommitting = false;
 
   constructor(options: OperatorsWorkloadOptions) {
     const { world, logOracle, agents, agentTotal } = options;
@@ -108,8 +111,24 @@ export class OperatorsWorkload implements Workload {
   private watch(): void {
     const { world, loadCycle } = this.options;
     world.scheduler.after(SAMPLE_INTERVAL_MS * 1000, () => {
-      this.settled.sample(world.nowMs, loadCycle.quietForMs);
+      const isCommitting = this.isCommittingSmallMultis();
+      const hasBacklog = isCommitting && this.wasCommitting;
+      this.wasCommitting = isCommitting;
+      this.settled.sample(world.nowMs, hasBacklog ? 0 : loadCycle.quietForMs);
       this.watch();
+    });
+  }
+
+  /**
+   * The checker sees only committed launches. In the seeds that split a commit into small multis,
+   * slow disks and lost replies can delay those for a whole quiet period.
+   */
+  private isCommittingSmallMultis(): boolean {
+    const { world, nodes } = this.options;
+    if (world.tuning.masterLimits?.multiOperationsMax === undefined) return false;
+    return nodes.some(({ process: { actor } }) => {
+      const leadership = Object.values(actor ?? {}).find((field) => field instanceof Leadership);
+      return leadership?.kernel.writes.canSend() === false;
     });
   }
 
