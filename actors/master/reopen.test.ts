@@ -1,5 +1,6 @@
 /** Running an ended task again under its id, on one master with a fake agent. */
 import { afterEach, expect, test } from 'vitest';
+import { encode } from '#protocol/core/codec.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
@@ -130,4 +131,15 @@ test('a reopened task is not archived while it runs', () => {
   cluster.run(20_000);
   expect(cluster.stateInTree(taskId)).toBeUndefined();
   expect(cluster.get(taskId).state).toBe('TASK_FINISHED');
+});
+
+test('a task with a notification is archived after it has ended twice in one millisecond', () => {
+  const { submit } = start({ timeMs: 10_000 });
+  const taskId = submit({ notify: 'https://hooks.example/a', dependsOn: [submit()] });
+  const request = encode({ taskId, evenIfEnded: true }, 'json');
+  const replies = [cluster.send('task.requeue', request), cluster.send('task.requeue', request)];
+  cluster.run(500);
+  expect(replies).toMatchObject([{ answer: { taskId } }, { answer: { taskId } }]);
+  cluster.run(20_000);
+  expect(cluster.stateInTree(taskId)).toBeUndefined();
 });

@@ -67,7 +67,8 @@ export class NotificationController {
     const key = `notify/${task.id}/${task.order}/${task.endedAtMs}/${senders}`;
     const taskId = deriveTaskId(key, task.owner);
     task.notification = { state: 'sending', taskId, senders };
-    task.pins += 1;
+    // A requeued task can end twice in one millisecond. Both ends then share a sender and its pin.
+    if (!this.pending.has(taskId)) task.pins += 1;
     this.pending.set(taskId, task);
     this.unsubmitted.set(taskId, {
       owner: task.owner,
