@@ -123,19 +123,36 @@ export class BackfillWorkload implements Workload {
   }
 
   private followRevocations(logOracle: LogOracle): void {
+    const created: string[] = [];
+    const promoted = new Set<string>();
     const tasks = new TaskOracle(
       this.world.violations,
       { ...AGENT, gpus: countGpus(0) },
       {
-        onCreated: () => undefined,
+        onCreated: (taskId) => {
+          created.push(taskId);
+        },
         onState: (taskId, { state, attempt, attempts }) => {
           if (attempt?.revocable && state !== 'TASK_QUEUED') this.borrowing.add(taskId);
           if (attempts > 0 && state === 'TASK_QUEUED') this.revoked.add(taskId);
           else if (state !== 'TASK_STAGING') this.revoked.delete(taskId);
+          if (attempt?.promotedAtMs === undefined || promoted.has(attempt.attemptId)) return;
+          promoted.add(attempt.attemptId);
+          this.onPromoted(taskId, created.slice(created.indexOf(taskId) + 1));
         },
       },
     );
     logOracle.onSlot((slot) => tasks.slot(slot));
+  }
+
+  private onPromoted(promotedId: string, laterIds: readonly string[]): void {
+    const { acknowledged } = this.records;
+    const promoted = acknowledged.find(({ taskId }) => taskId === promotedId);
+    if (promoted === undefined) return;
+    const later = acknowledged.filter(
+      ({ taskId, request }) => laterIds.includes(taskId!) && request.name === promoted.request.name,
+    );
+    this.checker.onPromoted(toShape(promoted), later.map(toShape));
   }
 
   private sample(): void {

@@ -64,6 +64,16 @@ export class BackfillChecker {
     this.unexplained.clear();
   }
 
+  /**
+   * A promotion takes the place of a later, equal request that has a reservation (decision 108).
+   * `later` are the tasks of the same name that were submitted after the promoted one.
+   */
+  onPromoted(promoted: TaskShape, later: readonly TaskShape[]): void {
+    for (const { taskId, limitMs, needs } of later)
+      if (limitMs === promoted.limitMs && fitsBeside(needs, [], promoted))
+        this.promisedMs.delete(taskId);
+  }
+
   checkReservations({ nowMs, waiting, borrowing, reservations: [oldest] }: BackfillState): void {
     // A task that has started on lent cpus may wait again, under a new promise.
     for (const taskId of borrowing) this.promisedMs.delete(taskId);
