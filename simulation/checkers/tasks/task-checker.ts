@@ -177,7 +177,7 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
    * effect can be stored before its cause, so the check waits for the end of the run.
    */
   private checkWithOthers(task: StoredTask, check: () => void): void {
-    if (!this.splitsCommits) {
+    if (!this.splitsCommits && !this.facts.records.hasLargeRequest) {
       check();
       return;
     }

@@ -164,6 +164,10 @@ const addLargeVariables: Feature = (_, { env, array, gang }) => {
   return !array && !gang && { env: { ...env, ...Object.fromEntries(variables) } };
 };
 
+export function hasLargeVariables({ env }: SubmitInput): boolean {
+  return env?.LARGE_A !== undefined;
+}
+
 /** The probability that a request has each feature. */
 export type FeatureMix = ReadonlyMap<Feature, number>;
 

@@ -30,6 +30,7 @@ import {
   type DrawContext,
   drawPlainRequest,
   type FeatureMix,
+  hasLargeVariables,
   pickRecent,
 } from './submissions.ts';
 
@@ -180,6 +181,7 @@ export class TaskClient implements Actor {
     const request = addFeatures(context, features, plain);
     const record = { key, request: vary?.(random, request) ?? request };
     records.byKey.set(key, record);
+    records.hasLargeRequest ||= hasLargeVariables(record.request);
     this.ownTasks.push(record);
     this.submit(record);
     // A key determines the id, so a user can name a dependency without waiting for its reply.
