@@ -55,6 +55,7 @@ const COMPOSE_SUITES = [
 const HOST_SUITES = [
   ...['tests/hosts/', 'tests/soak/', 'tests/workloads/tools/', 'tests/workloads/hadoop/'],
   ...['tests/workloads/mpi/two-hosts.', 'tests/workloads/spark/two-hosts.'],
+  'tests/workloads/training/',
 ];
 const JAVA_CLIENT_SUITES = [
   ...['c-client', 'java-client', 'kerberos/', 'libraries/', 'membership', 'observers'],
@@ -289,6 +290,11 @@ const table = {
     suites: ['tests/cluster/slurm/tools.', 'tests/workloads/tools/slurm-tools.'],
     packages: virtualenv,
     download: ['Snakemake, submitit and dask-jobqueue from PyPI', ensurePythonTools],
+  },
+  PyTorch: {
+    suites: ['tests/workloads/training/guide.', 'tests/workloads/training/lightning.'],
+    explainMissing: () => explainMissingProgram('torchrun'),
+    download: ['PyTorch and Lightning from conda-forge', () => ensureCondaProgram('torchrun')],
   },
   'Python module': {
     suites: [

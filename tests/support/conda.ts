@@ -6,12 +6,24 @@ import { promisify } from 'node:util';
 import { which } from '#supervisor/core/programs.ts';
 
 const CACHE = join(import.meta.dirname, '../../node_modules/.cache/conda');
-const versions = { nomad: '1.11.3', traefik: '3.7.1', mpirun: '5.0.11', kubectl: '1.34.3' };
+const versions = {
+  nomad: '1.11.3',
+  traefik: '3.7.1',
+  mpirun: '5.0.11',
+  kubectl: '1.34.3',
+  torchrun: '2.14.1',
+};
 type Program = keyof typeof versions;
 /** The packages of a program, if they are not named after it. */
 const packages: Partial<Record<Program, string[]>> = {
   mpirun: ['openmpi'],
   kubectl: ['kubernetes-client', 'kubernetes-server'],
+  // PyPI's torch needs gigabytes of CUDA libraries.
+  torchrun: ['pytorch-cpu'],
+};
+/** Packages with versions of their own that are installed beside a program. */
+const extraPackages: Partial<Record<Program, string[]>> = {
+  torchrun: ['python=3.13', 'lightning==2.6.6'],
 };
 
 const getPrefix = (name: Program) => join(CACHE, `${name}-${versions[name]}`);
@@ -34,6 +46,7 @@ export async function ensureCondaProgram(name: Program): Promise<string> {
     ...['create', '--yes', '--quiet', '--prefix', getPrefix(name)],
     ...['--override-channels', '--channel', 'conda-forge'],
     ...(packages[name] ?? [name]).map((each) => `${each}==${versions[name]}`),
+    ...(extraPackages[name] ?? []),
   ]);
   return getPath(name);
 }

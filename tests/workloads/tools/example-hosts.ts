@@ -9,11 +9,18 @@ import { commandsDirectory } from '#cli/slurm/command.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { listGuideSteps } from '../../guide-steps.ts';
 import { natsPrograms } from '../../hosts/nats-programs.ts';
-import { Network } from '../../hosts/network.ts';
+import { type Host, Network } from '../../hosts/network.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 const HOST_OPTIONS = '--no-link --data /var/lib/mesozoo';
 const COMMAND_TIMEOUT_MS = 600_000;
+
+export interface HostSettings {
+  /** Applies to every command on the host, and so to its agent. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** Further options of the host's `mesozoo up` or `mesozoo join`. */
+  readonly options?: string;
+}
 
 export interface ExampleHostsOptions {
   /** Default: 3. */
@@ -26,6 +33,10 @@ export interface ExampleHostsOptions {
   readonly hasNoNames?: boolean;
   /** The account `nobody` starts the cluster and runs the commands. For one host only. */
   readonly isUnprivileged?: boolean;
+  /** By host name. Default: `hostCount` hosts, from `node1` on. */
+  readonly hosts?: Readonly<Record<string, HostSettings>>;
+  /** Runs for each host before the cluster starts. */
+  readonly prepare?: (host: Host) => unknown;
 }
 
 /** Registers the cluster's hooks for one test file. The names are in examples/ and docs/guides/. */
@@ -39,11 +50,15 @@ export function createExampleHosts(
   const network = new Network(0);
   const { hosts } = network;
   const directory = join(network.directory, exampleName);
-  const sections = readFileSync(join(root, 'docs/guides', guideName), 'utf8').split(/^## /m);
+  const hostNames = options.hosts
+    ? Object.keys(options.hosts)
+    : Array.from({ length: hostCount }, (_, index) => `node${index + 1}`);
+  const getOptions = ({ name }: Host) => `${HOST_OPTIONS} ${options.hosts?.[name]?.options ?? ''}`;
 
   beforeAll(async () => {
     cpSync(join(root, 'examples', exampleName), directory, { recursive: true });
-    for (let number = 1; number <= hostCount; number++) await network.add(`node${number}`, env);
+    for (const name of hostNames)
+      await network.add(name, { ...env, ...options.hosts?.[name]?.env });
     const entries = hosts.map(({ address, name }) => `${address} ${name}\n`).join('');
     for (const host of hosts) {
       const names = options.hasNoNames ? `127.0.1.1 ${host.name}\n` : entries;
@@ -52,12 +67,13 @@ export function createExampleHosts(
       symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
       symlinkSync(natsPrograms.debian.path, host.path('/usr/local/bin/nats-server'));
       symlinkSync(join(root, 'cli/launcher/mesozoo.mjs'), host.path('/usr/local/bin/mesozoo'));
+      await options.prepare?.(host);
     }
     if (options.isUnprivileged) await admitNobody();
-    await run(`mesozoo up --detach --no-example ${upOptions} ${HOST_OPTIONS}`);
+    await run(`mesozoo up --detach --no-example ${upOptions} ${getOptions(hosts[0]!)}`);
     for (const host of hosts.slice(1)) {
       const [token] = /mz1\.[^"'\s]+/.exec(await run('mesozoo host invite --json'))!;
-      await host.runOk(`mesozoo join ${token} ${HOST_OPTIONS}`);
+      await host.runOk(`mesozoo join ${token} ${getOptions(host)}`);
     }
   }, 1_800_000);
   afterAll(() => network.close());
@@ -81,6 +97,7 @@ export function createExampleHosts(
 
   /** Runs the commands under a heading of the guide, and asserts the output that it shows. */
   async function runSection(heading: string, variables: Record<string, string> = {}) {
+    const sections = readFileSync(join(root, 'docs/guides', guideName), 'utf8').split(/^## /m);
     const steps = listGuideSteps(sections.find((text) => text.startsWith(`${heading}\n`)) ?? '');
     expect(steps).not.toEqual([]);
     for (const { command, pattern } of steps) {
