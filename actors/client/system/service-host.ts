@@ -195,6 +195,8 @@ export interface ServiceListener extends PlaceListener {
 /** Replicates the service catalog to the proxies of all agents. */
 export interface ServiceCatalog {
   listener: ServiceListener | undefined;
+  /** Call it once all recovered services are published. Until then, the agents are sent nothing. */
+  markComplete(): void;
   /** Makes the agents drop the services of earlier leaders, even if none is published. */
   invalidate(): void;
   /** Returns the revision that contains the entry. An unchanged entry keeps its revision. */

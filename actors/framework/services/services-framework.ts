@@ -225,6 +225,7 @@ export class ServicesFramework implements ServiceListener {
     const { store, registry } = this;
     this.isStarted = true;
     for (const { key, value } of store.config.list()) registry.publishConfig(key, value);
+    this.deps.serviceHost.catalog.markComplete();
     if (store.wasUsed) this.deps.serviceHost.catalog.invalidate();
     if (store.wasUsed || store.config.records.exists) registry.removeStale();
   }

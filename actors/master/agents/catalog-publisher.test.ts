@@ -5,6 +5,18 @@ import { EMPTY_REPORT } from '../../ports/service-proxy.ts';
 import type { Agent } from '../model/agent.ts';
 import { CatalogPublisher } from './catalog-publisher.ts';
 
+test('a reader waits until all recovered services are published', () => {
+  const catalog = new CatalogPublisher({
+    writes: { afterCommit: (effect: () => void) => effect() },
+  } as never);
+  const readers: string[] = [];
+  catalog.afterComplete(() => readers.push('early'));
+  expect(readers).toEqual([]);
+  catalog.markComplete();
+  catalog.afterComplete(() => readers.push('late'));
+  expect(readers).toEqual(['early', 'late']);
+});
+
 test('a large catalog is sent in pages, and nothing counts as drained before the last one', () => {
   const agent = {
     chart: { outerState: 'connected' },
@@ -32,6 +44,7 @@ test('a large catalog is sent in pages, and nothing counts as drained before the
     catalog.onApplied(agent, { revision, report: EMPTY_REPORT } as never);
     return changed.map(({ name }) => name);
   };
+  catalog.markComplete();
   const removedAt = publish('a', 0);
   publish('b', 2000);
   publish('a', 2000);

@@ -58,6 +58,8 @@ export class CatalogPublisher implements ServiceCatalog {
   private readonly progress = new WeakMap<Agent, Progress>();
   private revision = 0;
   private committedRevision = 0;
+  private isComplete = false;
+  private readonly awaitingCompletion: (() => void)[] = [];
 
   constructor(deps: CatalogPublisherDeps) {
     this.deps = deps;
@@ -65,6 +67,17 @@ export class CatalogPublisher implements ServiceCatalog {
 
   list(): CatalogEntry[] {
     return Array.from(this.entries.values(), ({ entry }) => entry);
+  }
+
+  markComplete(): void {
+    this.isComplete = true;
+    for (const effect of this.awaitingCompletion.splice(0)) this.afterComplete(effect);
+  }
+
+  /** Runs `effect` once `list` has every recovered service, and the writes so far are committed. */
+  afterComplete(effect: () => void): void {
+    if (this.isComplete) this.deps.writes.afterCommit(effect);
+    else this.awaitingCompletion.push(effect);
   }
 
   invalidate(): void {
@@ -123,6 +136,8 @@ export class CatalogPublisher implements ServiceCatalog {
   tick(): void {
     const { clock, agents, leader } = this.deps;
     if (this.revision === 0 || !leader.isReachable()) return;
+    // A proxy drops every service that a page does not name.
+    if (!this.isComplete) return;
     // The next leader would not drain an endpoint that it does not know to be published.
     if (this.committedRevision < this.revision) return;
     const nowMs = clock.monotonicMs();

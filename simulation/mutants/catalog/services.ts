@@ -153,4 +153,15 @@ export const serviceMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'partial-catalog-sent',
+    description: 'A new leader sends its catalog before it has published every recovered service.',
+    edits: [
+      {
+        file: 'actors/master/agents/catalog-publisher.ts',
+        find: 'if (!this.isComplete) return;',
+        replace: '',
+      },
+    ],
+  },
 ];

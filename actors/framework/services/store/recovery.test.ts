@@ -1,4 +1,4 @@
-/** A new leader survives records that it cannot read. */
+/** A new leader survives records that it cannot read, and keeps the routes of the others. */
 import { expect, test } from 'vitest';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
@@ -33,4 +33,28 @@ test.each([
   world.run(5_000);
   expect(world.status).toMatchObject({ state: 'healthy', instances: [{ index: 0 }] });
   expect(world.cluster.coord.nodes.has(`${treePaths.serviceInstances}/web-3`)).toBe(false);
+});
+
+test('no proxy loses a service while a new leader publishes them in slices', () => {
+  const world = new ServiceCluster();
+  const { cluster, agents, master } = world;
+  const names = Array.from({ length: 20 }, (_, index) => `web${index}`);
+  for (const [index, name] of names.entries())
+    world.apply({ name, count: 0, listen: 8000 + index });
+  world.run(1_000);
+  const sizes = new Set<number>();
+  cluster.world.intercept = () => {
+    sizes.add(agents[0]!.catalog.size);
+    return 'deliver';
+  };
+  master.kill();
+  cluster.expireSessions(master);
+  const next = cluster.master('m2', { limits: { sliceWorkMax: 1 } });
+  cluster.lead(next);
+  cluster.follow(next);
+  for (const agent of agents) agent.register();
+  agents[1]!.catalog.clear();
+  world.run(2_000);
+  expect([...sizes]).toEqual([names.length]);
+  expect(agents[1]!.catalog.size).toBe(names.length);
 });

@@ -12,9 +12,9 @@ export const prometheusDiscovery: LeaderRoutes = {
   paths: ['/services/prometheus'],
   open: ({ leadership: { kernel } }) => ({
     handle(request, reply) {
-      // A new leader's catalog is empty until its first commit, and Prometheus would drop every
-      // target. The timer starts the turn that sends the reply.
-      kernel.writes.afterCommit(() =>
+      // Prometheus would drop the targets of the services that a new leader has yet to publish.
+      // The timer starts the turn that sends the reply.
+      kernel.catalog.afterComplete(() =>
         kernel.clock.after(0, () => reply(listTargets(kernel.catalog.list(), request))),
       );
     },
