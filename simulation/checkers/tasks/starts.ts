@@ -1,4 +1,5 @@
 /** The conditions under which a master may start an attempt, and an agent its process. */
+import type { TaskChanges } from '#protocol/tasks/task-request.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
 import { type Call, taskEnvironment } from '../../records/task-records.ts';
 import { listValues, mayMeetDependencies, type TaskFacts } from './facts.ts';
@@ -13,12 +14,10 @@ export function* validateStart(facts: TaskFacts, task: StoredTask): Generator<st
   if (!records.mayBeReopened(id) && records.listCalls(id, 'task.kill').some(isAcknowledged))
     yield 'starts after its kill was acknowledged';
   if (isHeld(facts, task)) yield 'starts while it is held';
-  // The change of an array does not reach the elements that are running at that time.
-  const { beginAtMs } = {
-    ...request,
-    ...(task.attempts.length === 1 ? task.changes : task.node.changes),
-  };
-  const earlyMs = (beginAtMs ?? 0) - facts.latestWallMs();
+  const beginTimesMs = listPossibleChanges(facts, task, 'beginAtMs').map(
+    (changes) => ({ ...request, ...changes }).beginAtMs ?? 0,
+  );
+  const earlyMs = Math.min(...beginTimesMs) - facts.latestWallMs();
   if (earlyMs > 0 && (array === undefined || task.attempts.length === 1))
     yield `starts ${earlyMs} ms before its begin time`;
   if (array !== undefined) {
@@ -39,8 +38,30 @@ export function* validateStart(facts: TaskFacts, task: StoredTask): Generator<st
         other.request.name === request.name
       )
         yield `is a singleton, but starts beside ${other.id}`;
-  yield* validatePlacement(task);
+  yield* validatePlacement(facts, task);
   yield* validateUniqueHost(facts, task);
+}
+
+/**
+ * Returns each set of stored changes that may determine this field for a starting task. An array's
+ * change is stored first and then reaches the elements in slices (decision 86), so it binds an
+ * element once it is acknowledged, or is in the element's own record.
+ */
+function listPossibleChanges(
+  { records }: TaskFacts,
+  { array, node, attempts }: StoredTask,
+  field: keyof TaskChanges,
+): TaskChanges[] {
+  // The change of an array does not reach the elements that are running at that time.
+  if (array === undefined || attempts.length > 1) return [node.changes ?? {}];
+  const calls = records
+    .listCalls(array.id, 'task.change')
+    .filter(({ body }) => field in body.changes!);
+  const lastReplyMs = Math.max(0, ...calls.map(({ acknowledgedMs = 0 }) => acknowledgedMs));
+  const unanswered = calls.filter((call) => !isAcknowledged(call));
+  return array
+    .listSince(Math.min(lastReplyMs, ...unanswered.map(({ sentMs }) => sentMs)))
+    .map(({ changes }) => ({ ...changes, ...node.changes }));
 }
 
 function* validateUniqueHost({ tasks, processes }: TaskFacts, task: StoredTask): Generator<string> {
@@ -69,12 +90,16 @@ function isHeld({ records }: TaskFacts, { id, request, attempts }: StoredTask): 
     .some((call) => isAcknowledged(call) && (call.body.taskId === id || isNew));
 }
 
-function* validatePlacement({ request, node, changes, attempts }: StoredTask): Generator<string> {
+function* validatePlacement(facts: TaskFacts, task: StoredTask): Generator<string> {
+  const { request, node } = task;
   const ranks = node.attempt!.ranks ?? [node.attempt!];
   const { gang = { ranks: 1, perAgent: 1 } } = request;
   if (ranks.length !== gang.ranks) yield `starts with ${ranks.length} of ${gang.ranks} ranks`;
-  const cpus =
-    (attempts.length === 1 ? changes : node.changes)?.resources?.cpus ?? request.resources.cpus!;
+  const cpus = Math.min(
+    ...listPossibleChanges(facts, task, 'resources').map(
+      ({ resources }) => resources?.cpus ?? request.resources.cpus!,
+    ),
+  );
   for (const { hostname, resources } of ranks) {
     if (ranks.filter((rank) => rank.hostname === hostname).length > gang.perAgent)
       yield `has more than ${gang.perAgent} ranks on ${hostname}`;

@@ -1,6 +1,7 @@
 /** Shows with short histories that each checker of tasks can fail, and accepts the correct history. */
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import { type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
 import type { HistoryEntry } from '#protocol/tasks/task-views.ts';
@@ -41,6 +42,8 @@ function submit(fields: Partial<SubmitInput> = {}) {
     checker.endSlot();
   };
   return {
+    checker,
+    records,
     create,
     commit,
     /** Commits an attempt, whose process exits after 1 ms. */
@@ -114,6 +117,37 @@ test.each(['TASK_ERROR', 'TASK_KILLED', 'TASK_FINISHED'] as const)(
     const task = submit();
     task.commit(state);
     expect(task.firstViolation()).toBe('task-result-true');
+  },
+);
+
+describe.each([{ beginAtMs: 5 }, { resources: { cpus: 3 } }])(
+  'after an array gets %o',
+  (changes) => {
+    test.each([
+      ['in progress', undefined],
+      ['acknowledged', 'task-start-allowed'],
+      ['in its own record', 'task-start-allowed'],
+    ])('an element that ignores the change, which is %s, violates %s', (stage, expected) => {
+      const { checker, records, firstViolation } = submit({ array: { indices: '1' } });
+      const element = { array: 'task' as TaskId, position: 0 };
+      checker.onCreated('task_1', { order: 1, submittedAtMs: 0, element });
+      const array = checker.tasks.get('task')!;
+      array.update({ ...array.node, changes }, 2);
+      records.addCall({
+        endpoint: 'task.change',
+        body: { taskId: 'task', changes },
+        sentMs: 1,
+        ...(stage === 'acknowledged' && { acknowledgedMs: 3 }),
+      });
+      checker.onState('task_1', {
+        ...array.node,
+        state: 'TASK_STAGING',
+        attempt: { attemptId: 'task_1.1', resources: { cpus: 1 } },
+        changes: stage === 'in its own record' ? changes : undefined,
+      } as TaskStateNode);
+      checker.endSlot();
+      expect(firstViolation()).toBe(expected);
+    });
   },
 );
 
