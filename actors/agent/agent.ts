@@ -34,6 +34,7 @@ import { noopExecutor } from './executors/noop.ts';
 import { processExecutor } from './executors/process.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { withAccount } from './launch/account.ts';
+import { withAttemptVariables } from './launch/attempt-variables.ts';
 import { AgentPresence } from './master/presence.ts';
 import { Registration } from './master/registration.ts';
 import { Shutdown, type ShutdownReport } from './master/shutdown.ts';
@@ -100,7 +101,9 @@ export class AgentActor implements Actor {
     });
     const seal = new Seal(options.digest);
     const executors: Executors = {
-      process: processExecutor(processes, options, seal, options.account?.name),
+      process: processExecutor(processes, options, seal, options.account?.name, (spec, id) =>
+        withAttemptVariables(spec, this.attempts.get(id), options, clock.wallMs()),
+      ),
       noop: noopExecutor,
     };
     this.sandboxes = new SandboxGarbageCollector(processes, clock, {

@@ -6,8 +6,9 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
 import { LOGIN_VARIABLES } from '#runtime/nats/login/address.ts';
 import { version } from '#runtime/process/version.ts';
 import { abbreviateTaskIds } from '../core/abbreviate.ts';
+import { connectCommand } from '../core/connect.ts';
 import { exitCodes, formatError } from '../core/exit-codes.ts';
-import { addClusterOptions, getOption, resolveClusterOptions } from '../core/options.ts';
+import { addClusterOptions, getOption } from '../core/options.ts';
 import type { CommandDeps } from '../core/run-command.ts';
 import {
   commandsDirectory,
@@ -65,16 +66,12 @@ async function runSlurmCommand(
   words: readonly string[],
 ): Promise<number> {
   const report = (text: string) => platform.stderr.write(`${name}: ${text}\n`);
-  const connect = async () => {
-    const { address } = await resolveClusterOptions(command, platform.env);
-    return platform.connect(address);
-  };
   let connecting: Promise<Connection> | undefined;
   const call: SlurmContext = {
     platform,
     commandLine: [name, ...words],
     clusterVariables: getClusterVariables(command, platform.env),
-    connect: () => (connecting ??= connect()),
+    connect: () => (connecting ??= connectCommand(platform, command, name)),
     print(lines) {
       platform.stdout.write(lines.map((line) => `${line}\n`).join(''));
     },

@@ -3,8 +3,9 @@
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { abbreviateTaskIds } from './abbreviate.ts';
+import { connectCommand } from './connect.ts';
 import { type Context, createContext, type Platform } from './context.ts';
-import { resolveClusterOptions } from './options.ts';
+import { getOption } from './options.ts';
 
 /** The dependencies that every command receives. */
 export interface CommandDeps {
@@ -23,10 +24,10 @@ export async function runWithCluster(
   run: (context: Context) => Promise<number>,
 ): Promise<void> {
   const { platform } = deps;
-  const { json, address, warnings } = await resolveClusterOptions(command, platform.env);
+  const json = getOption(command, 'json') === true;
   const report = (text: string) => platform.stderr.write(`mesozoo: ${text}\n`);
-  for (const warning of warnings) report(warning);
-  const connection = await platform.connect(address, report);
+  const name = command.parent?.parent ? undefined : command.name();
+  const connection = await connectCommand(platform, command, name, report);
   try {
     // Without this race, a command that only subscribes would never notice that NATS has revoked
     // its login.

@@ -29,6 +29,8 @@ export const GPUS_VARIABLE = 'MESOZOO_SLURM_GPUS';
 export const WRAPPER_VARIABLE = 'MESOZOO_SLURM_WRAPPER';
 /** If this is set, the prologue runs its arguments instead of the job. */
 export const ENTER_VARIABLE = 'MESOZOO_SLURM_ENTER';
+/** Slurm expects a job without a time limit to end after a year. */
+const UNLIMITED_SECONDS = 365 * 86_400;
 const RUN_PROLOGUE = '. "$MESOZOO_SANDBOX/slurm/prologue"';
 
 /**
@@ -151,6 +153,7 @@ export SLURMD_NODENAME="\${MESOZOO_NODE:-$HOSTNAME}" SLURM_TASK_PID=$$
 export SLURM_JOBID="$SLURM_JOB_ID" SLURM_NODELIST="$SLURM_JOB_NODELIST" SLURM_JOB_USER="\${USER:-$(id -un 2>/dev/null)}"
 [ -z "$MESOZOO_INDEX" ] || export SLURM_ARRAY_JOB_ID="$MESOZOO_TASK_NUMBER" SLURM_ARRAY_TASK_ID="$MESOZOO_INDEX"
 [ -z "$MESOZOO_RESTARTS" ] || export SLURM_RESTART_COUNT="$MESOZOO_RESTARTS"
+[ -z "$MESOZOO_START_TIME" ] || export SLURM_JOB_START_TIME="$MESOZOO_START_TIME" SLURM_JOB_END_TIME="\${MESOZOO_END_TIME:-$((MESOZOO_START_TIME + ${UNLIMITED_SECONDS}))}"
 ${buildUpdateLines(job.allocation.nodes)}
 export SLURM_TOPOLOGY_ADDR="$SLURMD_NODENAME" ${WRAPPER_VARIABLE}=$PPID
 while read -r mesozoo_field mesozoo_id mesozoo_rest; do
@@ -163,7 +166,7 @@ ${buildGpuLine(job)}
 ${job.allocation.nodes > 1 ? SELECT_OPEN_MPI_NETWORK : ''}
 ${job.kind === 'command' ? 'export SLURM_STEP_NODELIST="$SLURMD_NODENAME"' : ''}
 mesozoo_commands=${quoteShellWord(commandsDirectory)}
-[ -d "$mesozoo_commands" ] || mesozoo_commands=$(mesozoo slurm path 2>/dev/null)
+[ -d "$mesozoo_commands" ] || mesozoo_commands=$(mesozoo slurm path 2>/dev/null || "$MESOZOO_CLI" slurm path 2>/dev/null)
 PATH="\${mesozoo_commands:+$mesozoo_commands:}$PATH"
 [ -z "$${ENTER_VARIABLE}" ] || exec "$@"
 [ "\${MESOZOO_RANK:-0}" = 0 ] || exec srun --serve-steps

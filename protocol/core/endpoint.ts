@@ -29,6 +29,8 @@ export type EndpointPermission<Request> =
   | ((request: Request, user: string) => RequiredGrant | undefined);
 
 export interface AuditDetails {
+  /** Defaults to the name of the endpoint. */
+  readonly action?: string;
   /** IDs, names and settings; never a command or a secret. */
   readonly target: string;
   /** Frequent events are aggregated per minute, so that a busy user cannot push other entries out of the log. */

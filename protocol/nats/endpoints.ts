@@ -3,6 +3,7 @@
  * of its area (see protocol/core/endpoint.ts); the compiler then requires its handler.
  */
 import type { z } from 'zod';
+import { taskRelayEndpoints } from '../agents/task-relay-api.ts';
 import { agentLoginEndpoints, userEndpoints } from '../auth/user-api.ts';
 import { agentEndpoints } from '../cluster/agent-api.ts';
 import { clusterEndpoints } from '../cluster/cluster-api.ts';
@@ -33,6 +34,7 @@ export const masterEndpoints = {
   ...frameworkEndpoints,
   ...agentInputEndpoints,
   ...agentLoginEndpoints,
+  ...taskRelayEndpoints,
 };
 
 export type EndpointName = keyof typeof masterEndpoints;

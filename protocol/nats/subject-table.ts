@@ -256,7 +256,7 @@ export const subjectTable: readonly SubjectRow[] = [
     listens: ['master'],
     kind: 'request',
     description:
-      'Requests from agents to the leader: `inputs` of their tasks, `login` to authenticate a client of their HTTP port, and `leader` to find it without a session.',
+      'Requests from agents to the leader: `inputs` of their tasks, `login` to authenticate a client of their HTTP port, `task` to relay a request of a task, and `leader` to find it without a session.',
   },
 ];
 

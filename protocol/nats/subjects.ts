@@ -218,7 +218,7 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
       host === undefined ? `${cluster}.agent.request.leader` : `${fromHost(host)}.seek`,
     relayFromHost: (host: string, subject: string) => `${fromHost(host)}.pass.${subject}`,
     leaderAnnouncement: () => `${cluster}.agent.all`,
-    agentRequest: (name: 'inputs' | 'login' | '*') => `${cluster}.agent.request.${name}`,
+    agentRequest: (name: 'inputs' | 'login' | 'task' | '*') => `${cluster}.agent.request.${name}`,
     host: (name: HostRequestName) => `${owned}.host.${name}`,
     supervisors: (which: 'any' | 'all' | 'heard' | 'unheard') => `${cluster}.supervisors.${which}`,
     secrets: () => `${cluster}.secrets.all`,

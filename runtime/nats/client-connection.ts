@@ -185,7 +185,8 @@ export function createConnection(
       );
       noticeTimers.add(noticeTimer);
       try {
-        return (await requestWithRetries(client, ports, subject, request, options)) as never;
+        const send = () => requestOnce(client, ports, subject, request, options);
+        return (await requestWithRetries(send, ports.clock, request, options)) as never;
       } finally {
         noticeTimer.cancel();
         noticeTimers.delete(noticeTimer);
@@ -200,33 +201,41 @@ export function createConnection(
   };
 }
 
-async function requestWithRetries(
+function requestOnce(
   client: RequestClient,
   ports: Ports,
   subject: string,
   request: object,
   options: RequestOptions,
 ): Promise<Record<string, unknown>> {
-  const { deadlineMs = DEADLINE_MS, retryTimeoutMs = RETRY_TIMEOUT_MS, signal } = options;
-  const untilMs = ports.clock.monotonicMs() + retryTimeoutMs;
+  const { deadlineMs = DEADLINE_MS, signal } = options;
+  if (options.failIfDisconnected && !ports.transport.isConnected())
+    throw new MesozooError('UNAVAILABLE', `no connection to NATS for a request on ${subject}`);
+  return client.request(subject, request, { deadlineMs, signal, trace: options.trace });
+}
+
+/** Repeats `send` as `Connection.request` describes. */
+export async function requestWithRetries(
+  send: () => Promise<Record<string, unknown>>,
+  clock: Ports['clock'],
+  request: object,
+  options: RequestOptions,
+): Promise<Record<string, unknown>> {
+  const { retryTimeoutMs = RETRY_TIMEOUT_MS, signal } = options;
+  const untilMs = clock.monotonicMs() + retryTimeoutMs;
   let mayHaveEffect = false;
   try {
     for (;;) {
       signal?.throwIfAborted();
       try {
-        if (options.failIfDisconnected && !ports.transport.isConnected())
-          throw new MesozooError(
-            'UNAVAILABLE',
-            `no connection to NATS for a request on ${subject}`,
-          );
-        return await client.request(subject, request, { deadlineMs, signal, trace: options.trace });
+        return await send();
       } catch (error) {
         mayHaveEffect ||=
           isAbortOf(signal, error) || (error instanceof MesozooError && !error.definite);
         if (!(error instanceof MesozooError) || !mayRetry(error, options)) throw error;
-        if (ports.clock.monotonicMs() + RETRY_DELAY_MS > untilMs) throw error;
+        if (clock.monotonicMs() + RETRY_DELAY_MS > untilMs) throw error;
       }
-      await awaitAbortable<void>(signal, (resolve) => ports.clock.after(RETRY_DELAY_MS, resolve));
+      await awaitAbortable<void>(signal, (resolve) => clock.after(RETRY_DELAY_MS, resolve));
     }
   } catch (error) {
     if (!mayHaveEffect) throw error;

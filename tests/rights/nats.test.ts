@@ -162,8 +162,8 @@ const rows: readonly Row[] = [
   ['user.remove', 'operators', { name: 'new' }],
 ];
 
-/** Endpoints for agents, which cannot be reached through a user's subjects. */
-const agentEndpoints = ['agent.request.inputs', 'agent.request.login'];
+/** Endpoints for agents, which cannot be reached through a user's subjects. See also own-job.test.ts. */
+const agentEndpoints = ['agent.request.inputs', 'agent.request.login', 'agent.request.task'];
 
 test('every endpoint of the master has a rule', () => {
   expect(new Set([...rows.map(([name]) => name), ...agentEndpoints])).toEqual(new Set(routes));

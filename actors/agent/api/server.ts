@@ -1,6 +1,6 @@
 /**
- * The agent's HTTP server: the executor API, Mesos' operator API and endpoints, and task file
- * transfers.
+ * The agent's HTTP server: the executor API, Mesos' operator API and endpoints, task file
+ * transfers, and the requests of tasks about their own jobs.
  */
 import { FILES_PATH } from '#protocol/tasks/spec/task-files.ts';
 import type { Probes } from '../../shared/http/probes.ts';
@@ -16,6 +16,7 @@ import { endpointRoutes } from './endpoints/routes.ts';
 import { executorRoute } from './executor.ts';
 import { operatorRoute } from './operator/route.ts';
 import { createRefusalAuditor } from './refusal-auditor.ts';
+import { TaskRelay } from './task-relay.ts';
 
 /** Returns undefined if HTTP is disabled. */
 export function startHttpServer(
@@ -31,9 +32,11 @@ export function startHttpServer(
   const logins = new AgentAuthenticator(deps);
   const getContext: ContextFactory = (request) =>
     createAuthorizedView(context, logins.getCaller(request));
+  const relay = new TaskRelay(deps);
   const routes: Route[] = [
     executorRoute(context.attempts.hooks.custom, settings),
     taskFilesRoute(context),
+    relay.route,
     operatorRoute(getContext),
     ...endpointRoutes(context, getContext),
   ];
@@ -53,6 +56,7 @@ export function startHttpServer(
     close() {
       server.close();
       logins.close();
+      relay.close();
     },
   };
 }

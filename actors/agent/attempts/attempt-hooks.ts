@@ -18,6 +18,7 @@ import {
   toCustomTask,
   toExecutorProcess,
 } from '../executors/custom/translation.ts';
+import { formatEndpoint } from '../launch/attempt-variables.ts';
 import type { Attempt } from '../model/attempt.ts';
 import { type AgentOptions, defaultAgentTiming } from '../model/options.ts';
 import type { Status } from '../model/status.ts';
@@ -120,9 +121,4 @@ export class AttemptHooks {
     this.custom.ended(attempt, status);
     this.groups.changed();
   }
-}
-
-function formatEndpoint({ host, port }: HttpSettings): string {
-  const own = host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host;
-  return `${own.includes(':') ? `[${own}]` : own}:${port}`;
 }

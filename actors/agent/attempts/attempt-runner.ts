@@ -26,7 +26,7 @@ import type {
   ProcessBackedExecutor,
 } from '../executors/contract.ts';
 import { toCgroupLimits } from '../launch/cgroup-limits.ts';
-import { getTimeoutMs } from '../launch/launch-spec.ts';
+import { getLimitMs } from '../launch/launch-spec.ts';
 import {
   type Amendment,
   type Attempt,
@@ -404,8 +404,4 @@ export class AttemptRunner implements AttemptControl {
     assert(!executor.instant, `${attempt.attemptId} has no process`);
     return executor;
   }
-}
-
-function getLimitMs({ amendment, task }: Attempt): number | undefined {
-  return amendment === undefined ? getTimeoutMs(task!.info) : amendment.timeoutMs;
 }

@@ -1,9 +1,11 @@
 /** Runs an attempt as a process in its own session. Its sandbox is named after the attempt id. */
 
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Report } from '#protocol/tasks/task-views.ts';
 import { toExecLaunchSpec } from '../../ports/exec.ts';
 import {
+  type LaunchSpec,
   NOT_EXECUTED,
   type ProcessEnd,
   type Processes,
@@ -25,12 +27,13 @@ export function processExecutor(
   host: HostAddresses,
   seal: Seal,
   ownAccount = 'nobody',
+  addVariables = (spec: LaunchSpec, _: AttemptId) => spec,
 ): ProcessBackedExecutor<ProcessIdentity> {
   return {
     instant: false,
     launch: (task, started, inputs) => {
       const { output = {}, user = ownAccount } = task.info.command!;
-      const own = buildInterpolatedSpec(task, host, seal).spec;
+      const own = addVariables(buildInterpolatedSpec(task, host, seal).spec, task.attemptId);
       const spec = withAgentMounts(own, inputs, task.volumes);
       const lines = buildRedirectionLines(output, user);
       if (task.volumes !== undefined && spec.container === undefined)
@@ -41,7 +44,8 @@ export function processExecutor(
     },
     execInTask: (task, _, exec, handlers) => {
       const filled = buildInterpolatedSpec(task, host, seal, exec);
-      return processes.execInTask(toExecLaunchSpec(filled.spec, filled.exec!), handlers);
+      const spec = addVariables(filled.spec, task.attemptId);
+      return processes.execInTask(toExecLaunchSpec(spec, filled.exec!), handlers);
     },
     abandon: (attemptId) => processes.abandon?.(attemptId),
     resolveAddress,

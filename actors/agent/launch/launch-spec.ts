@@ -19,7 +19,7 @@ import { fromMesosRlimits } from '#protocol/tasks/spec/task-limits.ts';
 import { SECRET_NAMES_VARIABLE } from '#protocol/tasks/spec/task-secrets.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { Seal, TaskPayload } from '../../shared/auth/seal.ts';
-import { getInstance, getKillGraceMs } from '../model/attempt.ts';
+import { type Attempt, getInstance, getKillGraceMs } from '../model/attempt.ts';
 import { withGpus } from '../model/gpus.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { toCgroupLimits } from './cgroup-limits.ts';
@@ -119,6 +119,11 @@ export function getInputKind({ command, container }: TaskInfo): LaunchSpec['inpu
 /** Returns the maximum run time from the start of the process, if there is one. */
 export function getTimeoutMs({ max_completion_time }: TaskInfo): number | undefined {
   return max_completion_time && max_completion_time.nanoseconds / 1e6;
+}
+
+/** Like `getTimeoutMs`, with the latest amendment. */
+export function getLimitMs({ amendment, task }: Attempt): number | undefined {
+  return amendment === undefined ? getTimeoutMs(task!.info) : amendment.timeoutMs;
 }
 
 function decodeFiles({ files }: TaskPayload): NonNullable<LaunchSpec['files']> {

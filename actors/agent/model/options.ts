@@ -45,7 +45,7 @@ export interface AgentOptions {
    * secret.
    */
   readonly digest: SecretSource;
-  /** The key of executors' tokens, which must outlast a rotation. Defaults to `digest`. */
+  /** The key of executors' and tasks' tokens, which must outlast a rotation. Defaults to `digest`. */
   readonly executorSecret?: string;
   /** An absolute path, for display only. */
   readonly dataDirectory?: string;

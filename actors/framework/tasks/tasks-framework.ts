@@ -31,6 +31,7 @@ import type { TaskComponents } from './api/components.ts';
 import { createCronHandlers } from './api/cron-handlers.ts';
 import { createTaskHandlers } from './api/handlers.ts';
 import { createInstanceTasks } from './api/instance-tasks.ts';
+import { acceptOwnJobRequests } from './api/own-job.ts';
 import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
 import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
@@ -213,11 +214,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       random: deps.ports.random,
       getExpectedStartMs: deps.getExpectedStartMs,
     });
-    this.handlers = {
-      ...acceptTaskNumbers(taskStore, createTaskHandlers(this, this.subjects)),
-      ...createCronHandlers(this),
-      ...this.services.handlers,
-    };
+    const ofTasks = acceptTaskNumbers(taskStore, createTaskHandlers(this, this.subjects));
+    const others = { ...createCronHandlers(this), ...this.services.handlers };
+    this.handlers = { ...acceptOwnJobRequests(this, ofTasks), ...others };
   }
 
   resolveTaskId(text: string): string {

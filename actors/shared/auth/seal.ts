@@ -54,6 +54,7 @@ const TAG_BYTES = 16;
 const SIGNATURE_BYTES = 32;
 const PURPOSE = 'mesozoo: task payloads';
 const GRANT_PURPOSE = 'mesozoo: grants for files';
+const ATTEMPT_PURPOSE = 'mesozoo: requests of attempts';
 const NAME_PURPOSE = 'mesozoo: names of secrets';
 const NAME_BYTES = 16;
 const HOST_PURPOSE = 'mesozoo: the secret of the host ';
@@ -131,6 +132,19 @@ export class Seal {
       timingSafeEqual(signature, this.computeSignature(text, secret));
     if (text.length === 0 || !readKeyring(this.source).accepted.some(isSigner)) return undefined;
     return JSON.parse(text.toString()) as Grant;
+  }
+
+  /** Returns the signature with which an agent tells the leader that it speaks for the attempt. */
+  signAttempt(attemptId: string, secret?: string): string {
+    const key = this.getKey(ATTEMPT_PURPOSE, secret);
+    return createHmac('sha256', key).update(attemptId).digest('hex');
+  }
+
+  verifyAttempt(attemptId: string, signature: string): boolean {
+    const given = Buffer.from(signature, 'hex');
+    const isSigner = (secret: string) =>
+      timingSafeEqual(given, Buffer.from(this.signAttempt(attemptId, secret), 'hex'));
+    return given.length === SIGNATURE_BYTES && readKeyring(this.source).accepted.some(isSigner);
   }
 
   private computeSignature(text: Uint8Array, secret?: string): Uint8Array {

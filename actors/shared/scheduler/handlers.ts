@@ -28,6 +28,8 @@ export interface DeferredHandler<Request, Reply> {
   readonly admitCaller?: (replySubject: string | undefined) => void;
   /** Admission control before the request is validated. Throws MesozooError. */
   readonly admit?: (input: RawRequest, replySubject: string | undefined) => void;
+  /** For a relayed request: returns the caller on whose behalf it was sent. Throws MesozooError. */
+  readonly identifyCaller?: (request: Request) => Caller;
   /** Called during shutdown, once no more requests can arrive: long polls must be answered now. */
   readonly onDrained?: () => void;
   /**
@@ -48,6 +50,11 @@ export type Handler<Request, Reply> =
   | ((request: Request, caller: Caller) => Reply)
   | DeferredHandler<Request, Reply>;
 
+export function toDeferred(handler: Handler<unknown, object>): DeferredHandler<unknown, object> {
+  if (typeof handler !== 'function') return handler;
+  return { handle: (request, { caller, respond }) => respond(handler(request, caller)) };
+}
+
 /** One handler for each of the named endpoints: a missing one is a compile error. */
 export type EndpointHandlers<Names extends EndpointName = EndpointName> = {
   readonly [Name in Names]: Handler<MasterRequest<Name>, MasterReply<Name>>;
@@ -59,4 +66,5 @@ export type EndpointsIn<Area extends string> = Extract<EndpointName, `${Area}.${
 /** The endpoints that the bundled task framework serves. `task.stats` covers all frameworks, so the master serves it. */
 export type BundledEndpoint =
   | Exclude<EndpointsIn<'task' | 'cron' | 'service' | 'config'>, 'task.stats'>
-  | 'agent.request.inputs';
+  | 'agent.request.inputs'
+  | 'agent.request.task';

@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, isAbsolute, join, normalize, resolve } from 'node:path';
+import { TASK_TOKEN_VARIABLE } from '#protocol/agents/task-relay.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { MPI_GUARD_VARIABLES } from '#protocol/tasks/spec/mpi.ts';
@@ -185,6 +186,7 @@ export function selectExported(env: Environment, selection = 'ALL'): Record<stri
   if (isNamed('NONE') || isNamed('NIL')) return {};
   const isViaNpm = env.npm_command !== undefined || env.npm_lifecycle_event !== undefined;
   const isOurs = (name: string, value: string) =>
+    name === TASK_TOKEN_VARIABLE ||
     (name === 'NODE_COMPILE_CACHE' && value.includes('.cache/mesozoo')) ||
     value === MPI_GUARD_VARIABLES[name as keyof typeof MPI_GUARD_VARIABLES] ||
     (isViaNpm && NPM_VARIABLES.test(name));

@@ -4,6 +4,7 @@
  */
 import { dirname, join } from 'node:path';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
+import { TASK_TOKEN_VARIABLE } from '#protocol/agents/task-relay.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import { GANG_SECRET_VARIABLE, SRUN_VARIABLE } from '#protocol/tasks/spec/mpi.ts';
 import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
@@ -13,6 +14,7 @@ import { getRecordPath } from '../sandbox/layout.ts';
 import type { TemporaryDirectory } from '../sandbox/temporary.ts';
 import type { WrapperRequest } from '../wrapper/request.ts';
 
+const CLI = join(import.meta.dirname, '../../../cli/mesozoo');
 const SRUN = join(import.meta.dirname, '../../../cli/slurm/bin/srun');
 const MIB = 1024 * 1024;
 /** The limit for one argument or variable, including its NUL: MAX_ARG_STRLEN in execve(2). */
@@ -88,6 +90,8 @@ function buildEnvironment({ env, directory }: LaunchSpec, { work, temporary }: R
   // An MPI gang runs under this installation's srun, which may need the agent's Node.
   if (env[GANG_SECRET_VARIABLE] !== undefined)
     environment.set(SRUN_VARIABLE, SRUN).set('PATH', `${env.PATH}:${dirname(process.execPath)}`);
+  // The PATH is the submitter's, and need not lead to this host's installation.
+  if (env[TASK_TOKEN_VARIABLE] !== undefined) environment.set('MESOZOO_CLI', CLI);
   return environment
     .set('MESOZOO_SANDBOX', work)
     .set('MESOS_SANDBOX', work)

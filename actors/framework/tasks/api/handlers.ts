@@ -50,7 +50,9 @@ import { publishRejection } from './rejections.ts';
 export function createTaskHandlers(
   framework: TaskComponents,
   subjects: Subjects,
-): EndpointHandlers<Exclude<BundledEndpoint, EndpointsIn<'cron' | 'service' | 'config'>>> {
+): EndpointHandlers<
+  Exclude<BundledEndpoint, EndpointsIn<'cron' | 'service' | 'config'> | 'agent.request.task'>
+> {
   const {
     taskStore,
     lifecycle,

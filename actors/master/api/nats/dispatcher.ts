@@ -10,11 +10,12 @@
 import type { Clock, Delivery, Logger, Subscription, Transport } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { publishReply } from '#actors/shared/replies.ts';
-import type {
-  DeferredHandler,
-  EndpointHandlers,
-  Handler,
-  RawRequest,
+import {
+  type DeferredHandler,
+  type EndpointHandlers,
+  type Handler,
+  type RawRequest,
+  toDeferred,
 } from '#actors/shared/scheduler/handlers.ts';
 import { LOCAL_USER, parseOrigin, unescapeToken } from '#protocol/auth/owners.ts';
 import { decode, detectFormat, encode, type PayloadFormat } from '#protocol/core/codec.ts';
@@ -317,8 +318,8 @@ export class NatsDispatcher {
     const refuse = (error: MesozooError) => {
       if (error.code === 'NOT_ALLOWED') {
         // Denied reads are audited too; most of them name a task.
-        const { target } = describe({}) ?? auditFrequent((request as { taskId?: string }).taskId);
-        audit.record(caller, { action: route.name, target, denied: error.message });
+        const details = describe({}) ?? auditFrequent((request as { taskId?: string }).taskId);
+        audit.record(caller, { action: route.name, ...details, denied: error.message });
       }
       if (record !== undefined) return record({ error: error.toBody() });
       this.deps.afterCommit(() => {
@@ -328,6 +329,7 @@ export class NatsDispatcher {
     };
     try {
       authorize(route, request, caller);
+      caller = route.identifyCaller?.(request) ?? caller;
       route.handle(request, { caller, trace, respond, refuse });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
@@ -369,11 +371,6 @@ function describeLostLeadership(): ErrorBody {
     'CONNECTION_LOST',
     'the master lost its leadership before the outcome was known; retry with the new leader',
   ).toBody();
-}
-
-function toDeferred(handler: Handler<unknown, object>): DeferredHandler<unknown, object> {
-  if (typeof handler !== 'function') return handler;
-  return { handle: (request, { caller, respond }) => respond(handler(request, caller)) };
 }
 
 /** `task.submit` is `submit` in `mesozoo-tasks`; `role.set` is `role-set` in `mesozoo-cluster`. */
