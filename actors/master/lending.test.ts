@@ -156,19 +156,22 @@ describe('lending', () => {
     expect(describeTasks(`${a}_1`, `${b}_1`)).toEqual(['revocable', 'revocable']);
   });
 
-  test("stays within a role's limits, and evicts for an ordinary task of the role", () => {
-    const { agent, owners } = start();
-    cluster.ask('role.set', { role: 'batch', tasksMax: 1 });
-    const ordinary = submit({ name: 'first', queue: 'batch' });
-    const [a, b] = [1, 2].map(() => submit({ name: 'a', queue: 'batch', revocable: true }));
-    report(agent, 2);
-    expect(describeTasks(a!, b!)).toEqual(['revocable', 'TASK_QUEUED']);
-    expect(explain(b!).lending).toContain('the limits of role batch');
-    finish(agent, owners[0]);
-    cluster.run(1000);
-    expect(describeTasks(ordinary, a!)).toEqual(['ordinary', 'TASK_QUEUED']);
-    expect(agent.graces).toEqual([0]);
-  });
+  test.each([{ tasksMax: 1 }, { maximumPerUser: 'cpus=1' }])(
+    'stays within %o, and evicts for an ordinary task of the role',
+    (limit) => {
+      const { agent, owners } = start();
+      cluster.ask('role.set', { role: 'batch', ...limit });
+      const ordinary = submit({ name: 'first', queue: 'batch' });
+      const [a, b] = [1, 2].map(() => submit({ name: 'a', queue: 'batch', revocable: true }));
+      report(agent, 2);
+      expect(describeTasks(a!, b!)).toEqual(['revocable', 'TASK_QUEUED']);
+      expect(explain(b!).lending).toContain('the limits of role batch');
+      finish(agent, owners[0]);
+      cluster.run(1000);
+      expect(describeTasks(ordinary, a!)).toEqual(['ordinary', 'TASK_QUEUED']);
+      expect(agent.graces).toEqual([0]);
+    },
+  );
 
   test('leaves a request to preemption if that can reclaim its guarantee', () => {
     const { agent } = start();

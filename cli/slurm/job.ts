@@ -117,6 +117,7 @@ export class Job {
   readonly attempt: AttemptView | undefined;
   /** See `explainWaiting`. */
   waitingFor: ExplainReply['waitingFor'];
+  quotaSetting: ExplainReply['quotaSetting'];
   dependencies: ExplainReply['dependencies'];
 
   /** The array of an element, which alone knows the element's number. */
@@ -240,6 +241,7 @@ export class Job {
     const { state, task, waitingFor } = this;
     if (state === 'PENDING' && task.heldBy !== undefined) return 'JobHeldAdmin';
     if (state === 'PENDING' && (task.held || task.array?.held)) return 'JobHeldUser';
+    if (state === 'PENDING' && this.quotaSetting === 'maximumPerUser') return 'QOSResourceLimit';
     if (state === 'PENDING') return (waitingFor && waitingReasons[waitingFor]) ?? 'None';
     if (task.reason === 'REASON_DEPENDENCY_FAILED') return 'DependencyNeverSatisfied';
     if (state === 'OUT_OF_MEMORY') return 'OutOfMemory';
@@ -294,6 +296,7 @@ export async function explainWaiting(call: SlurmContext, jobs: readonly Job[]): 
       const {
         waitingFor,
         dependencies,
+        quotaSetting,
         ahead = 0,
       }: Partial<ExplainReply> = position < EXPLAINED_MAX
         ? await requestTask(call, 'explain', { taskId: task.taskId })
@@ -310,6 +313,7 @@ export async function explainWaiting(call: SlurmContext, jobs: readonly Job[]): 
       for (const job of rows) {
         job.waitingFor = isDependent ? 'dependencies' : cause;
         job.dependencies = dependencies;
+        job.quotaSetting = quotaSetting;
       }
     }),
   );

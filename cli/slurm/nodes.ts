@@ -1,6 +1,7 @@
 /** Presents agents as Slurm nodes and queues as partitions. Every partition contains all nodes. */
 
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
+import { resolveTimeLimits, type TimeLimits } from '#protocol/cluster/role-api.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { listRoles } from '../core/role-lookup.ts';
 import { toNodeNames } from './allocation.ts';
@@ -30,6 +31,15 @@ export async function listPartitions(call: SlurmContext): Promise<string[]> {
   return [...new Set([DEFAULT_PARTITION, ...roles.map(({ role }) => role)])].filter(
     (name) => name !== '*',
   );
+}
+
+/** Returns a lookup for any partition, since one that is not listed may inherit limits. */
+export async function readTimeLimits(
+  call: SlurmContext,
+): Promise<(partition: string) => TimeLimits> {
+  const roles = await listRoles(await call.connect());
+  const settings = new Map(roles.map((one) => [one.role, one.settings]));
+  return (partition) => resolveTimeLimits(partition, (role) => settings.get(role));
 }
 
 export function sumNodes(nodes: readonly Node[], amount: (node: Node) => number): number {

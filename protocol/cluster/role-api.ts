@@ -41,6 +41,8 @@ const quota = z
     }
   });
 const count = z.int(countExpected).min(0, countExpected);
+const timeExpected = 'expected a time above 0 and up to 365 days';
+const timeLimit = z.number(timeExpected).gt(0, timeExpected).max(31_536_000, timeExpected);
 
 /** An omitted field keeps its value; null resets it to the default. */
 export const roleSettingFields = {
@@ -71,6 +73,22 @@ export const roleSettingFields = {
     .optional()
     .describe('Maximum number of running tasks, including descendant roles'),
   tasksPerUserMax: count.nullable().optional().describe('The same limit per user'),
+  maximumPerUser: quota
+    .nullable()
+    .optional()
+    .describe(
+      "Resources that one user's tasks can never exceed: `gpus=4`, or `25%` of what the role may have",
+    ),
+  timeoutSecondsDefault: timeLimit
+    .nullable()
+    .optional()
+    .describe(
+      "The time limit of a task that is submitted without one; default: the parent's setting, or else the longest",
+    ),
+  timeoutSecondsMax: timeLimit
+    .nullable()
+    .optional()
+    .describe('The longest time limit that a task may ask for, also in descendant roles'),
   revocable: z
     .boolean()
     .nullable()
@@ -241,7 +259,7 @@ export type RoleReplies = EndpointReplies<typeof roleEndpoints>;
 export type RoleRequestName = keyof typeof roleRequests;
 export type SetRole = z.output<typeof roleRequests.set>;
 
-/** `guarantee` and `maximum` are in the format that `role.set` accepts. */
+/** The guarantee and the maxima are in the format that `role.set` accepts. */
 export interface RoleSettingsView {
   readonly weight: number;
   readonly guarantee?: string;
@@ -249,6 +267,9 @@ export interface RoleSettingsView {
   readonly priority: number;
   readonly tasksMax?: number;
   readonly tasksPerUserMax?: number;
+  readonly maximumPerUser?: string;
+  readonly timeoutSecondsDefault?: number;
+  readonly timeoutSecondsMax?: number;
   readonly revocable?: boolean;
 }
 /** Amounts by resource name: cpus, mem and disk in MiB, and the number of gpus and ports. */
@@ -285,4 +306,32 @@ export interface PolicySetting {
   readonly strict: boolean;
   /** Absent until an operator has set it. */
   readonly halfLifeSeconds?: number | undefined;
+}
+
+/** The time limits that apply in a role, including those that it inherits. */
+export interface TimeLimits {
+  /** Set whenever `longest` is, and never above it. */
+  readonly defaultSeconds: number | undefined;
+  readonly longest: { readonly seconds: number; readonly role: string } | undefined;
+}
+
+/** The nearest default applies, and the shortest maximum. The role need not exist. */
+export function resolveTimeLimits(
+  name: string,
+  getSettings: (
+    role: string,
+  ) => Pick<RoleSettingsView, 'timeoutSecondsDefault' | 'timeoutSecondsMax'> | undefined,
+): TimeLimits {
+  let defaultSeconds: number | undefined;
+  let longest: TimeLimits['longest'];
+  let role = '';
+  for (const part of name.split('/')) {
+    role = role === '' ? part : `${role}/${part}`;
+    const { timeoutSecondsDefault, timeoutSecondsMax: seconds = Infinity } =
+      getSettings(role) ?? {};
+    defaultSeconds = timeoutSecondsDefault ?? defaultSeconds;
+    if (seconds < (longest?.seconds ?? Infinity)) longest = { seconds, role };
+  }
+  if (longest !== undefined) defaultSeconds = Math.min(defaultSeconds ?? Infinity, longest.seconds);
+  return { defaultSeconds, longest };
 }

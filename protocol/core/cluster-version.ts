@@ -24,6 +24,7 @@ const features = {
   serviceFields: { since: '1.1', name: 'this setting' },
   fragments: { since: '1.2', name: 'a log entry that may not fit into one message' },
   retryPolicy: { since: '1.2', name: 'this setting' },
+  roleLimits: { since: '1.2', name: 'this setting' },
   endPositions: { since: '1.2', name: "the position of a task's end" },
   autoValues: { since: '1.2', name: 'a record of a service version that contains "auto"' },
   entryBallots: { since: '1.2', name: 'a log entry that carries its ballot' },

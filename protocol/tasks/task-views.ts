@@ -230,6 +230,8 @@ export interface ExplainReply {
   readonly directory?: { readonly path: string; readonly agents: readonly string[] };
   /** With `waitingFor: 'quota'`: the role whose setting it waits for, which may not be its own. */
   readonly quotaRole?: string;
+  /** The name of that setting, such as `maximumPerUser`. */
+  readonly quotaSetting?: string;
   /** The task alone exceeds every allowed agent, or a quota, so the end of other tasks does not help. */
   readonly tooLarge?: true;
   /** The gang would not fit on the current agents even if they were idle. */

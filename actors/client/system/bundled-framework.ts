@@ -6,6 +6,7 @@
 
 import type { z } from 'zod';
 import type { Metrics } from '#protocol/cluster/cluster-api.ts';
+import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId, Epoch, FrameworkId } from '#protocol/core/ids.ts';
 import type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
@@ -130,6 +131,7 @@ export interface BundledDeps {
   readonly serviceHost: ServiceHost;
   /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */
   readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
+  readonly getTimeLimits: (role: string) => TimeLimits;
   /** Returns undefined if the owner has no volume of this name. */
   readonly getVolumeId: (name: string, owner: string) => string | undefined;
   /** Returns the wall time at which a pending request is expected to be placed, if that is known. */

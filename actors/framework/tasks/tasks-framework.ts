@@ -186,6 +186,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
           taskStore,
           lifecycle: this.lifecycle,
           getRecordBytesMax: deps.getRecordBytesMax,
+          getTimeLimits: deps.getTimeLimits,
           explainImpossible: () => undefined,
         },
         submission,

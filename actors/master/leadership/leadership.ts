@@ -110,6 +110,7 @@ export class Leadership implements ServingLeadership {
       seal,
       secrets: this.kernel.secrets,
       checkVolumes: (named, owner) => volumes.check(named, owner),
+      getTimeLimits: (role) => this.kernel.ledger.roles.getTimeLimits(role),
       getVolumeId: (name, owner) => volumes.findNamed(name, owner)?.id,
       getExpectedStartMs: (requestId) =>
         this.kernel.forecast.getExpectedStartMs(requestId as RequestId),

@@ -17,11 +17,17 @@ export function applyUpdate(before: RoleSettings, update: RoleSettingsUpdate): R
   return { ...DEFAULT_SETTINGS, ...Object.fromEntries(left) };
 }
 
-export function toSettingsView({ guarantee, maximum, ...plain }: RoleSettings): RoleSettingsView {
+export function toSettingsView({
+  guarantee,
+  maximum,
+  maximumPerUser,
+  ...plain
+}: RoleSettings): RoleSettingsView {
   return {
     ...plain,
     ...(guarantee !== undefined && { guarantee: formatQuota(guarantee) }),
     ...(maximum !== undefined && { maximum: formatQuota(maximum) }),
+    ...(maximumPerUser !== undefined && { maximumPerUser: formatQuota(maximumPerUser) }),
   };
 }
 

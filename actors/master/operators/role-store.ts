@@ -80,6 +80,9 @@ export class RoleStore {
       requests.some(({ revocable }) => typeof revocable === 'boolean')
     )
       throw refuseFeature('lending', version, 'revocable');
+    for (const field of ['maximumPerUser', 'timeoutSecondsDefault', 'timeoutSecondsMax'] as const)
+      if (!isFeatureEnabled('roleLimits', version) && requests.some((request) => request[field]))
+        throw refuseFeature('roleLimits', version, field);
     const getSettings = (role?: Role) => (role?.isConfigured ? role.settings : undefined);
     const before = new Map(requests.map(({ role }) => [role, getSettings(roles.find(role))]));
     this.enforceRoleLimit([...before.values()].filter((one) => one === undefined).length);
@@ -163,6 +166,10 @@ export class RoleStore {
   ): string | undefined {
     const { roles } = this.deps;
     for (const { role, guarantee, maximum, force } of requests) {
+      const { timeoutSecondsDefault = 0, timeoutSecondsMax = Infinity } =
+        roles.find(role)!.settings;
+      if (timeoutSecondsDefault > timeoutSecondsMax)
+        return `the default time limit of the role "${role}", ${timeoutSecondsDefault} s, would exceed its longest, ${timeoutSecondsMax} s: change both`;
       if (guarantee === undefined && maximum === undefined) continue;
       const over = validateWithinMaxima(roles, roles.find(role)!, force);
       if (over !== undefined) return formatInvalidField(guarantee ? 'guarantee' : 'maximum', over);

@@ -39,6 +39,24 @@ test('role ls shows all pages as one table', async () => {
 });
 
 describe('role set', () => {
+  test('sends time limits in seconds, which role ls shows as durations', async () => {
+    const cluster = new FakeCluster();
+    const settings = { maximumPerUser: 'gpus=4', timeoutSecondsMax: 604_800 };
+    cluster.replies['role.set'] = ({ role }) => ({ role, settings, notes: [] });
+    cluster.replies['role.list'] = () => ({ roles: [view('lab', settings)], more: false });
+    await cluster.run(
+      ...'role set lab --maximum-per-user gpus=4 --timeout-max 7d --timeout-default none'.split(
+        ' ',
+      ),
+    );
+    expect(cluster.requests[0]!.request).toEqual({
+      role: 'lab',
+      ...settings,
+      timeoutSecondsDefault: null,
+    });
+    expect((await cluster.run('role', 'ls')).stdout).toMatch(/USER MAXIMUM +MAX TIME.*gpus=4 +7d/s);
+  });
+
   test('sends only the given settings, prints the result, and writes notes to stderr', async () => {
     const cluster = new FakeCluster();
     cluster.replies['role.set'] = ({ role }) => ({

@@ -7,7 +7,8 @@ import {
   type RoleView,
   roleSettingFields,
 } from '#protocol/cluster/role-api.ts';
-import { formatMebibytes } from '#protocol/core/format.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { parseSecondsOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { listRoles } from '../../core/role-lookup.ts';
@@ -19,7 +20,9 @@ import { formatNumber, formatTable } from '../../format/table.ts';
 const NONE = 'none';
 
 type Field = keyof typeof roleSettingFields;
-type SetOptions = Partial<Record<Field, string | number | boolean>> & { readonly force?: boolean };
+type SetOptions = Partial<
+  Record<Field | 'timeoutDefault' | 'timeoutMax', string | number | boolean>
+> & { readonly force?: boolean };
 
 export function addRole(program: Command, deps: CommandDeps): void {
   const role = program
@@ -96,6 +99,17 @@ function addSet(role: Command, deps: CommandDeps): void {
       'maximum number of running tasks per user',
       createNumberParser('tasksPerUserMax'),
     )
+    .option(
+      '--maximum-per-user <amount>',
+      "resources that one user never exceeds: gpus=4, or 25% of the role's",
+      createTextParser('maximumPerUser'),
+    )
+    .option(
+      '--timeout-default <time>',
+      'time limit of tasks without one: 30m, 4h (default: the longest)',
+      parseTimeLimit,
+    )
+    .option('--timeout-max <time>', 'longest time limit that a task may ask for', parseTimeLimit)
     .option('--revocable', 'let its tasks start on cpus that other tasks leave idle')
     .option('--no-revocable', 'let only tasks that ask for it start on such cpus')
     .option('--force', 'accept a guarantee that the current agents cannot satisfy')
@@ -105,11 +119,14 @@ function addSet(role: Command, deps: CommandDeps): void {
 Examples:
   mesozoo role set batch --maximum 50% --tasks-max 100
   mesozoo role set team/a --guarantee cpus=4,mem=8G --weight 2
+  mesozoo role set default --timeout-default 4h --timeout-max 7d --maximum-per-user gpus=4
   mesozoo role set team/a --maximum none`,
     );
   addClusterOptions(command).action(async (name: string, options: SetOptions) =>
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
+      options.timeoutSecondsDefault = options.timeoutDefault;
+      options.timeoutSecondsMax = options.timeoutMax;
       const fields = Object.keys(roleSettingFields) as Field[];
       const changed = fields.filter((field) => options[field] !== undefined);
       const reply = await connection.request<RoleReplies['set']>(
@@ -165,6 +182,10 @@ function createNumberParser(field: Field): (text: string) => string | number {
     text === NONE ? NONE : validateSetting(field, text.trim() === '' ? Number.NaN : Number(text));
 }
 
+function parseTimeLimit(text: string): string | number {
+  return text === NONE ? NONE : validateSetting('timeoutSecondsMax', parseSecondsOption(text));
+}
+
 /** Converts "none" to null here, because commander cannot store null as an option value. */
 function toRequestValue(option: SetOptions[Field]): SetOptions[Field] | null {
   return option === NONE ? null : option;
@@ -180,6 +201,9 @@ function formatSettings({ settings }: RoleReplies['set']): string {
 const settingLabels: Readonly<Record<string, string>> = {
   tasksMax: 'max tasks',
   tasksPerUserMax: 'max tasks per user',
+  maximumPerUser: 'maximum per user',
+  timeoutSecondsDefault: 'default time limit (s)',
+  timeoutSecondsMax: 'longest time limit (s)',
 };
 
 const lentColumn = { title: 'LENT', value: ({ lent }: RoleView) => lent && formatAmounts(lent) };
@@ -189,6 +213,23 @@ const revocableColumn = {
   value: ({ settings: { revocable } }: RoleView) =>
     revocable === undefined ? undefined : revocable ? 'yes' : 'no',
 };
+
+/** Each is shown only if a role has the setting. */
+const limitColumns = [
+  { title: 'USER MAXIMUM', value: ({ settings }: RoleView) => settings.maximumPerUser },
+  {
+    title: 'DEFAULT TIME',
+    value: ({ settings }: RoleView) => formatTimeLimit(settings.timeoutSecondsDefault),
+  },
+  {
+    title: 'MAX TIME',
+    value: ({ settings }: RoleView) => formatTimeLimit(settings.timeoutSecondsMax),
+  },
+];
+
+function formatTimeLimit(seconds: number | undefined): string | undefined {
+  return seconds === undefined ? undefined : formatDuration(seconds * 1000);
+}
 
 function formatRolesTable(roles: readonly RoleView[]): string {
   return formatTable<RoleView>(
@@ -208,6 +249,7 @@ function formatRolesTable(roles: readonly RoleView[]): string {
           tasksMax === undefined ? tasks : `${tasks} of ${tasksMax}`,
       },
       { title: 'PER USER', align: 'right', value: ({ settings }) => settings.tasksPerUserMax },
+      ...limitColumns.filter(({ value }) => roles.some(value)),
       { title: 'WAITING', align: 'right', value: ({ waiting }) => waiting },
       ...(roles.some(({ settings }) => settings.revocable !== undefined) ? [revocableColumn] : []),
     ],

@@ -21,7 +21,7 @@ import { describeStep } from '../fields/step-fields.ts';
 import type { Options } from '../getopt.ts';
 import { explainWaiting } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
-import { listNodes, listPartitions } from '../nodes.ts';
+import { listNodes, listPartitions, readTimeLimits } from '../nodes.ts';
 import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { KILL_WAIT_SECONDS } from '../request/submission.ts';
 import { compareHosts, formatHostList, formatSlurmTime, hostList } from '../values.ts';
@@ -178,5 +178,8 @@ async function describePartitions(
 ): Promise<Description[]> {
   const nodes = await listNodes(call);
   const partitions = name === undefined ? await listPartitions(call) : [name];
-  return partitions.map((partition) => describePartition(partition, nodes));
+  const getTimeLimits = await readTimeLimits(call);
+  return partitions.map((partition) =>
+    describePartition(partition, nodes, getTimeLimits(partition)),
+  );
 }

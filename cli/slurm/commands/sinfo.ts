@@ -18,7 +18,7 @@ import {
 } from '../fields/node-fields.ts';
 import { createComparator, formatRows, listFields, parseFormat } from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { listNodes, listPartitions, type Node, shortNodeStates } from '../nodes.ts';
+import { listNodes, listPartitions, type Node, readTimeLimits, shortNodeStates } from '../nodes.ts';
 import { hostList } from '../values.ts';
 import { addVariables, printListing } from './listing.ts';
 
@@ -59,10 +59,17 @@ async function list(call: SlurmContext, options: Options): Promise<string[]> {
     [['#P', '', '', ({ partition }) => partitions.indexOf(partition)], ...nodeFields],
     keys,
   );
+  const getTimeLimits = await readTimeLimits(call);
+  const listGroups = (some: Node[]) =>
+    partitions.map((partition) => ({
+      partition,
+      timeLimits: getTimeLimits(partition),
+      nodes: some,
+    }));
   const single =
     nodes.length === 0 && !isByNode && !options.has('list-reasons')
-      ? partitions.map((partition) => ({ partition, nodes }))
-      : nodes.flatMap((node) => partitions.map((partition) => ({ partition, nodes: [node] })));
+      ? listGroups(nodes)
+      : nodes.flatMap((node) => listGroups([node]));
   const compared = listFields(format).filter(
     (field) =>
       !summaryFields.includes(field) && (options.has('exact') || !sizeFields.includes(field)),
@@ -71,7 +78,7 @@ async function list(call: SlurmContext, options: Options): Promise<string[]> {
     JSON.stringify([isByNode && row.nodes[0]!.agentId, compared.map((field) => field[3](row))]),
   );
   const rows = [...groups.values()].map((group) => ({
-    partition: group[0]!.partition,
+    ...group[0]!,
     nodes: [...new Set(group.flatMap((row) => row.nodes))],
   }));
   return formatRows(format, rows.sort(order), options);

@@ -1,4 +1,5 @@
 /** What `scontrol show` prints for jobs, nodes and partitions, in Slurm's order and lines. */
+import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { DEFAULT_PARTITION, SLURM_VERSION } from '../command.ts';
 import type { Job } from '../job.ts';
@@ -171,15 +172,19 @@ export function describeNode(node: Node, partitions: readonly string[]): Descrip
   ];
 }
 
-export function describePartition(partition: string, nodes: readonly Node[]): Description {
+export function describePartition(
+  partition: string,
+  nodes: readonly Node[],
+  { defaultSeconds, longest }: TimeLimits,
+): Description {
   return [
     { PartitionName: partition },
     { AllowGroups: 'ALL', AllowAccounts: 'ALL', AllowQos: 'ALL' },
     { AllocNodes: 'ALL', Default: partition === DEFAULT_PARTITION ? 'YES' : 'NO', QoS: 'N/A' },
-    { DefaultTime: 'NONE', Hidden: 'NO' },
+    { DefaultTime: defaultSeconds ? formatSlurmDuration(defaultSeconds) : 'NONE', Hidden: 'NO' },
     {
       MaxNodes: limits.ranksPerTask,
-      MaxTime: 'UNLIMITED',
+      MaxTime: longest ? formatSlurmDuration(longest.seconds) : 'UNLIMITED',
       MinNodes: 0,
       MaxCPUsPerNode: 'UNLIMITED',
     },

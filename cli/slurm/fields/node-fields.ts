@@ -1,19 +1,20 @@
 /** The fields of sinfo(1). A row is a group of nodes in one partition. */
+import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import { DEFAULT_PARTITION, SLURM_VERSION } from '../command.ts';
 import { type Field, parseConstantFields } from '../formats.ts';
 import { type Node, shortNodeStates, sumNodes } from '../nodes.ts';
-import { formatHostList, formatSlurmTime } from '../values.ts';
+import { formatHostList, formatShortDuration, formatSlurmTime } from '../values.ts';
 import { formatTrackedResources } from './job-values.ts';
 
 export interface NodeGroup {
   readonly partition: string;
+  readonly timeLimits: TimeLimits;
   readonly nodes: readonly Node[];
 }
 
 /** Fields that are the same for all nodes and partitions. */
 const CONSTANTS = `
-  a Available AVAIL up                      l Time TIMELIMIT infinite
-  L DefaultTime DEFAULTTIME n/a             g Groups GROUPS all
+  a Available AVAIL up                      g Groups GROUPS all
   h OverSubscribe OVERSUBSCRIBE NO          r Root ROOT no
   s Size JOB_SIZE 1-infinite                S AllocNodes ALLOCNODES all
   p PriorityTier PRIO_TIER 1                - Priority PRIO_TIER 1
@@ -70,6 +71,20 @@ export const nodeFields: readonly Field<NodeGroup>[] = [
     ({ partition }) => (partition === DEFAULT_PARTITION ? `${partition}*` : partition),
   ],
   ['R', 'PartitionName', 'PARTITION', ({ partition }) => partition],
+  [
+    'l',
+    'Time',
+    'TIMELIMIT',
+    ({ timeLimits: { longest } }) => (longest ? formatShortDuration(longest.seconds) : 'infinite'),
+    ({ timeLimits }) => timeLimits.longest?.seconds ?? Number.MAX_SAFE_INTEGER,
+  ],
+  [
+    'L',
+    'DefaultTime',
+    'DEFAULTTIME',
+    ({ timeLimits: { defaultSeconds } }) =>
+      defaultSeconds ? formatShortDuration(defaultSeconds) : 'n/a',
+  ],
   ['t', 'StateCompact', 'STATE', perNode(({ state }) => shortNodeStates[state]), getStateOrder],
   ['T', 'StateLong', 'STATE', perNode(({ state }) => state), getStateOrder],
   ['', 'StateComplete', 'STATECOMPLETE', perNode((node) => listStateFlags(node).join('+'))],

@@ -16,9 +16,16 @@ export const settings = {
   priority: ['Priority', '--priority'],
   tasksMax: ['Max tasks', '--tasks-max'],
   tasksPerUserMax: ['Per user', '--tasks-per-user-max'],
+  maximumPerUser: ['User max', '--maximum-per-user'],
+  timeoutSecondsDefault: ['Default time (s)', '--timeout-default'],
+  timeoutSecondsMax: ['Max time (s)', '--timeout-max'],
   revocable: ['Revocable', '--revocable'],
 } as const;
 export type Setting = keyof typeof settings;
+
+export function isQuotaSetting(setting: Setting): boolean {
+  return setting === 'guarantee' || setting === 'maximum' || setting === 'maximumPerUser';
+}
 
 /** A value as the user typed it. An empty text unsets the setting. */
 export interface Change {
@@ -83,8 +90,7 @@ export function toRequest({ changes, policy }: Draft): object {
   const valueFor = ({ setting, text }: Change) => {
     if (text === '') return null;
     if (setting === 'revocable' && (text === 'yes' || text === 'no')) return text === 'yes';
-    const isNumber =
-      setting !== 'guarantee' && setting !== 'maximum' && Number.isFinite(Number(text));
+    const isNumber = !isQuotaSetting(setting) && Number.isFinite(Number(text));
     return isNumber ? Number(text) : text;
   };
   const roles = Array.from(

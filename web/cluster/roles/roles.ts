@@ -20,6 +20,7 @@ import {
   change,
   type Draft,
   formatSetting,
+  isQuotaSetting,
   readDraft,
   type Setting,
   settings,
@@ -169,7 +170,7 @@ function Field({
       </select>
     </td>`;
   }
-  const isQuota = setting === 'guarantee' || setting === 'maximum';
+  const isQuota = isQuotaSetting(setting);
   return html`<td class=${`setting ${isQuota ? 'quota' : ''}`} data-title=${title}>
     <input
       class=${classes({ changed: drafted !== undefined })} aria-label=${`${title} of ${role.role}`} placeholder="–" spellcheck=${false}

@@ -5,6 +5,7 @@ import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import {
   normalizeDependencies,
   type TaskChanges,
@@ -22,8 +23,9 @@ import {
 import type { Task } from '../model/task.ts';
 import { validateAcyclic, validateDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import { resolveTimeLimit, type TimeLimitDeps } from '../submit/time-limits.ts';
 
-export interface ChangeDeps {
+export interface ChangeDeps extends TimeLimitDeps {
   readonly clock: Clock;
   readonly lifecycle: TaskLifecycle;
   readonly taskStore: TaskStore;
@@ -39,10 +41,11 @@ const CHANGES_BYTES_MAX = 96 * 1024;
  * Throws TASK_ENDED, NOT_ALLOWED, BAD_REQUEST, PAYLOAD_TOO_LARGE, NO_DEPENDENCY or DEPENDENCY_CYCLE
  * before changing anything.
  */
-export function changeTask(deps: ChangeDeps, task: Task, changes: TaskChanges): Task {
+export function changeTask(deps: ChangeDeps, task: Task, requested: TaskChanges): Task {
   const { lifecycle, caller } = deps;
   const { array } = task;
-  validate(deps, task, changes);
+  validate(deps, task, requested);
+  const changes = applyTimeLimits(deps, task, requested);
   const apply = (one: Task, some: TaskChanges) => lifecycle.change(one, recordChanges(one, some));
   const { atOnce, maxFails, ...common } = changes;
   const running = Object.fromEntries(
@@ -109,6 +112,33 @@ function validate(
     );
   if ((changes.dependsOn ?? changes.dependsOnAny) !== undefined)
     validateNewDependencies(taskStore, task, next);
+}
+
+/** Adds the limit of a role into which a task without one moves. Throws BAD_REQUEST. */
+function applyTimeLimits(deps: ChangeDeps, task: Task, changes: TaskChanges): TaskChanges {
+  if (changes.queue === undefined && changes.timeoutSeconds === undefined) return changes;
+  // An element may have a role or a limit of its own.
+  const affected = [task, ...(task.array?.live.values() ?? [])];
+  let defaultSeconds: number | undefined;
+  for (const { chart, request } of affected) {
+    const { queue = request.queue, timeoutSeconds: written = request.timeoutSeconds } = changes;
+    if (chart.isActive && queue === request.queue && !raisesLimit(request, changes)) continue;
+    const seconds = resolveTimeLimit(deps, {
+      queue,
+      timeoutSeconds: written === null ? Infinity : written,
+    });
+    if (written === undefined) defaultSeconds = seconds;
+  }
+  if (defaultSeconds === undefined) return changes;
+  // The default must neither end running work or a service, nor replace a written limit.
+  const needsOwnLimit = ({ chart, request }: Task) =>
+    chart.isActive || (request.timeoutSeconds ?? findServiceName(request)) !== undefined;
+  if (affected.some(needsOwnLimit))
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `queue: tasks in the role "${changes.queue}" have a time limit: give task ${task.id} one in the same change`,
+    );
+  return { ...changes, timeoutSeconds: defaultSeconds };
 }
 
 function validateNewDependencies(taskStore: TaskStore, task: Task, request: TaskRequest): void {

@@ -5,6 +5,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
+import { recordTimeLimit, resolveTimeLimit, type TimeLimitDeps } from '../submit/time-limits.ts';
 
 /**
  * A waiting task ends immediately; a launched one ends when its attempt has been killed. A repeated
@@ -26,7 +27,11 @@ export function killTask(
  * task that is being killed, or one that must not be requeued.
  */
 export function requeueTask(
-  { clock, lifecycle }: { readonly clock: Clock; readonly lifecycle: TaskLifecycle },
+  {
+    clock,
+    lifecycle,
+    getTimeLimits,
+  }: TimeLimitDeps & { readonly clock: Clock; readonly lifecycle: TaskLifecycle },
   task: Task,
 ): Task {
   const { id, chart, array } = task;
@@ -45,6 +50,8 @@ export function requeueTask(
       'BAD_REQUEST',
       `task ${id} is ${chart.state}: only running tasks can be requeued`,
     );
+  // Otherwise a task that is older than its role's limits could avoid them for ever.
+  recordTimeLimit(task, resolveTimeLimit({ getTimeLimits }, task.request));
   lifecycle.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
   return task;
 }

@@ -8,12 +8,13 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { Archiver } from '../history/archiver.ts';
 import { validateTimes } from '../model/request.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
+import { recordTimeLimit, resolveTimeLimit } from '../submit/time-limits.ts';
 import type { ChangeDeps } from './change.ts';
 import { refuseForService } from './kill.ts';
 import { prepareRerun, type RetryDeps } from './retry.ts';
 
 export interface ReopenDeps
-  extends Pick<ChangeDeps, 'clock' | 'lifecycle'>,
+  extends Pick<ChangeDeps, 'clock' | 'lifecycle' | 'getTimeLimits'>,
     Pick<RetryDeps, 'taskStore' | 'client' | 'leases' | 'refuse'> {
   readonly archiver: Pick<Archiver, 'exclude'>;
 }
@@ -27,6 +28,7 @@ export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void
     if (task.chart.isFinal) {
       validateReopening(deps, task);
       deps.leases.requireLive(getSubmittedTask(task));
+      recordTimeLimit(task, resolveTimeLimit(deps, task.request));
       getSubmittedTask(task).payload = payloads.get(task);
       deps.archiver.exclude(task);
       if (task.element === undefined) deps.lifecycle.reopen(task);

@@ -8,6 +8,7 @@ import { authorizeSubmission } from '../queries/authorization.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { validateJobSize, validateSize } from '../submit/size.ts';
+import { resolveTimeLimit } from '../submit/time-limits.ts';
 import type { TaskComponents } from './components.ts';
 
 export function createCronHandlers({
@@ -21,7 +22,10 @@ export function createCronHandlers({
       handle: (request, { caller, respond, refuse }) => {
         const owner = caller.name;
         const job = listJobTasks(request);
-        for (const { task } of job) authorizeSubmission(deps, taskStore, { request: task, owner });
+        for (const { task } of job) {
+          authorizeSubmission(deps, taskStore, { request: task, owner });
+          resolveTimeLimit(deps, task);
+        }
         const prepared: ScheduledTask[] = [];
         // Finding a task's directory and storing its secrets may each complete later.
         const prepareNext = () => {

@@ -44,6 +44,7 @@ import { requireDirectoryFound } from '../submit/directories.ts';
 import { planTask } from '../submit/plan.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { submitTask, validateRepeat } from '../submit/submit.ts';
+import { resolveTimeLimit } from '../submit/time-limits.ts';
 import type { TaskComponents } from './components.ts';
 import { publishRejection } from './rejections.ts';
 
@@ -66,7 +67,7 @@ export function createTaskHandlers(
   } = framework;
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
-  const actionDeps = { clock, lifecycle, taskStore };
+  const actionDeps = { clock, lifecycle, taskStore, getTimeLimits: deps.getTimeLimits };
   /** A gang is refused for its directory only if every agent has just answered the probe. */
   const submit = (submission: Submission, isProbeComplete = false) => {
     const { owner, request } = submission;
@@ -78,10 +79,8 @@ export function createTaskHandlers(
     }
     const { id, order, chart } = submitTask(
       {
-        clock,
+        ...actionDeps,
         random,
-        taskStore,
-        lifecycle,
         getRecordBytesMax: deps.getRecordBytesMax,
         checkVolumes: deps.checkVolumes,
         explainImpossible: (checked) => {
@@ -314,7 +313,8 @@ export function createTaskHandlers(
     },
     'task.plan': {
       handle: (body, { caller: { name: owner }, respond, refuse }) => {
-        const submission = { request: body as TaskRequest, owner };
+        const timeoutSeconds = resolveTimeLimit(deps, body);
+        const submission = { request: { ...body, timeoutSeconds } as TaskRequest, owner };
         authorizeSubmission(deps, taskStore, submission);
         if (body.volumes !== undefined) deps.checkVolumes(body.volumes, owner);
         const plan = (directoryAgents?: readonly AgentId[], probed?: number) => {

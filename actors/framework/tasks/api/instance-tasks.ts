@@ -33,7 +33,7 @@ export function createInstanceTasks(
     },
     toResourceRequest: (request, owner) =>
       toResourceRequest({ request, owner }) as ResourcesRequest,
-    submit: (template, owner) => submit({ ...template, owner }).id,
+    submit: (template, owner) => submit({ ...template, owner, isForService: true }).id,
     get(taskId) {
       const task = find(taskId);
       if (task === undefined) return undefined;

@@ -18,8 +18,9 @@ import type { Task } from '../model/task.ts';
 import { validateDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { validateSize } from './size.ts';
+import { recordTimeLimit, resolveTimeLimit, type TimeLimitDeps } from './time-limits.ts';
 
-export interface SubmitDeps {
+export interface SubmitDeps extends TimeLimitDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly taskStore: TaskStore;
@@ -34,13 +35,22 @@ export interface SubmitDeps {
 }
 
 /**
- * Returns the new task, or the existing one if the idempotency key was used before. Throws
+ * Returns the new task, or the existing one if the idempotency key was used before. Throws BAD_REQUEST,
  * GANG_TOO_LARGE, IDEMPOTENCY_CONFLICT, DEPENDENCY_CYCLE, LEASE_ENDED, NO_DEPENDENCY, NO_VOLUME,
  * PAYLOAD_TOO_LARGE or TOO_MANY_REQUESTS before changing anything.
  */
 export function submitTask(
   deps: SubmitDeps,
-  { owner, request, payload, directoryAgents, artifacts, priorityMax, trace }: Submission,
+  {
+    owner,
+    request,
+    payload,
+    directoryAgents,
+    artifacts,
+    priorityMax,
+    trace,
+    isForService,
+  }: Submission,
 ): Task {
   const { taskStore, clock, random, lifecycle } = deps;
   const id = assignTaskId(
@@ -95,6 +105,7 @@ export function submitTask(
     pins: 0,
   };
   if (task.array !== undefined) task.array.artifacts = artifacts;
+  if (!isForService) recordTimeLimit(task, resolveTimeLimit(deps, request));
   lifecycle.admit(task, { atMs });
   return task;
 }

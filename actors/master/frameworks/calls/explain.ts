@@ -261,6 +261,7 @@ function explainQuota({ role, description, setting, isTooLarge }: QuotaViolation
     summary: `role ${role} has ${description}`,
     waitingFor: 'quota',
     quotaRole: role,
+    quotaSetting: setting,
     ...(isTooLarge && setting !== 'guarantee' && { tooLarge: true }),
     remedy:
       setting === 'guarantee'

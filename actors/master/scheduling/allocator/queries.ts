@@ -6,7 +6,7 @@ import type { RequestId } from '#protocol/core/ids.ts';
 import type { BackfillReservations } from '../backfill/reservations.ts';
 import type { ResourcePool } from '../ledger/ledger.ts';
 import { byPriority, type Policy } from '../policies/contract.ts';
-import type { BlockedDemand } from '../preemption/plan.ts';
+import type { BudgetedDemand } from '../preemption/victims.ts';
 import type { Role } from '../roles/role.ts';
 import type { Backfiller } from './backfiller.ts';
 import type { EquivalenceClass } from './equivalence-class.ts';
@@ -163,7 +163,8 @@ export class AllocatorQueries {
   /**
    * Yields the demands that are blocked only by a lack of free resources, as input for preemption.
    */
-  *listBlockedDemands(): Generator<BlockedDemand> {
+  *listBlockedDemands(): Generator<BudgetedDemand> {
+    const { allows, charge } = this.deps.quotas.createUserBudget();
     for (const requestClass of this.deps.pending.classes.values()) {
       // Exclusive requests never trigger preemption.
       if (requestClass.isExclusive || !requestClass.isPossible) continue;
@@ -186,7 +187,8 @@ export class AllocatorQueries {
         const nominate = (requests: number) => this.deps.pending.nominate(group, requests);
         const getNeed = (pool: ResourcePool) => requestClass.getRankResources(pool).quantities;
         const { role } = queue.account;
-        yield { role, request: first.request, count, isFeasible, getNeed, nominate };
+        const budget = { allows: () => allows(first), charge: () => charge(first) };
+        yield { role, request: first.request, budget, count, isFeasible, getNeed, nominate };
       }
     }
     for (const queue of this.deps.offerQueues.values()) {

@@ -2,7 +2,13 @@
  * Enforces the quotas of roles and of the users in them, and explains which quota blocks a request.
  */
 
-import { add, findExceeded, inUnits, times } from '#protocol/resources/quantities.ts';
+import {
+  add,
+  findExceeded,
+  inUnits,
+  type Quantities,
+  times,
+} from '#protocol/resources/quantities.ts';
 import { type QuotaUse, sumQuotaUse } from '../ledger/instance-allocations.ts';
 import type { Allocation, Ledger } from '../ledger/ledger.ts';
 import type { Role } from '../roles/role.ts';
@@ -15,7 +21,13 @@ export interface QuotaViolation {
   /** Completes the sentence "role X has …". */
   readonly description: string;
   /** The role setting that blocks the request. */
-  readonly setting: 'tasksMax' | 'tasksPerUserMax' | 'maximum' | 'userLimit' | 'guarantee';
+  readonly setting:
+    | 'tasksMax'
+    | 'tasksPerUserMax'
+    | 'maximum'
+    | 'maximumPerUser'
+    | 'userLimit'
+    | 'guarantee';
   /** The request alone exceeds the setting. */
   readonly isTooLarge: boolean;
 }
@@ -23,6 +35,8 @@ export interface QuotaViolation {
 interface Use extends QuotaUse {
   /** The tasks of the request's user. */
   readonly userTasks: number;
+  /** What that user holds. May be empty unless the role has a maximum per user. */
+  readonly userQuantities: Quantities;
 }
 
 export class QuotaEnforcer {
@@ -40,15 +54,15 @@ export class QuotaEnforcer {
 
   /**
    * Returns the first role on the request's path whose quota it would exceed, or the root if it
-   * would use other roles' headroom.
+   * would use other roles' headroom. `size` replaces the estimate from the open agents.
    */
-  findBlockingRole(entry: QueueEntry): Role | undefined {
+  findBlockingRole(entry: QueueEntry, size?: Quantities): Role | undefined {
     const { roles } = this.ledger;
     const { request, group } = entry;
     for (const role of group.queue.account.role.path) {
       if (
         hasLimit(role) &&
-        this.findExceededLimit(role, group, this.sumUse(role, entry), getMissing(group, role))
+        this.findExceededLimit(role, group, this.sumUse(role, entry), getMissing(group, role, size))
       )
         return role;
       const { userLimit } = role.settings;
@@ -65,6 +79,36 @@ export class QuotaEnforcer {
     return this.headroom.isEnforced || group.queue.account.role.path.some(isLimited);
   }
 
+  /**
+   * For a plan that places several requests: `allows` says whether the limits per user leave room for
+   * a request beside those that were charged.
+   */
+  createUserBudget() {
+    const planned = new Map<string, Use>();
+    const getKey = (role: Role, { request }: QueueEntry) => `${role.name} ${request.user}`;
+    const getUse = (role: Role, entry: QueueEntry) =>
+      planned.get(getKey(role, entry)) ?? this.sumUse(role, entry);
+    return {
+      allows: (entry: QueueEntry) =>
+        listLimited(entry).every(
+          (role) =>
+            !this.findExceededLimit(
+              role,
+              entry.group,
+              getUse(role, entry),
+              getMissing(entry.group, role),
+            ),
+        ),
+      charge: (entry: QueueEntry) => {
+        for (const role of listLimited(entry))
+          planned.set(
+            getKey(role, entry),
+            addUserUse(getUse(role, entry), getMissing(entry.group, role)),
+          );
+      },
+    };
+  }
+
   get isAwaited(): boolean {
     return this.awaited.size > 0;
   }
@@ -79,7 +123,6 @@ export class QuotaEnforcer {
     withoutAgent: readonly QueueEntry[],
   ): readonly Role[] {
     const before = this.awaited;
-    const listLimited = ({ group }: QueueEntry) => group.queue.account.role.path.filter(hasLimit);
     this.awaited = new Map();
     for (const entry of instances)
       for (const role of listLimited(entry))
@@ -117,7 +160,8 @@ export class QuotaEnforcer {
     return own.path.filter(hasLimit).every((role) => {
       const all = ledger.instances.listAll();
       const ofUser = all.filter(({ user }) => user === request.user);
-      const use = { ...sumQuotaUse(all, role), userTasks: sumQuotaUse(ofUser, role).tasks };
+      const { tasks: userTasks, quantities: userQuantities } = sumQuotaUse(ofUser, role);
+      const use = { ...sumQuotaUse(all, role), userTasks, userQuantities };
       return this.findExceededLimit(role, group, use, getLack(role)) === undefined;
     });
   }
@@ -125,7 +169,12 @@ export class QuotaEnforcer {
   /** Returns what counts against a request: the role's allocation, and what instances wait for. */
   private sumUse(role: Role, { request, group }: QueueEntry): Use {
     const { quantities } = role.allocated;
-    const use = { quantities, tasks: role.tasks, userTasks: countUserTasks(role, request.user) };
+    const use = {
+      quantities,
+      tasks: role.tasks,
+      userTasks: countUserTasks(role, request.user),
+      userQuantities: this.getHeldBy(request.user, role),
+    };
     const awaited = group.isForInstances ? undefined : this.awaited.get(role);
     if (awaited === undefined) return use;
     const sum = { ...use, quantities: { ...quantities } };
@@ -134,9 +183,13 @@ export class QuotaEnforcer {
       const missing = getMissing(instance.group, role);
       add(sum.quantities, missing.quantities);
       sum.tasks += missing.tasks;
-      if (instance.request.user === request.user) sum.userTasks += missing.tasks;
+      if (instance.request.user === request.user) Object.assign(sum, addUserUse(sum, missing));
     }
     return sum;
+  }
+
+  private getHeldBy(user: string, role: Role): Quantities {
+    return (role.settings.maximumPerUser && this.ledger.getTotalsByUser(role).get(user)) ?? {};
   }
 
   /** What adds nothing exceeds no limit, so an instance restarts even if its quota was lowered. */
@@ -150,10 +203,11 @@ export class QuotaEnforcer {
     const addsTask = tasks > 0 || mayOwnExcess;
     if (addsTask && use.tasks + tasks > tasksMax) return 'tasksMax';
     if (addsTask && use.userTasks + tasks > tasksPerUserMax) return 'tasksPerUserMax';
-    const maximum = this.ledger.roles.getMaximum(role);
-    if (maximum === undefined) return undefined;
-    if (mayOwnExcess && findExceeded({}, use.quantities, maximum)) return 'maximum';
-    return findExceeded(use.quantities, quantities, maximum) ? 'maximum' : undefined;
+    const { roles } = this.ledger;
+    const exceeds = (held: Quantities, maximum: Quantities = {}) =>
+      (mayOwnExcess && findExceeded({}, held, maximum)) || findExceeded(held, quantities, maximum);
+    if (exceeds(use.userQuantities, roles.getMaximumPerUser(role))) return 'maximumPerUser';
+    return exceeds(use.quantities, roles.getMaximum(role)) ? 'maximum' : undefined;
   }
 
   /** Returns the name of the resource of which the request would use other roles' headroom. */
@@ -165,8 +219,8 @@ export class QuotaEnforcer {
   }
 
   /** Describes the quota that blocks the request. */
-  explain(entry: QueueEntry): QuotaViolation | undefined {
-    const role = this.findBlockingRole(entry);
+  explain(entry: QueueEntry, size?: Quantities): QuotaViolation | undefined {
+    const role = this.findBlockingRole(entry, size);
     if (role === undefined) return undefined;
     if (role.parent === undefined) {
       const name = this.findHeadroomConflict(entry.group)!;
@@ -194,7 +248,12 @@ export class QuotaEnforcer {
       isTooLarge,
     });
     const use = this.sumUse(role, entry);
-    const setting = this.findExceededLimit(role, entry.group, use, getMissing(entry.group, role));
+    const setting = this.findExceededLimit(
+      role,
+      entry.group,
+      use,
+      getMissing(entry.group, role, size),
+    );
     const awaited = entry.group.isForInstances
       ? undefined
       : this.awaited.get(role)?.[0]?.request.instance;
@@ -214,20 +273,25 @@ export class QuotaEnforcer {
         ranks > tasksPerUserMax!,
         `${formatTaskCount(ofUser)} of ${user}, who may run ${tasksPerUserMax} there${gangSuffix}${kept}`,
       );
-    const maximum = this.ledger.roles.getMaximum(role) ?? {};
-    const { quantities } = entry.group.requestClass;
+    const { roles } = this.ledger;
+    const isPerUser = setting === 'maximumPerUser';
+    const [maximum, counted, held] = isPerUser
+      ? [roles.getMaximumPerUser(role)!, use.userQuantities, this.getHeldBy(user, role)]
+      : [roles.getMaximum(role)!, use.quantities, role.allocated.quantities];
+    const quantities = size ?? entry.group.requestClass.quantities;
     const tooLargeIn = findExceeded({}, quantities, maximum);
     const name =
       tooLargeIn ??
-      findExceeded(use.quantities, quantities, maximum) ??
-      findExceeded({}, use.quantities, maximum)!;
-    const [most, allocated, requested] = [maximum, role.allocated.quantities, quantities].map(
-      (some) => inUnits(some[name] ?? 0),
+      findExceeded(counted, quantities, maximum) ??
+      findExceeded({}, counted, maximum)!;
+    const [most, allocated, requested] = [maximum, held, quantities].map((some) =>
+      inUnits(some[name] ?? 0),
     );
+    const holder = isPerUser ? `for each user, and ${user}` : 'and';
     return describe(
-      'maximum',
+      setting,
       tooLargeIn !== undefined,
-      `a maximum of ${name}=${most} and holds ${allocated}; this one needs ${requested}${kept}`,
+      `a maximum of ${name}=${most} ${holder} holds ${allocated}; this one needs ${requested}${kept}`,
     );
   }
 
@@ -263,8 +327,9 @@ export class QuotaEnforcer {
 function getMissing(
   { queue, requestClass }: RequestGroup,
   role = queue.account.role.path[0]!,
+  quantities = requestClass.quantities,
 ): QuotaUse {
-  const needed = { tasks: requestClass.gang.ranks, quantities: requestClass.quantities };
+  const needed = { tasks: requestClass.gang.ranks, quantities };
   const own = requestClass.getOwnUse(role);
   return own === undefined ? needed : subtractUse(needed, own);
 }
@@ -276,6 +341,16 @@ function subtractUse(needed: QuotaUse, own: QuotaUse): QuotaUse {
     Math.max(0, all - (own.quantities[name] ?? 0)),
   ]);
   return { tasks: Math.max(0, needed.tasks - own.tasks), quantities: Object.fromEntries(amounts) };
+}
+
+function addUserUse(use: Use, more: QuotaUse): Use {
+  const userQuantities = { ...use.userQuantities };
+  add(userQuantities, more.quantities);
+  return { ...use, userTasks: use.userTasks + more.tasks, userQuantities };
+}
+
+function listLimited({ group }: QueueEntry): Role[] {
+  return group.queue.account.role.path.filter(hasLimit);
 }
 
 function hasLimit(role: Role): boolean {

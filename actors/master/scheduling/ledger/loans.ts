@@ -42,13 +42,13 @@ export interface Estimate {
 export interface RoleLoans {
   readonly quantities: Quantities;
   readonly loans: ReadonlySet<Loan>;
-  readonly byUser: ReadonlyMap<string, { readonly cpus: number; readonly count: number }>;
+  readonly byUser: ReadonlyMap<string, { readonly quantities: Quantities; readonly count: number }>;
 }
 
 interface MutableRoleLoans extends RoleLoans {
   readonly quantities: Tally;
   readonly loans: Set<Loan>;
-  readonly byUser: Map<string, { cpus: number; count: number }>;
+  readonly byUser: Map<string, { quantities: Tally; count: number }>;
 }
 
 const NO_LOANS: ReadonlySet<Loan> = new Set();
@@ -154,7 +154,8 @@ function countForUser(
   { user, quantities }: Loan,
   sign: 1 | -1,
 ): void {
-  const { cpus = 0, count = 0 } = byUser.get(user) ?? {};
+  const { quantities: sum = {}, count = 0 } = byUser.get(user) ?? {};
+  (sign === 1 ? add : subtract)(sum, quantities);
   if (count + sign === 0) byUser.delete(user);
-  else byUser.set(user, { cpus: cpus + sign * quantities.cpus, count: count + sign });
+  else byUser.set(user, { quantities: sum, count: count + sign });
 }

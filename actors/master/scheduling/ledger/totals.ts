@@ -92,7 +92,8 @@ export class AllocationTotals {
       if (isNothing(allocated)) users.delete(user);
       else users.set(user, allocated);
       // The role has no user limit any more, so stop maintaining its totals.
-      if (role.settings.userLimit === undefined) this.byUser.delete(role);
+      if ((role.settings.userLimit ?? role.settings.maximumPerUser) === undefined)
+        this.byUser.delete(role);
     }
   }
 

@@ -203,7 +203,7 @@ export class LendingPass {
     const { role } = queue.account;
     const lent = this.deps.ledger.loans.roles.get(role);
     const roleCpus = (lent?.quantities.cpus ?? 0) / role.settings.weight;
-    return { entry: first!, roleCpus, userCpus: lent?.byUser.get(user)?.cpus ?? 0 };
+    return { entry: first!, roleCpus, userCpus: lent?.byUser.get(user)?.quantities.cpus ?? 0 };
   }
 
   /** The policy's order, except that loans, which its shares omit, are shared as it shares allocations. */

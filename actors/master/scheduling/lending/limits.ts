@@ -14,6 +14,8 @@ interface Use {
   readonly quantities: Tally;
   tasks: number;
   readonly tasksByUser: Map<string, number>;
+  /** Includes allocations only if the role has a maximum per user. */
+  readonly quantitiesByUser: Map<string, Tally>;
 }
 
 /** Returns the first role on the path whose limits another loan of this size would exceed. */
@@ -53,6 +55,7 @@ export function selectLoansOverLimits(
       if (account.role.path.includes(role)) subtract(use.quantities, quantities);
     const count = ({ user, quantities }: Loan, sign: 1 | -1) => {
       (sign === 1 ? add : subtract)(use.quantities, quantities);
+      (sign === 1 ? add : subtract)(use.quantitiesByUser.get(user)!, quantities);
       use.tasks += sign;
       use.tasksByUser.set(user, use.tasksByUser.get(user)! + sign);
     };
@@ -66,14 +69,20 @@ export function selectLoansOverLimits(
   return [...selected];
 }
 
-function sumUse({ loans }: Ledger, role: Role): Use {
-  const lent = loans.roles.get(role);
+function sumUse(ledger: Ledger, role: Role): Use {
+  const lent = ledger.loans.roles.get(role);
   const quantities = { ...role.allocated.quantities };
   add(quantities, lent?.quantities ?? {});
   const tasksByUser = new Map(role.tasksByUser);
-  for (const [user, { count }] of lent?.byUser ?? [])
+  const allocated = role.settings.maximumPerUser ? ledger.getTotalsByUser(role) : [];
+  const quantitiesByUser = new Map<string, Tally>(allocated);
+  for (const [user, { count, quantities: borrowed }] of lent?.byUser ?? []) {
+    const sum = { ...quantitiesByUser.get(user) };
+    add(sum, borrowed);
+    quantitiesByUser.set(user, sum);
     tasksByUser.set(user, (tasksByUser.get(user) ?? 0) + count);
-  return { quantities, tasks: role.tasks + (lent?.loans.size ?? 0), tasksByUser };
+  }
+  return { quantities, tasks: role.tasks + (lent?.loans.size ?? 0), tasksByUser, quantitiesByUser };
 }
 
 function wouldExceed(
@@ -84,9 +93,11 @@ function wouldExceed(
   more: Quantities,
 ): boolean {
   const { tasksMax = Infinity, tasksPerUserMax = Infinity } = role.settings;
-  // As for allocations, the task limits do not apply to what is offered without a request.
+  // As for allocations, only the role's maximum applies to what is offered without a request.
   const isTooMany =
     user !== '' && (use.tasks >= tasksMax || (use.tasksByUser.get(user) ?? 0) >= tasksPerUserMax);
+  const perUser = ledger.roles.getMaximumPerUser(role) ?? {};
+  if (user !== '' && findExceeded(use.quantitiesByUser.get(user) ?? {}, more, perUser)) return true;
   const maximum = ledger.roles.getMaximum(role) ?? {};
   return isTooMany || findExceeded(use.quantities, more, maximum) !== undefined;
 }

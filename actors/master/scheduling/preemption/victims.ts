@@ -28,10 +28,15 @@ import {
   PreemptionPlan,
 } from './plan.ts';
 
+export interface BudgetedDemand extends BlockedDemand {
+  /** Nothing is preempted for more requests than their user may start. */
+  readonly budget?: { allows(): boolean; charge(): void };
+}
+
 export interface PreemptionInput extends InstanceRules {
   readonly ledger: Ledger;
   readonly policy: PolicyName;
-  readonly demands: Iterable<BlockedDemand>;
+  readonly demands: Iterable<BudgetedDemand>;
   /** Allocations of tasks that are already being killed. They count as free. */
   readonly ending?: Iterable<Allocation>;
   /** Called for the one demand, if any, for which instances are among the victims. */
@@ -74,9 +79,11 @@ export function selectVictims({
     });
     const next = findMin(heads, ({ demand }) => plan.rankDemand(demand));
     if (next === undefined) break;
-    const victims = plan.serve(next.demand);
+    const { budget } = next.demand;
+    const victims = budget?.allows() === false ? undefined : plan.serve(next.demand);
     if (victims === undefined) next.left = 0;
     else {
+      budget?.charge();
       next.left -= 1;
       next.served += 1;
       found.push(...victims);

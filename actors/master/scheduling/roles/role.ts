@@ -22,6 +22,10 @@ export interface RoleSettings {
   /** Maximum number of running tasks, including those of subroles. */
   readonly tasksMax?: number;
   readonly tasksPerUserMax?: number;
+  /** Resources that one user never exceeds in the role and its subroles together. */
+  readonly maximumPerUser?: Quota;
+  readonly timeoutSecondsDefault?: number;
+  readonly timeoutSecondsMax?: number;
   /** Without it, one user may use the whole role. */
   readonly userLimit?: UserLimit;
   /** Its tasks may run on lent cpus unless they opt out. The default is the parent's setting. */
@@ -118,8 +122,8 @@ export class Role {
 
   /** Whether it has a maximum or a limit on its tasks. */
   get hasLimit(): boolean {
-    const { tasksMax, tasksPerUserMax, maximum } = this.settings;
-    return (tasksMax ?? tasksPerUserMax ?? maximum) !== undefined;
+    const { tasksMax, tasksPerUserMax, maximum, maximumPerUser } = this.settings;
+    return (tasksMax ?? tasksPerUserMax ?? maximum ?? maximumPerUser) !== undefined;
   }
 
   get isRevocable(): boolean {

@@ -1,5 +1,6 @@
 /** The role tree, and the effective guarantees and maxima of its roles. */
 
+import { resolveTimeLimits, type TimeLimits } from '#protocol/cluster/role-api.ts';
 import {
   add,
   dominantShare,
@@ -69,9 +70,8 @@ export class Roles {
   getOrCreate(name: string): Role {
     const known = this.root.children.get(name);
     if (known !== undefined) return known;
-    const legal = name === '*' || validateRoleName(name) !== undefined ? DEFAULT_ROLE : name;
     let role = this.root;
-    for (const part of legal.split('/')) {
+    for (const part of toLegalName(name).split('/')) {
       let child = role.children.get(part);
       if (child === undefined) {
         child = new Role(role === this.root ? part : `${role.name}/${part}`, role);
@@ -93,8 +93,11 @@ export class Roles {
     const role = this.getOrCreate(name);
     role.settings = settings;
     role.isConfigured = true;
-    const { maximum, userLimit } = settings;
-    if (userLimit !== undefined || (maximum !== undefined && 'fraction' in maximum))
+    const { maximum, maximumPerUser, userLimit } = settings;
+    if (
+      userLimit !== undefined ||
+      [maximum, maximumPerUser].some((one) => one && 'fraction' in one)
+    )
       this.relative.add(role);
     else this.relative.delete(role);
     if (settings.revocable) this.revocable.add(role);
@@ -206,6 +209,21 @@ export class Roles {
     return bound;
   }
 
+  /** A fraction refers to the role's own or inherited maximum, or else to the cluster. */
+  getMaximumPerUser(role: Role): Quantities | undefined {
+    const { maximumPerUser } = role.settings;
+    if (maximumPerUser === undefined) return undefined;
+    if ('amounts' in maximumPerUser) return maximumPerUser.amounts;
+    const whole = { ...this.clusterTotal, ...this.getInheritedMaximum(role) };
+    const bound: Tally = {};
+    for (const name in whole) bound[name] = resolveAmount(maximumPerUser, whole, name);
+    return bound;
+  }
+
+  getTimeLimits(name: string): TimeLimits {
+    return resolveTimeLimits(toLegalName(name), (role) => this.find(role)?.settings);
+  }
+
   /** Returns the maximum of the role or of its nearest ancestor that has one. */
   private getInheritedMaximum(role: Role): Quantities | undefined {
     for (let at: Role | undefined = role; at !== undefined; at = at.parent) {
@@ -214,6 +232,10 @@ export class Roles {
     }
     return undefined;
   }
+}
+
+function toLegalName(name: string): string {
+  return name === '*' || validateRoleName(name) !== undefined ? DEFAULT_ROLE : name;
 }
 
 function resolveAmount(bound: Quota, whole: Quantities, name: string): number {

@@ -173,6 +173,27 @@ export function conformsToPolicy(name: PolicyName, isStrict = false): void {
       expect(master.placed()).toHaveLength(1);
     });
 
+    test('a user at the maximum waits, also in subroles, and delays nobody', () => {
+      const master = started();
+      master.roles.set('r', {
+        weight: 1,
+        priority: 0,
+        maximumPerUser: { amounts: { cpus: 1000 } },
+      });
+      master.addAgent(createAgent('a'));
+      const gang = { ranks: 2, perAgent: 2 };
+      master.enqueue(createRequest('u1', { cpus: 0.5 }, { role: 'r/a', user: 'u' }));
+      master.allocate();
+      master.enqueue(
+        createRequest('u2', { cpus: 0.5 }, { role: 'r/b', user: 'u', gang }),
+        createRequest('v1', { cpus: 1 }, { role: 'r/b', user: 'v' }),
+      );
+      expect(master.placed()).toEqual(['v1']);
+      expect(master.allocator.reservations.all).toEqual([]);
+      master.end('u1');
+      expect(master.placed()).toEqual(['u2', 'u2']);
+    });
+
     test('pending requests survive a change of policy', () => {
       const master = started();
       for (const id of ['t1', 't2', 't3']) master.enqueue(createRequest(id));

@@ -1,0 +1,133 @@
+/** A role's time limits and its maximum per user, on a real master with two agents of 4 cpus. */
+import { beforeEach, expect, test } from 'vitest';
+import { ServiceCluster } from '#actors/framework/services/testing/service-cluster.ts';
+import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+
+let world: ServiceCluster;
+beforeEach(() => {
+  world = new ServiceCluster([{}, {}]);
+  return () => world.master.actor.invariants();
+});
+
+function submit(request: Partial<SubmitInput> = {}): string {
+  const taskId = world.cluster.submit({ name: 'job', ...request });
+  world.run(1_500);
+  return taskId;
+}
+const getState = (taskId: string) => world.cluster.get(taskId).state;
+const explain = (taskId: string) => world.call('task.explain', { taskId });
+const getLimit = (taskId: string) => world.cluster.get(taskId).request.timeoutSeconds;
+const setRole = (role: string, settings: object) => world.call('role.set', { role, ...settings });
+const change = (taskId: string, changes: object) => world.call('task.change', { taskId, changes });
+const TOO_LONG = /longest time limit in the role .*lab.* is 1h/;
+
+test('a task without a limit gets the nearest default, or else the longest', () => {
+  setRole('lab', { timeoutSecondsMax: 3600 });
+  setRole('lab/a', { timeoutSecondsDefault: 60 });
+  setRole('lab/b', { timeoutSecondsDefault: 7200, timeoutSecondsMax: 7200 });
+  const tasks = ['lab', 'lab/a/x', 'lab/b', 'other'].map((queue) =>
+    submit({ queue, idempotencyKey: queue }),
+  );
+  const array = submit({ queue: 'lab/a', array: { indices: '1' } });
+  expect(world.started.map(({ launch }) => launch.info.max_completion_time?.nanoseconds)).toEqual([
+    3600e9,
+    60e9,
+    3600e9,
+    undefined,
+    60e9,
+  ]);
+  setRole('lab', { timeoutSecondsMax: 1 });
+  world.failOver();
+  expect([...tasks, `${array}_1`].map(getLimit)).toEqual([3600, 60, 3600, undefined, 60]);
+  expect(submit({ queue: 'lab', idempotencyKey: 'lab' })).toBe(tasks[0]);
+  expect(world.running).toHaveLength(5);
+  expect(() => setRole('lab', { timeoutSecondsDefault: 2 })).toThrow('would exceed its longest');
+});
+
+test('a longer limit is refused on every way into the role', () => {
+  const long = { name: 'long', command: 'true', queue: 'lab/a', timeoutSeconds: 3601 };
+  const taskId = submit(long);
+  setRole('lab', { timeoutSecondsMax: 3600 });
+  expect(() => submit(long)).toThrow(TOO_LONG);
+  expect(() => world.call('task.plan', long)).toThrow(TOO_LONG);
+  expect(() => world.call('cron.add', { name: 'n', schedule: '@daily', task: long })).toThrow(
+    TOO_LONG,
+  );
+  for (const held of [true, false])
+    for (const timeoutSeconds of [3601, null])
+      expect(() => change(submit({ queue: 'lab', held }), { timeoutSeconds })).toThrow(TOO_LONG);
+  expect(() => change(submit({ timeoutSeconds: 3601, held: true }), { queue: 'lab' })).toThrow(
+    TOO_LONG,
+  );
+  expect(() => world.call('task.requeue', { taskId })).toThrow(TOO_LONG);
+  expect(getState(taskId)).toBe('TASK_RUNNING');
+  world.call('task.kill', { taskId });
+  world.run(500);
+  expect(() => world.call('task.retry', { taskId })).toThrow(TOO_LONG);
+  expect(() => world.call('task.requeue', { taskId, evenIfEnded: true })).toThrow(TOO_LONG);
+});
+
+test('a move or a requeue gives a task the default, but no running element gets it', () => {
+  const [old, moved] = [submit({ queue: 'lab' }), submit({ held: true })];
+  const array = submit({ array: { indices: '1-3', atOnce: 1 } });
+  setRole('lab', { timeoutSecondsMax: 3600 });
+  change(moved, { queue: 'lab' });
+  world.call('task.requeue', { taskId: old });
+  expect([old, moved].map(getLimit)).toEqual([3600, 3600]);
+  expect(() => change(array, { queue: 'lab' })).toThrow('in the same change');
+  change(`${array}_3`, { queue: 'lab' });
+  expect(() => change(array, { timeoutSeconds: 3601 })).toThrow(TOO_LONG);
+});
+
+test('a service has no limit, unlike a task that imitates one', () => {
+  setRole('default', { timeoutSecondsMax: 60 });
+  world.deploy({ count: 1 });
+  expect(world.started[0]!.launch.info.max_completion_time).toBeUndefined();
+  expect(getLimit(submit({ labels: { service: 'web' }, env: { MESOZOO_SERVICE: 'web' } }))).toBe(
+    60,
+  );
+});
+
+test('the maximum per user outlasts a failover, and is explained', () => {
+  setRole('default', { maximumPerUser: '25%' });
+  const array = submit({ array: { indices: '1-4' } });
+  world.failOver();
+  world.run(5_000);
+  expect(world.running).toHaveLength(2);
+  expect(explain(`${array}_3`)).toMatchObject({
+    summary:
+      'role default has a maximum of cpus=2 for each user, and local holds 2; this one needs 1',
+    quotaSetting: 'maximumPerUser',
+  });
+  expect(explain(submit({ resources: { cpus: 3 } })).tooLarge).toBe(true);
+  setRole('default', { maximumPerUser: null });
+  world.run(500);
+  expect(getState(`${array}_4`)).toBe('TASK_RUNNING');
+});
+
+test('no more is preempted than the user may start', () => {
+  world.call('policy.set', { policy: 'capacity' });
+  setRole('lab', { guarantee: 'cpus=6', maximumPerUser: 'cpus=2' });
+  submit({ array: { indices: '1-8' } });
+  for (const mem of [10, 20])
+    world.cluster.submit({
+      name: 'job',
+      queue: 'lab',
+      resources: { cpus: 1, mem },
+      array: { indices: '1-3' },
+    });
+  world.run(30_000);
+  expect(world.agents.flatMap(({ killed }) => killed)).toHaveLength(2);
+});
+
+test('the settings wait for the end of an upgrade', () => {
+  const cluster = new SmallCluster('1.1');
+  cluster.lead(cluster.master('m1'));
+  for (const setting of [
+    { maximumPerUser: 'gpus=0' },
+    { timeoutSecondsDefault: 1 },
+    { timeoutSecondsMax: 1 },
+  ])
+    expect(cluster.refusal('role.set', { role: 'lab', ...setting }).code).toBe('NOT_FINALIZED');
+});
