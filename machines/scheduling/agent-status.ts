@@ -99,7 +99,7 @@ export const agentStatusMachine = setup({
           },
         },
         active: { tags: 'active', on: { DRAINED: { target: 'draining', actions: 'setDrained' } } },
-        /** Drained by an operator: it gets no new tasks. */
+        /** Drained by an operator: it gets only tasks that end before the deadline, if there is one. */
         draining: {
           tags: 'active',
           on: { UNDRAINED: { target: 'active', actions: 'clearDrained' } },

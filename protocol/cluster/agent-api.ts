@@ -45,7 +45,8 @@ export const agentEndpoints = {
     webUi: false,
   }),
   'cluster.drain': defineEndpoint({
-    description: 'Drains an agent: it gets no new tasks, and running ones may be given a deadline.',
+    description:
+      'Drains an agent: it gets no new tasks, except those whose time limit ends before a given deadline.',
     request: z.strictObject({
       agentId,
       withinSeconds: z
@@ -61,7 +62,10 @@ export const agentEndpoints = {
         .min(0, withinExpected)
         .optional()
         .describe('Caps the grace period between SIGTERM and SIGKILL at the deadline'),
-      thenGone: z.boolean().optional().describe('Mark the agent as gone once it is drained'),
+      thenGone: z
+        .boolean()
+        .optional()
+        .describe('Mark the agent as gone once it is drained, and start no task there meanwhile'),
     }),
     /** The agent after the change. */
     reply: replyType<AgentEntry>(),
@@ -102,7 +106,7 @@ export const agentRequests = requestSchemas(agentEndpoints);
 export type AgentReplies = EndpointReplies<typeof agentEndpoints>;
 export type AgentRequestName = keyof typeof agentRequests;
 
-/** `draining`: accepts no new tasks and still runs some. `drained`: runs none. */
+/** `draining`: still runs tasks, or accepts short ones. `drained`: runs none, and will start none. */
 export type AgentState = AgentView['state'] | 'draining' | 'drained' | 'gone';
 
 /** An unreachable or gone agent has no resources. */
@@ -132,7 +136,7 @@ export function deriveAgentState({
   attempts,
 }: Pick<AgentView, 'state' | 'drain' | 'attempts'>): AgentState {
   if (drain === undefined || state === 'unreachable') return state;
-  return attempts > 0 ? 'draining' : 'drained';
+  return attempts > 0 || drain.acceptsTasks ? 'draining' : 'drained';
 }
 
 /** What the cluster has lost with an agent. Absent if the agent was already marked as gone. */

@@ -9,6 +9,8 @@ import type { TaskState } from '../tasks/task-states.ts';
  * are killed.
  */
 export interface DrainView {
+  /** Tasks whose time limit ends before the deadline may still start. */
+  readonly acceptsTasks?: true;
   readonly sinceMs: number;
   readonly untilMs?: number;
 }

@@ -25,6 +25,7 @@ const features = {
   fragments: { since: '1.2', name: 'a log entry that may not fit into one message' },
   retryPolicy: { since: '1.2', name: 'this setting' },
   roleLimits: { since: '1.2', name: 'this setting' },
+  drainBackfill: { since: '1.2', name: 'starting a task on a draining agent' },
   endPositions: { since: '1.2', name: "the position of a task's end" },
   autoValues: { since: '1.2', name: 'a record of a service version that contains "auto"' },
   entryBallots: { since: '1.2', name: 'a log entry that carries its ballot' },

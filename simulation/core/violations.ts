@@ -67,6 +67,7 @@ export type CheckerName =
   | 'anti-affinity'
   /** An agent under maintenance gets no new tasks and is empty after its deadline. */
   | 'drained-agent-idle'
+  | 'per-agent-stops-last'
   /** No task waits for long while it fits on an agent. */
   | 'work-conserving'
   | 'guarantee-met'

@@ -33,6 +33,9 @@ export interface Maintained {
   readonly sinceMs: number;
 }
 
+/** A task that is committed this soon after a change of its role may have been admitted before. */
+const SAME_COMMIT_MS = 5_000;
+
 export class SchedulingOracle {
   readonly roles = new Map<string, RoleSettingsView>();
   policy: PolicySetting | undefined;
@@ -44,6 +47,9 @@ export class SchedulingOracle {
   readonly waiting = new Map<string, NamedRequest>();
   /** The backfill reservations, which the leader stores up to a second late. */
   reservations: readonly Holder[] = [];
+  /** The requests that were submitted to a role with a longest time limit. */
+  readonly timeLimited = new WeakSet<NamedRequest>();
+  private readonly roleChangesMs = new Map<string, number>();
   private readonly requests = new Map<string, NamedRequest>();
   private readonly launchChanges = new LaunchChanges();
   private readonly nowMs: () => number;
@@ -83,6 +89,7 @@ export class SchedulingOracle {
     const text = data === null ? '' : new TextDecoder().decode(data);
     const [kind, rest] = parsePath(path);
     if (kind === undefined) return;
+    if (kind === 'role') this.roleChangesMs.set(rest, this.nowMs());
     if (kind === 'policy') this.policy = JSON.parse(text);
     else if (kind === 'reservations') this.reservations = JSON.parse(text);
     else if (kind === 'role' && text === '') this.roles.delete(rest);
@@ -91,10 +98,19 @@ export class SchedulingOracle {
       const sinceMs = this.maintained.get(rest)?.sinceMs ?? this.nowMs();
       this.maintained.set(rest, { record: JSON.parse(text), sinceMs });
     } else if (kind === 'task') {
-      this.requests.set(rest, JSON.parse(text).request);
+      const { request } = JSON.parse(text);
+      this.requests.set(rest, request);
+      if (request !== undefined && this.hasTimeLimit(request.queue)) this.timeLimited.add(request);
       // Any other state follows in the same multi.
       this.onTaskState(rest, 'TASK_QUEUED');
     } else this.onTaskState(rest, JSON.parse(text).state);
+  }
+
+  private hasTimeLimit(role: string): boolean {
+    return (
+      this.roles.get(role)?.timeoutSecondsMax !== undefined &&
+      this.nowMs() - this.roleChangesMs.get(role)! > SAME_COMMIT_MS
+    );
   }
 
   private onDelete({ path }: Extract<ZnodeOperation, { kind: 'delete' }>): void {

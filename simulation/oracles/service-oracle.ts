@@ -79,6 +79,13 @@ export class ServiceOracle {
     return this.tasks.get(getTaskId(process))!;
   }
 
+  /** Whether the process is the first attempt of a running task, and so not one that was given up. */
+  isOnlyAttempt(process: VirtualProcess): boolean {
+    const path = treePaths.task(getTaskId(process) as TaskId);
+    const stored = this.read<{ state: TaskState; attempts: number }>(path, 'state');
+    return stored?.state === 'TASK_RUNNING' && stored.attempts === 1;
+  }
+
   private write(path: string, data: Uint8Array): Instance | undefined {
     const [parent, name] = [parentPath(path), baseName(path)];
     this.tree.set(parent, (this.tree.get(parent) ?? new Map()).set(name, data));

@@ -143,7 +143,7 @@ export class OperatorClient implements Actor {
       const agentId = random.pick(inUse);
       this.sendCommand(`agent ${agentId}`, 'cluster.drain', {
         agentId,
-        ...(random.chance(0.75) && { withinSeconds: random.pick([0, 3, 10]) }),
+        ...(random.chance(0.75) && { withinSeconds: random.pick([0, 3, 10, 10, 4000]) }),
       });
     }
     if (action === 'undrain' || action === 'gone') {
@@ -194,7 +194,13 @@ export class OperatorClient implements Actor {
  * Keeps one limit, which blocks no task for long. Removes the guarantee, which `drf` would withhold
  * from all other roles.
  */
-const RELAXED = { guarantee: null, maximum: null, tasksMax: null, tasksPerUserMax: 12 } as const;
+const RELAXED = {
+  guarantee: null,
+  maximum: null,
+  maximumPerUser: null,
+  tasksMax: null,
+  tasksPerUserMax: 12,
+} as const;
 
 export function isRelaxed(settings: Readonly<Record<string, unknown>>): boolean {
   return Object.entries(RELAXED).every(([name, value]) => settings[name] === value);
@@ -213,5 +219,8 @@ function randomSettings(random: SeededRandom, role: string) {
     priority: random.pick([null, -1, 5]),
     tasksMax: random.pick([null, null, 0, 2, 5]),
     tasksPerUserMax: random.pick([null, null, 1, 4]),
+    maximumPerUser: role === 'default' ? null : random.pick([null, null, 'cpus=3']),
+    // No task reaches this limit, but it lets all of them start during the longest drain.
+    timeoutSecondsMax: random.pick([null, 3600]),
   };
 }

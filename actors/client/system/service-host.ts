@@ -158,6 +158,7 @@ export interface ServicePlaces {
 export interface PlaceListener {
   /** Returns the place of a task or attempt that a service has submitted and still waits for. */
   findPlaceId(taskOrAttemptId: string): string | undefined;
+  isPerAgentInstance(taskOrAttemptId: string): boolean;
   onPlaceSecured(service: string): void;
 }
 
@@ -226,6 +227,11 @@ export interface ServiceHost {
   servingForMs(): number;
   /** Returns the agents that accept tasks and satisfy the constraints. */
   listAgents(constraints: readonly Constraint[]): readonly CandidateAgent[];
+  /**
+   * Whether a drained agent still needs its per-agent services: other work runs or may start there.
+   * False if the agent is known to violate the constraints.
+   */
+  isDrainingWithWork(agentId: string, constraints?: readonly Constraint[]): boolean;
   /** Returns undefined for an agent that has left or was removed. */
   getAgent(agentId: string): AgentCondition | undefined;
   /** Whether the agent is connected, and has had time to report the tasks that ended in its absence. */

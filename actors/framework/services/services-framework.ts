@@ -177,6 +177,11 @@ export class ServicesFramework implements ServiceListener {
     return getPlaceId(this.store.get(instance.service), instance);
   }
 
+  isPerAgentInstance(taskOrAttemptId: string): boolean {
+    const instance = this.findInstance(taskOrAttemptId);
+    return instance !== undefined && this.store.get(instance.service).count === PER_AGENT;
+  }
+
   listStoredPlaces(): Map<string, readonly KeptAllocation[]> {
     const stored = new Map<string, readonly KeptAllocation[]>();
     for (const service of this.store.services.values())

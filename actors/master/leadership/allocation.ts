@@ -3,6 +3,7 @@
 import { createTimeLimit } from '../../core/time-slicer.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import { ALLOCATION_MS_PER_TURN, PLACEMENTS_PER_TURN } from '../scheduling/allocator/rounds.ts';
+import { placeOnDrainingAgents } from '../scheduling/draining/drain-backfill.ts';
 import type { Placement } from '../scheduling/placement/request.ts';
 
 /**
@@ -31,6 +32,8 @@ export function allocate(kernel: Kernel, isTickDue: boolean): boolean {
   for (const placement of allocation.placements.filter(isPromotion))
     kernel.revocableLaunches.promote(placement);
   const others = allocation.placements.filter((placement) => !isPromotion(placement));
+  if (isTickDue && !more)
+    others.push(...placeOnDrainingAgents(kernel, createTimeLimit(clock, ALLOCATION_MS_PER_TURN)));
   if (isTickDue) others.push(...kernel.revocableOffers.extend(others, more || !isSettled));
   for (const [owner, placements] of Map.groupBy(others, getOwner))
     more = owner.onPlaced(placements) || more;

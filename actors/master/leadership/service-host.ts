@@ -1,4 +1,5 @@
 /** Gives services access to the kernel's agents, volumes and service catalog. */
+
 import { qualifyName } from '#protocol/auth/owned-names.ts';
 import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
 import type {
@@ -11,6 +12,7 @@ import type { MasterOptions } from '../config/options.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import type { Agent } from '../model/agent.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
+import { acceptsTasks } from '../state/maintenance.ts';
 import { KernelPlaces } from './service-places.ts';
 
 /** A restarted agent may register before it has noticed which of its processes are gone. */
@@ -40,6 +42,17 @@ export function createServiceHost(
         rules.allow(agent!)
           ? { ...agent!, free, getAttribute: (name: string) => getAttribute(agent!, name) }
           : [],
+      );
+    },
+    isDrainingWithWork(agentId, constraints = []) {
+      const drain = kernel.maintenance.getDrain(agentId as AgentId);
+      const agent = agents.get(agentId as AgentId);
+      if (drain === undefined || agent === undefined) return false;
+      const { id, info, attempts } = agent;
+      if (info && !new Constraints(constraints).allow({ ...info, agentId: id })) return false;
+      return (
+        acceptsTasks(drain, kernel.clock.wallMs()) ||
+        attempts.keys().some((attemptId) => !catalog.listener!.isPerAgentInstance(attemptId))
       );
     },
     getAgent(agentId) {

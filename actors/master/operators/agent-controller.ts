@@ -8,6 +8,7 @@ import {
   type agentRequests,
   deriveAgentState,
 } from '#protocol/cluster/agent-api.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
@@ -16,12 +17,13 @@ import type { CatalogPublisher } from '../agents/catalog-publisher.ts';
 import type { LivenessMonitor } from '../agents/liveness.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
-import { getKillGraceMs } from '../model/launch.ts';
+import { getKillGraceMs, getTimeLimitMs, type Launch } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import {
+  type DrainRecord,
   type MaintenanceRecord,
   type MaintenanceStore,
   toDrainView,
@@ -32,6 +34,7 @@ export interface AgentControllerDeps {
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly clusterVersion: { readonly current: string };
   readonly maintenance: MaintenanceStore;
   readonly agents: AgentRegistry;
   readonly launchLifecycle: LaunchLifecycle;
@@ -70,17 +73,20 @@ export class AgentController {
     const { agent, hostname } = this.requireAgent(agentId);
     this.rejectIfGone(agentId);
     const nowMs = clock.wallMs();
+    const mayBackfill = isFeatureEnabled('drainBackfill', this.deps.clusterVersion.current);
     maintenance.set(agentId, {
       state: 'draining',
       hostname,
       sinceMs: maintenance.getDrain(agentId)?.sinceMs ?? nowMs,
       ...(withinSeconds !== undefined && { untilMs: nowMs + withinSeconds * 1000 }),
+      ...(mayBackfill && Boolean(withinSeconds) && { backfills: true }),
       ...drainOptions,
     });
     log.info('draining agent', { agentId, withinSeconds });
     if (agent !== undefined) {
       agents.send(agent, 'DRAINED');
       liveness.withdraw(agent);
+      agents.open(agent);
       this.enforceDrainDeadline(agent, nowMs);
     }
     return this.describe(agentId, agents.get(agentId));
@@ -232,6 +238,7 @@ export class AgentController {
     const graceMsMax = (drain.graceSecondsMax ?? Number.POSITIVE_INFINITY) * 1000;
     for (const [attemptId, launch] of [...agent.attempts]) {
       if (this.deps.isServiceInstance(attemptId)) continue;
+      if (endsByOwnLimit(launch, drain)) continue;
       if (graceMsMax < getKillGraceMs(launch)) launchLifecycle.shortenKill(launch, graceMsMax);
       if (launch.chart.context.killRequested || !launchLifecycle.accepts(launch, 'KILL_REQUESTED'))
         continue;
@@ -262,7 +269,7 @@ export class AgentController {
     const record = this.deps.maintenance.get(agentId);
     const view = agent && this.deps.agents.getView(agent);
     if (view === undefined || record?.state === 'gone')
-      return buildAbsentEntry(agentId, agent, record);
+      return buildAbsentEntry(agentId, agent, record, this.deps.clock.wallMs());
     const { hostname, total, available, attributes, attempts, drain, lending } = view;
     const state = deriveAgentState(view);
     const serviceInstances = [...(drain ? agent!.attempts.keys() : [])].filter(
@@ -289,16 +296,28 @@ export class AgentController {
   }
 }
 
+/**
+ * Whether the attempt was started during the drain because of its time limit. It keeps that time even
+ * if its start was slow, unless it has still not started.
+ */
+function endsByOwnLimit({ stagedAtMs, info, chart }: Launch, drain: DrainRecord): boolean {
+  if (!drain.backfills || stagedAtMs < drain.sinceMs) return false;
+  if (chart.state === 'TASK_STAGING' || chart.state === 'TASK_STARTING') return false;
+  return stagedAtMs + (getTimeLimitMs(info) ?? Infinity) <= drain.untilMs!;
+}
+
 /** Describes an agent that has not registered with this leader, or is gone. */
 function buildAbsentEntry(
   agentId: AgentId,
   agent: Agent | undefined,
   record: MaintenanceRecord | undefined,
+  nowMs: number,
 ): AgentEntry {
   const attempts = agent?.attempts.size ?? 0;
   const common = { agentId, hostname: record?.hostname ?? '', attributes: {}, attempts };
   if (record?.state === 'gone') return { ...common, state: 'gone', goneSinceMs: record.sinceMs };
   if (record === undefined) return { ...common, state: 'unreachable' };
-  const state = attempts > 0 ? 'unreachable' : 'drained';
-  return { ...common, state, drain: toDrainView(record) };
+  const drain = toDrainView(record, nowMs);
+  const state = attempts > 0 || drain.acceptsTasks ? 'unreachable' : 'drained';
+  return { ...common, state, drain };
 }

@@ -22,7 +22,7 @@ import type { OpenAgent } from '../scheduling/ledger/allocation.ts';
 import { subtractOrNothing } from '../scheduling/ledger/allocation.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { ClusterVersionStore } from './cluster-version.ts';
-import { type MaintenanceStore, toDrainView } from './maintenance.ts';
+import { getBackfillEndMs, type MaintenanceStore, toDrainView } from './maintenance.ts';
 
 export class AgentRegistry {
   private readonly agents = new Map<AgentId, Agent>();
@@ -156,6 +156,11 @@ export class AgentRegistry {
     const agent: OpenAgent = { agentId: id, hostname, attributes, total, account, externallyUsed };
     if (chart.value === 'active') this.ledger.open(agent);
     else this.ledger.locate(agent);
+    if (chart.value === 'draining')
+      this.ledger.draining.set(id, {
+        agent,
+        untilMs: getBackfillEndMs(this.maintenance.getDrain(id)!),
+      });
   }
 
   /** Whether there are agents, and none can run tasks as this account. */
@@ -269,7 +274,7 @@ export class AgentRegistry {
       attempts: agent.attempts.size,
       registeredAtMs: agent.registeredAtMs,
       version: info.version,
-      ...(drain !== undefined && { drain: toDrainView(drain) }),
+      ...(drain !== undefined && { drain: toDrainView(drain, this.clock.wallMs()) }),
     };
   }
 

@@ -24,6 +24,8 @@ const record = z.discriminatedUnion('state', [
     sinceMs: z.number(),
     untilMs: z.number().optional(),
     graceSecondsMax: z.number().optional(),
+    /** Unset for a drain without time, and for one that began before the cluster version 1.2. */
+    backfills: z.boolean().optional(),
     thenGone: z.boolean().optional(),
   }),
   z.object({ state: z.literal('gone'), hostname: z.string(), sinceMs: z.number() }),
@@ -31,8 +33,22 @@ const record = z.discriminatedUnion('state', [
 export type MaintenanceRecord = z.output<typeof record>;
 export type DrainRecord = Extract<MaintenanceRecord, { state: 'draining' }>;
 
-export function toDrainView({ sinceMs, untilMs }: DrainRecord): DrainView {
-  return { sinceMs, ...(untilMs !== undefined && { untilMs }) };
+/** Returns the wall time by which a new task must reach its limit; 0 if the drain allows none. */
+export function getBackfillEndMs({ backfills, thenGone, untilMs = 0 }: DrainRecord): number {
+  return backfills && !thenGone ? untilMs : 0;
+}
+
+export function acceptsTasks(drain: DrainRecord, nowMs: number): boolean {
+  return nowMs < getBackfillEndMs(drain);
+}
+
+export function toDrainView(drain: DrainRecord, nowMs: number): DrainView {
+  const { sinceMs, untilMs } = drain;
+  return {
+    sinceMs,
+    ...(untilMs !== undefined && { untilMs }),
+    ...(acceptsTasks(drain, nowMs) && { acceptsTasks: true }),
+  };
 }
 
 export class MaintenanceStore {

@@ -46,7 +46,7 @@ function addList(agent: Command, deps: CommandDeps): void {
     .addHelpText(
       'after',
       `
-STATE is "draining" while tasks are still running on the agent, and "drained" afterwards. CPUS LENT appears
+STATE is "draining" while tasks still run or may start on the agent, and "drained" afterwards. CPUS LENT appears
 while cpus are allocated and unused: those that revocable tasks have borrowed, and the agent's estimate.
 
 Examples:
@@ -78,6 +78,8 @@ function addDrain(agent: Command, deps: CommandDeps): void {
       `
 Tasks killed by --within keep their queue position and run elsewhere; the attempt does not count. The agent stays
 drained, even across restarts of the agent or the master, until "mesozoo agent undrain".
+
+Until the deadline, tasks whose time limit ends before it may still start. A drain without --within starts none.
 
 Services move their instances to other agents. --within never takes a service below its minimum.
 
@@ -195,7 +197,7 @@ async function changeAgent(
 
 function formatDrainStatus(agent: AgentEntry, context: Context): string {
   const { attempts, drain, serviceInstances = 0 } = agent;
-  if (attempts === 0) return 'is drained: no tasks are running';
+  if (attempts === 0 && !drain?.acceptsTasks) return 'is drained: no tasks are running';
   const parts = ['is draining'];
   const tasks = attempts - serviceInstances;
   if (tasks > 0)
@@ -206,6 +208,8 @@ function formatDrainStatus(agent: AgentEntry, context: Context): string {
     parts.push(
       `${serviceInstances} service ${serviceInstances === 1 ? 'instance' : 'instances'} will stop as availability allows (see: mesozoo service status NAME)`,
     );
+  if (drain?.acceptsTasks)
+    parts.push('tasks whose time limit ends before the deadline may still start');
   return parts.join('; ');
 }
 

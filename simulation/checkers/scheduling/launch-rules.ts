@@ -1,6 +1,7 @@
 /**
  * Checks each launch at the slot that commits it: its role and the role's ancestors stay within
- * their quota, its `unique` and `atMost` constraints hold, and its agent is not under maintenance.
+ * their quota, its `unique` and `atMost` constraints hold, and its agent is not under maintenance,
+ * unless its time limit ends before the drain's deadline. It has a limit if its role demands one.
  */
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { Violations } from '../../core/violations.ts';
@@ -21,7 +22,10 @@ export function checkLaunch(
 ): void {
   const maintained = oracle.maintained.get(node.agentId);
   const graceMs = frameworkId === TASKS ? 0 : SAME_TURN_MS;
-  if (maintained !== undefined && nowMs - maintained.sinceMs >= graceMs)
+  const limitMs = (node.info.max_completion_time?.nanoseconds ?? Infinity) / 1e6;
+  const untilMs = maintained?.record.state === 'draining' ? (maintained.record.untilMs ?? 0) : 0;
+  const endsInTime = frameworkId === TASKS && node.stagedAtMs + limitMs <= untilMs;
+  if (maintained !== undefined && !endsInTime && nowMs - maintained.sinceMs >= graceMs)
     violations.report(
       'drained-agent-idle',
       `${attemptId} is launched on ${node.agentId}, which has been ${maintained.record.state} since ${maintained.sinceMs} ms`,
@@ -33,6 +37,11 @@ export function checkLaunch(
   if (exceeded !== undefined)
     violations.report('role-within-quota', `${attemptId} is launched, and ${exceeded}`);
   const request = oracle.getRequest(attemptId);
+  if (request !== undefined && oracle.timeLimited.has(request) && limitMs === Infinity)
+    violations.report(
+      'role-within-quota',
+      `${attemptId} is launched without the time limit of ${role}`,
+    );
   const agent = agentViews.get(node.agentId);
   if (request === undefined || agent === undefined) return;
   for (const constraint of request.constraints) {

@@ -66,12 +66,14 @@ export function findExceededLimit(
     );
     if (tasks + addedCount > tasksMax)
       return `${name} runs ${tasks + addedCount} tasks, but its limit is ${tasksMax}`;
-    const maximum = settings.maximum === undefined ? undefined : parseQuota(settings.maximum);
-    if (maximum === undefined || !('amounts' in maximum)) continue;
-    for (const [resource, limit] of Object.entries(maximum.amounts)) {
-      const sum = (held[resource] ?? 0) + addedCount * (need[resource] ?? 0);
-      if ((need[resource] ?? 0) > 0 && sum > limit)
-        return `${name} is allocated ${sum / 1000} ${resource}, but its maximum is ${settings.maximum}`;
+    for (const text of [settings.maximum, settings.maximumPerUser]) {
+      const maximum = text === undefined ? undefined : parseQuota(text);
+      if (maximum === undefined || !('amounts' in maximum)) continue;
+      for (const [resource, limit] of Object.entries(maximum.amounts)) {
+        const sum = (held[resource] ?? 0) + addedCount * (need[resource] ?? 0);
+        if ((need[resource] ?? 0) > 0 && sum > limit)
+          return `${name} is allocated ${sum / 1000} ${resource}, but its maximum is ${text}`;
+      }
     }
   }
   return undefined;

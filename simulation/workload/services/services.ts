@@ -2,10 +2,12 @@
  * Workload of two services, whose users change them while instances crash and an agent is drained.
  * After the faults, each must converge three times: as it is, after a good release, and after removal.
  */
+
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { BoundsChecker } from '../../checkers/services/bounds.ts';
 import { findDivergence } from '../../checkers/services/convergence.ts';
 import { DiscoveryChecker } from '../../checkers/services/discovery.ts';
+import { checkDrainOrder } from '../../checkers/services/drain-order.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { type ClusterNode, makeClientNode } from '../../nodes/node.ts';
 import type { LogOracle } from '../../oracles/log-oracle.ts';
@@ -102,6 +104,7 @@ export class ServiceWorkload implements Workload {
         const text = `${id} index ${index} version ${version} ${chart.value} ${taskId} ${location?.address}`;
         world.trace.record('tree', 'instance', text);
         if (chart.value === 'stopping') discovery.onStopping(taskId!);
+        checkDrainOrder(instance, oracle, agents, world.violations);
         bounds.get(service)!.checkAvailability();
       });
       for (const checker of bounds.values()) checker.checkSurge();

@@ -72,11 +72,21 @@ export async function advanceDecommission(
 ): Promise<boolean> {
   const agents = filterAgentsOnHost(host, allAgents);
   for (const { agentId, drain, attempts } of agents) {
-    const isDone = host.leaving?.now === true || (drain !== undefined && attempts === 0);
-    if (isDone)
+    const isDrained = drain !== undefined && !drain.acceptsTasks && attempts === 0;
+    if (host.leaving?.now === true || isDrained)
       await connection.request(connection.subjects.agents('gone'), { agentId }, REQUEST_OPTIONS);
     else if (drain === undefined)
       await connection.request(connection.subjects.agents('drain'), { agentId }, REQUEST_OPTIONS);
+    else if (drain.acceptsTasks) {
+      // Keeps the operator's deadline, but lets no more tasks start before it.
+      const leftMs = drain.untilMs! - connection.ports.clock.wallMs();
+      const request = {
+        agentId,
+        withinSeconds: Math.max(1, Math.ceil(leftMs / 1000)),
+        thenGone: true,
+      };
+      await connection.request(connection.subjects.agents('drain'), request, REQUEST_OPTIONS);
+    }
   }
   if (agents.length > 0) return false;
   for (const coord of host.coords) await removeMember(connection, coord, true);

@@ -89,7 +89,7 @@ export function formatStateDetails({
   if (state === 'draining')
     return drain!.untilMs === undefined
       ? `${since(drain!.sinceMs)}: accepts no new tasks; waiting for ${tasks} to end.`
-      : `${since(drain!.sinceMs)}: any of its ${tasks} still running at ${formatTime(drain!.untilMs)} will be requeued.`;
+      : `${since(drain!.sinceMs)}: any of its ${tasks} still running at ${formatTime(drain!.untilMs)} will be requeued.${drain!.acceptsTasks ? ' Tasks whose time limit ends earlier may still start.' : ''}`;
   if (state !== 'unreachable') return `${since(agent.registeredAtMs)}.`;
   if (unreachable?.untilMs === undefined) return `${since(unreachable?.sinceMs)}.`;
   const affected = attempts === 0 ? '' : `, with ${tasks}`;

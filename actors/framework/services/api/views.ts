@@ -176,6 +176,7 @@ function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: S
   for (const { index, location, chart } of listInstances(service)) {
     const state = location && serviceHost.getAgent(location.agentId)?.state;
     if (!chart.isActive || (state !== 'draining' && state !== 'pastDrainDeadline')) continue;
+    if (service.count === PER_AGENT && serviceHost.isDrainingWithWork(location!.agentId)) continue;
     const condition = explainDrainDelay(getTargetVersion(service), state === 'draining');
     yield `instance ${index} delays the drain of ${location!.agentId}: ${condition}`;
   }

@@ -81,17 +81,24 @@ export interface AgentIndexes {
   readonly indexes: number[];
 }
 
-/** For `count: per-agent`: gives each matching agent an index, which it keeps. Changes nothing. */
+/**
+ * For `count: per-agent`: gives each matching agent an index, which it keeps. Changes nothing. Checks of
+ * an update omit the draining agents, whose instances it does not replace.
+ */
 export function assignAgentIndexes(
   { tasks, serviceHost }: ServiceDeps,
   definition: Definition,
   service: Service | undefined,
   owner: string,
+  { includesDraining = false } = {},
 ): AgentIndexes {
   const { request, settings } = definition;
   const instances = service === undefined ? [] : listInstances(service);
-  const open = serviceHost.listAgents(tasks.getDemand(request).constraints);
+  const { constraints } = tasks.getDemand(request);
+  const open = serviceHost.listAgents(constraints);
   const wanted = new Set(open.map(({ agentId }) => agentId));
+  for (const [agentId] of includesDraining ? service!.agentIndexes : [])
+    if (serviceHost.isDrainingWithWork(agentId, constraints)) wanted.add(agentId);
   const running = new Map<string, number>();
   for (const { location, kept, index } of instances.filter((one) => !isRetired(one))) {
     if (location !== undefined) running.set(location.agentId, index);

@@ -114,7 +114,7 @@ export class Reconciler {
     const count = version.settings.singleton && service.count !== 0 ? 1 : service.count;
     const { assigned, indexes } =
       count === PER_AGENT
-        ? assignAgentIndexes(this.deps, version, service, owner)
+        ? assignAgentIndexes(this.deps, version, service, owner, { includesDraining: true })
         : { assigned: [], indexes: [...Array(count).keys()] };
     service.volatile.indexes = chart.isActive ? indexes : [];
     if (`${assigned}` === `${service.agentIndexes}`) return;
@@ -207,9 +207,12 @@ export class Reconciler {
     // An instance from before a change to `per-agent` may have the index of another agent.
     const isMisplaced =
       location && service.agentIndexes.some(([id, at]) => at === index && id !== location.agentId);
+    const stopsLast = service.count === PER_AGENT && isDrained && !isMisplaced;
     let intent: PlannedInstance['intent'] = 'keep';
     if (isRetired(instance)) intent = 'retired';
     else if (isUnreachable) intent = isMovable && !singleton ? 'move' : 'keep';
+    // It stops when its index is no longer wanted. A draining agent keeps no room for a successor.
+    else if (stopsLast) intent = 'keep';
     else if (isOutdated || isMisplaced || agent === 'pastDrainDeadline') intent = 'replace';
     // Without surge, an instance stops first, and so only when its successor has room (places.ts).
     else if (agent === 'draining' && isMovable) intent = stopsFirst ? 'replace' : 'move';

@@ -313,6 +313,7 @@ function toPendingRequest(
     placement: requested.placement,
     exclusive: requested.exclusive,
     gang: requested.gang,
+    isBundled: framework.isBundled,
     timeLimitMs: requested.time_limit_seconds && Math.round(requested.time_limit_seconds * 1000),
   };
 }

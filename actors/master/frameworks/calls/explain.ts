@@ -1,6 +1,7 @@
 /** Handles EXPLAIN: reports why a request is pending, or why a launched task makes no progress. */
 
 import { MesozooError } from '#protocol/core/errors.ts';
+import { formatDuration } from '#protocol/core/format.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import type { CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
 import type { Framework } from '../../model/framework.ts';
@@ -8,6 +9,11 @@ import { qualifyRequestId } from '../../model/framework.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
 import { getClassKey } from '../../scheduling/allocator/equivalence-class.ts';
 import type { QuotaViolation } from '../../scheduling/allocator/quota.ts';
+import {
+  assessDrainingAgents,
+  type DrainBackfillDeps,
+  type DrainProspect,
+} from '../../scheduling/draining/drain-backfill.ts';
 import type { ExpectedStart, StartForecast } from '../../scheduling/forecast/start-forecast.ts';
 import type { Ledger, ResourcePool } from '../../scheduling/ledger/ledger.ts';
 import { explainLending } from '../../scheduling/lending/explain.ts';
@@ -22,7 +28,7 @@ import type { LeaderStatus } from '../../state/leader-status.ts';
 type ExplainCall = Extract<FrameworkCall, { type: 'EXPLAIN' }>['explain'];
 type Explanation = CallReplies['EXPLAIN'];
 
-export interface ExplainerDeps {
+export interface ExplainerDeps extends DrainBackfillDeps {
   readonly agents: AgentRegistry;
   readonly allocator: Allocator;
   readonly forecast: StartForecast;
@@ -74,7 +80,10 @@ export class Explainer {
       () => {
         const start = this.deps.forecast.getUncached(requestId);
         const explanation = this.explainRequest(requestId, request, start);
-        return { explanation, placement: allocator.queries.findPlacement(requestId), start };
+        const placement =
+          allocator.queries.findPlacement(requestId) ??
+          assessDrainingAgents(this.deps, allocator.pending.get(requestId)!)?.fit?.pools;
+        return { explanation, placement, start };
       },
     );
     allocator.dequeue(requestId);
@@ -83,7 +92,7 @@ export class Explainer {
       return start?.pools.length
         ? { ...explanation, expectedHosts: listHosts(start.pools) }
         : explanation;
-    const { agentId, hostname } = placement[0]!.agent!;
+    const { agentId, hostname } = placement[0]!.lastKnown!;
     const hosts = listHosts(placement);
     const others = hosts.length > HOSTS_LISTED ? ` and ${hosts.length - HOSTS_LISTED} more` : '';
     const agent = placement.length === 1 ? ` (agent ${agentId})` : '';
@@ -148,10 +157,15 @@ export class Explainer {
   }
 
   explainCause(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
-    const violation = this.deps.allocator.queries.explainQuota(id);
-    return violation === undefined
-      ? this.explainCapacity(id, request, ahead)
-      : explainQuota(violation);
+    const { queries, quotas, pending } = this.deps.allocator;
+    const violation = queries.explainQuota(id);
+    if (violation !== undefined) return explainQuota(violation);
+    const cause = this.explainCapacity(id, request, ahead);
+    const entry = pending.get(id)!;
+    const prospect = assessDrainingAgents(this.deps, entry);
+    if (prospect === undefined || queries.findPlacement(id) !== undefined) return cause;
+    const violationThere = prospect.fit && quotas.explain(entry, prospect.fit.size);
+    return violationThere ? explainQuota(violationThere) : explainDrain(cause, request, prospect);
   }
 
   /** Returns the request's shortfalls on each open agent. */
@@ -252,7 +266,28 @@ export class Explainer {
 }
 
 function listHosts(pools: readonly ResourcePool[]): readonly string[] {
-  return [...new Set(pools.map(({ agent }) => agent!.hostname))];
+  return [...new Set(pools.map(({ lastKnown }) => lastKnown!.hostname))];
+}
+
+/** Corrects a cause that has considered only the open agents. */
+function explainDrain(
+  { never, tooLarge, agentsDrained, ...cause }: Explanation,
+  { timeLimitMs = Infinity }: PendingRequest,
+  { hostname, leftMs, fit }: DrainProspect,
+): Explanation {
+  if (fit !== undefined)
+    return { summary: 'it fits on a draining agent, and waits for its turn', waitingFor: 'queue' };
+  const needsDraining =
+    never || tooLarge || cause.waitingFor === 'agents' || cause.waitingFor === 'constraints';
+  if (timeLimitMs <= leftMs) {
+    if (!needsDraining) return cause;
+    const summary = `it could end before the deadline of the drain of ${hostname}, but too few resources are free`;
+    return { ...cause, summary, remedy: CAPACITY_REMEDY, waitingFor: 'resources' };
+  }
+  const rule = `${hostname} is draining, and starts only tasks whose time limit ends within ${formatDuration(leftMs)}`;
+  if (!needsDraining) return { ...cause, summary: `${cause.summary}; ${rule}` };
+  const remedy = 'give it such a time limit, or wait until the agent is undrained';
+  return { ...cause, summary: rule, remedy, waitingFor: 'agents' };
 }
 
 function explainQuota({ role, description, setting, isTooLarge }: QuotaViolation): Explanation {

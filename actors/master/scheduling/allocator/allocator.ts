@@ -58,7 +58,7 @@ export class Allocator implements LedgerListener {
   readonly pending: PendingRequests;
   private readonly offerQueues: OfferQueues;
   private readonly active = new Set<FrameworkId>();
-  private readonly rounds: Rounds;
+  readonly rounds: Rounds;
   readonly quotas: QuotaEnforcer;
   private readonly headroom: Headroom;
   /** The free resources beyond the quota headroom may have grown since the last allocation. */

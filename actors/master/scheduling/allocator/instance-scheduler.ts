@@ -249,7 +249,7 @@ export class InstanceScheduler {
     return requestClass.findOwnPool() ?? (last && requestClass.fitsOn(last) ? last : undefined);
   }
 
-  private place(entry: QueueEntry, pool: ResourcePool, placements: Placement[]): void {
+  place(entry: QueueEntry, pool: ResourcePool, placements: Placement[]): void {
     const { reservations, places, allocator } = this.deps;
     const { request, group } = entry;
     const { placeId, isTask } = request.instance!;

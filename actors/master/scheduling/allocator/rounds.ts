@@ -239,8 +239,10 @@ export class Rounds {
     const { queue, requestClass } = group;
     const { account } = queue;
     const { frameworkId } = account;
+    const { draining } = this.deps.ledger;
     for (const [rank, pool] of agents.entries()) {
-      if (pool.reservation === undefined) requestClass.search.markUsed(pool);
+      if (pool.reservation === undefined && !draining.has(pool.agentId))
+        requestClass.search.markUsed(pool);
       assert(
         requestClass.hasCapacity(pool),
         `request ${request.requestId} does not fit the agent chosen for it`,
@@ -267,7 +269,9 @@ export class Rounds {
       this.deps.reservations.onPlaced(pool);
       placements.push({ frameworkId, request, allocation });
     }
-    if (!group.isForInstances) this.series.onPlaced(entry, placements.at(-1)!);
+    // The later tasks of a series might not end before a drain's deadline.
+    if (!group.isForInstances && !draining.has(agents[0]!.agentId))
+      this.series.onPlaced(entry, placements.at(-1)!);
     this.take(entry);
   }
 

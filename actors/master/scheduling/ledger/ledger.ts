@@ -174,7 +174,8 @@ export class Ledger extends ResourcePools {
     this.totals.count(allocation, -1);
     if (allocation.isInstance) this.instances.delete(allocation);
     this.updateFree(pool);
-    if (pool.agent !== undefined) this.listener?.onCapacityIncreased(pool);
+    if (pool.agent !== undefined && !this.draining.has(pool.agentId))
+      this.listener?.onCapacityIncreased(pool);
     this.listener?.onReleased(allocation);
     this.dropEmpty(pool);
     this.releaseAccount(allocation.account);

@@ -48,6 +48,11 @@ export abstract class ResourcePools {
   readonly roles: Roles;
   readonly reservations = new Reservations();
   readonly loans = new Loans();
+  /**
+   * The agents that are closed only because of a drain, with the wall time by which a new task must
+   * reach its limit there. `close` removes an agent.
+   */
+  readonly draining = new Map<AgentId, { readonly agent: OpenAgent; readonly untilMs: number }>();
   listener: LedgerListener | undefined;
   /** Pools that have changed since the last consistency check. */
   protected readonly changed = new Set<MutablePool>();
@@ -136,9 +141,37 @@ export abstract class ResourcePools {
   rearrange(agentId: AgentId, change: () => void): void {
     const pool = this.pools.get(agentId);
     const whole = pool?.agent && pool.lastKnown;
+    const drain = this.draining.get(agentId);
     this.close(agentId);
     change();
     if (whole !== undefined) this.open(whole);
+    if (drain !== undefined) this.draining.set(agentId, drain);
+  }
+
+  /**
+   * Opens the unreserved pools of the draining agents for the duration of `use`. They become neither
+   * capacity nor candidates, so no quota, offer, reservation or preemption counts on them.
+   */
+  withDrainingPools<Result>(use: (pools: readonly ResourcePool[]) => Result): Result {
+    const attemptsBefore = new Map<MutablePool, number>();
+    for (const [agentId, { agent }] of this.draining) {
+      const pool = this.getOrCreatePool(agentId);
+      let total = this.reservations.withVolumes(agentId, agent.total);
+      for (const { resources } of this.reservations.on(agentId).values())
+        total = subtractOrNothing(total, resources);
+      pool.lastKnown = agent;
+      pool.agent = { ...agent, total };
+      this.updateFree(pool);
+      attemptsBefore.set(pool, pool.attempts);
+    }
+    const result = use([...attemptsBefore.keys()]);
+    for (const [pool, attempts] of attemptsBefore) {
+      pool.agent = undefined;
+      this.updateFree(pool);
+      if (pool.attempts !== attempts) this.listener?.onClosed(pool);
+      this.dropEmpty(pool);
+    }
+    return result;
   }
 
   /**
@@ -154,6 +187,7 @@ export abstract class ResourcePools {
 
   /** Stops allocating on the agent. Existing allocations remain. */
   close(agentId: AgentId): void {
+    this.draining.delete(agentId);
     for (const pool of this.listPools(agentId)) {
       if (pool.agent === undefined) continue;
       this.roles.removeCapacity(toQuantities(pool.agent.total));
@@ -191,7 +225,7 @@ export abstract class ResourcePools {
   protected openMissing(agentId: AgentId): void {
     const reserved = this.reservations.on(agentId);
     const whole = this.pools.get(agentId);
-    if (reserved.size === 0 || whole?.agent === undefined) return;
+    if (reserved.size === 0 || whole?.agent === undefined || this.draining.has(agentId)) return;
     for (const key of reserved.keys())
       if (this.pools.get(`${agentId} ${key}`)?.agent === undefined) {
         this.open(whole.lastKnown!);

@@ -32,6 +32,8 @@ export interface PendingRequest extends RequestedResources {
   readonly gang?: Gang | undefined;
   /** The task ends after this time at the latest, which lets it backfill. */
   readonly timeLimitMs?: number | undefined;
+  /** The master launches the task itself, so its time limit is certain. */
+  readonly isBundled?: boolean | undefined;
   /** The task may be part of a series (series/planner.ts). */
   readonly mayPrefetch?: boolean | undefined;
   /** The task may run on lent cpus: in any role, or if its role has opted in. */

@@ -2,7 +2,7 @@
 
 import type { Kernel } from '#actors/master/kernel/kernel.ts';
 import type { Agent } from '#actors/master/model/agent.ts';
-import type { DrainRecord } from '#actors/master/state/maintenance.ts';
+import { acceptsTasks, type DrainRecord } from '#actors/master/state/maintenance.ts';
 import { AGENT_CAPABILITIES, MESOS_VERSION } from '#actors/shared/http/version.ts';
 import type { Mesos } from '#protocol/mesos/messages.ts';
 import { sortPortsFirst } from '#protocol/mesos/resource-format.ts';
@@ -20,7 +20,7 @@ export const DEFAULT_AGENT_PORT = 5051;
 const capabilities = AGENT_CAPABILITIES.map((type) => ({ type }));
 
 export function agentView(
-  { operators, reservationManager, ledger }: Kernel,
+  { operators, reservationManager, ledger, clock }: Kernel,
   agent: RegisteredAgent,
   { used, offered }: Usage,
 ): Mesos<'master.Response.GetAgents.Agent'> {
@@ -41,7 +41,7 @@ export function agentView(
     offered_resources: offered.entries(sortPortsFirst),
     capabilities,
     ...(drain?.untilMs !== undefined && {
-      drain_info: drainInfoView(agent, drain),
+      drain_info: drainInfoView(agent, drain, clock.wallMs()),
       estimated_drain_start_time: toTimeInfo(drain.untilMs),
     }),
   };
@@ -71,11 +71,11 @@ export function toTimeInfo(ms: number): Mesos<'TimeInfo'> {
   return { nanoseconds: Math.round(ms * 1e6) };
 }
 
-function drainInfoView(agent: Agent, drain: DrainRecord): Mesos<'DrainInfo'> {
+function drainInfoView(agent: Agent, drain: DrainRecord, nowMs: number): Mesos<'DrainInfo'> {
   const { graceSecondsMax: seconds, thenGone = false } = drain;
   const max_grace_period = seconds === undefined ? undefined : toTimeInfo(seconds * 1000);
   return {
-    state: agent.attempts.size > 0 ? 'DRAINING' : 'DRAINED',
+    state: agent.attempts.size > 0 || acceptsTasks(drain, nowMs) ? 'DRAINING' : 'DRAINED',
     config: { max_grace_period, mark_gone: thenGone },
   };
 }
