@@ -103,10 +103,12 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
     retiring: ({ attemptIds }) => deps.onRetiring(attemptIds),
     // The device allocator probes the GPUs if needed, and then calls `AttemptManager.launch`.
     launch: (message) => deps.devices.launch(message),
-    kill: ({ attemptId, graceMs, cause }) => {
+    kill: ({ attemptId, graceMs, warningMs, cause }) => {
       const attempt = attempts.get(attemptId);
       if (attempt !== undefined) attempt.killCause = cause;
-      attempts.kill(attemptId, graceMs);
+      if (warningMs && attempts.isLive(attemptId))
+        attempts.runner.evict(attempt!, graceMs, warningMs);
+      else attempts.kill(attemptId, graceMs);
     },
     amend: ({ masterId, attemptId, revision, timeoutMs, isSuspended }) => {
       if (attempts.isLive(attemptId))
@@ -142,12 +144,12 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
       deps.execs.run(message, (reply) =>
         send(message.masterId, { type: 'executed', requestId: message.requestId, ...reply }),
       ),
-    signal: ({ masterId, epoch, requestId, attemptId, signal, to }) => {
+    signal: ({ masterId, epoch, requestId, attemptId, signal, to, isDefaultTarget }) => {
       const attempt = attempts.running(attemptId);
       const key = `${epoch} ${requestId}`;
       if (attempt !== undefined && !signalsSent.includes(key)) {
         if (signalsSent.push(key) > SIGNALS_REMEMBERED) signalsSent.shift();
-        attempts.runner.forwardSignal(attempt, signal, to);
+        attempts.runner.forwardSignal(attempt, signal, isDefaultTarget ? 'topmost' : to);
       }
       send(masterId, { type: 'signalled', requestId, found: attempt !== undefined });
     },

@@ -60,3 +60,60 @@ it('continues a suspended attempt that it kills, so that it can handle SIGTERM',
   world.run(1_000);
   expect(world.processes.all.get('a.1')!.signals).toEqual(['SIGSTOP', 'SIGTERM', 'SIGCONT']);
 });
+
+function launchWithWarning(timeoutMs?: number) {
+  const world = AgentWorld.registered();
+  world.processes.onSignal = () => undefined;
+  const info = { completion_warning: { signal: 'SIGUSR1', before: { nanoseconds: 20e9 } } };
+  world.launch('a.1', { timeoutMs, killGraceMs: 30_000, info });
+  const kill = (warningMs?: number) => {
+    const attemptId = 'a.1' as AttemptId;
+    world.sendFromMaster({
+      type: 'kill',
+      attemptId,
+      graceMs: 30_000,
+      ...(warningMs && { warningMs }),
+    });
+    world.run(1_000);
+  };
+  return { world, kill, signals: world.processes.all.get('a.1')!.signals };
+}
+
+it('warns an evicted attempt once, and keeps its time across repeated kills and a restart', () => {
+  const { world, kill, signals } = launchWithWarning();
+  kill(20_000);
+  world.run(4_000);
+  kill(20_000);
+  world.crash();
+  world.restart();
+  world.run(12_000);
+  expect(signals).toEqual(['SIGUSR1']);
+  world.run(4_000);
+  expect(signals).toEqual(['SIGUSR1', 'SIGTERM']);
+  world.run(30_000);
+  expect(signals[2]).toBe('SIGKILL');
+});
+
+it('reports exit code 0 after the warning of an eviction as a kill', () => {
+  const { world, kill } = launchWithWarning();
+  kill(20_000);
+  world.processes.end('a.1', { kind: 'exited', exitCode: 0 });
+  world.sendFromMaster({ type: 'acknowledge', attemptId: 'a.1' as AttemptId, number: 1 });
+  world.run(1_000);
+  expect(world.messages('status').at(-1)!.update.state).toBe('TASK_KILLED');
+});
+
+it("does not let a user's kill wait for the time after a warning", () => {
+  const { kill, signals } = launchWithWarning();
+  kill(20_000);
+  kill();
+  expect(signals).toEqual(['SIGUSR1', 'SIGTERM']);
+});
+
+it('neither repeats the warning of a time limit nor extends the limit for an eviction', () => {
+  const { world, kill, signals } = launchWithWarning(22_000);
+  world.run(6_000);
+  kill(20_000);
+  world.run(16_000);
+  expect(signals).toEqual(['SIGUSR1', 'SIGTERM']);
+});

@@ -114,6 +114,7 @@ void runProcess({
             );
           },
           timing: {
+            warningMsMax: config.warningSecondsMax * 1000,
             sessionTimeoutMs: Math.round(config.sessionTimeoutSeconds * 1000),
             agentRestartTimeoutMs: config.agentRestartSeconds * 1000,
             ...(config.agentRemoveSeconds !== undefined && {

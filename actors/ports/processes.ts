@@ -182,6 +182,13 @@ export interface FileReplacement {
  */
 export type StopTarget = 'topmost' | 'command' | 'all';
 
+/**
+ * Who gets another signal. `handlers` are the topmost processes that handle it; `topmost` means all
+ * processes if there are none. `console` is for a signal that only this rank gets: it goes to all
+ * processes, but to the tasks of steps through their srun.
+ */
+export type Recipients = SignalTarget | 'handlers' | 'topmost' | 'console';
+
 export interface Processes {
   /** Undefined if the host cannot enforce idle priority. */
   readonly lending?: Lending | undefined;
@@ -208,7 +215,7 @@ export interface Processes {
    * Signals all processes of a command; succeeds if they are gone. With `to` the signal is only
    * forwarded, and no grace period starts.
    */
-  signal(identity: ProcessIdentity, signal: TaskSignal, to?: SignalTarget): void;
+  signal(identity: ProcessIdentity, signal: TaskSignal, to?: Recipients): void;
   /**
    * Sends the stop signal, by default the image's STOPSIGNAL or SIGTERM. No process gets it twice,
    * even if the call is repeated, by this agent process or a later one.

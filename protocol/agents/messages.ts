@@ -195,6 +195,8 @@ const masterMessages = {
   kill: {
     attemptId,
     graceMs: milliseconds,
+    /** The task first gets its warning signal and this time. A later kill without it ends the wait. */
+    warningMs: optional(milliseconds),
     cause: optional(oneOf(['requeue', 'preemption'] as const)),
   },
   /**
@@ -277,7 +279,14 @@ const masterMessages = {
     buffered: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
   },
   /** Delivered at most once, even if the message is repeated. */
-  signal: { requestId, attemptId, signal: oneOf([...taskSignals]), to: signalTarget },
+  signal: {
+    requestId,
+    attemptId,
+    signal: oneOf([...taskSignals]),
+    to: signalTarget,
+    /** No target was chosen. `to` is then `all`, the default of agents before 1.2. */
+    isDefaultTarget: optional(flag),
+  },
   /**
    * Checks that `account` (default: the agent's) can see the directory, and `markerFile`
    * if one is named.

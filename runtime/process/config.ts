@@ -255,6 +255,8 @@ const schemas = {
        */
       agentRestartSeconds: seconds.default(defaultTiming.agentRestartTimeoutMs / 1000),
       agentRemoveSeconds: seconds.optional(),
+      /** The longest time that a preemption or drain waits after a task's warning signal. */
+      warningSecondsMax: amount.max(86_400).default(defaultTiming.warningMsMax / 1000),
       /**
        * Time until an unanswered offer is rescinded: normally, and while another request is waiting
        * for resources.

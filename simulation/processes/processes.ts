@@ -158,6 +158,8 @@ export class HostProcesses {
         if (!lifetime.mayCall()) return;
         const process = this.live.get(identity.pid);
         if (process === undefined || !isSame(process.identity, identity)) return;
+        // The warning signal of the workloads, which a process ignores by default.
+        if (signal === 'SIGWINCH') return;
         this.observer?.onSignal(process.sandbox, signal);
         if (signal === 'SIGSTOP' || signal === 'SIGCONT') {
           this.setStopped(process, signal === 'SIGSTOP');

@@ -149,6 +149,17 @@ export function testCommands(at: ExecutorFixture): void {
     expect(at.agent.output(task)).toBe('ready\ndone\nsaved\n');
   });
 
+  it('sends a warning only to the topmost handler, and drops one that no process handles', async () => {
+    const program = 'trap "echo warned" USR1; sh -c "$JOB" & wait; wait $!; echo worker $?';
+    const running = await at.start(`sh -c '${program}'; true`, { env: { JOB: WAIT } });
+    at.agent.executor.signal(running.handle, 'SIGUSR2', 'handlers');
+    at.agent.executor.signal(running.handle, 'SIGUSR1', 'handlers');
+    await eventually(() => at.agent.output(running.task)).toContain('warned');
+    at.release(running);
+    expect(await running.ended).toMatchObject({ exitCode: 0 });
+    expect(at.agent.output(running.task)).toBe('ready\nwarned\nworker 0\n');
+  });
+
   it('has the kernel kill the task and its exec commands before the agent', async () => {
     const look = 'cat /proc/self/oom_score_adj';
     const running = await at.start(`${look} >&2; ${WAIT}`);

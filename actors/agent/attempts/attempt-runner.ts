@@ -6,7 +6,7 @@
 
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { assert } from '#protocol/core/errors.ts';
-import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Clock, TcpEnds } from '../../ports/actor.ts';
 import {
   type ExecHandlers,
@@ -15,7 +15,7 @@ import {
   NULL_PIPE,
   type ProbeTarget,
 } from '../../ports/exec.ts';
-import type { ProcessEnd, Processes, ProcessUsage } from '../../ports/processes.ts';
+import type { ProcessEnd, Processes, ProcessUsage, Recipients } from '../../ports/processes.ts';
 import type { TaskFiles } from '../../ports/task-files.ts';
 import type { Journal } from '../checkpoint/journal.ts';
 import { type ChecksDeps, startChecks } from '../checks/attempt-checks.ts';
@@ -32,7 +32,6 @@ import {
   type Attempt,
   getInstance,
   getKillGraceMs,
-  isLive,
   isRevocable,
   toTerminalStatus,
   withForcedKill,
@@ -45,14 +44,8 @@ import type { Status, StopCause, Stopping, Verdict } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { fetchInputs, storeResults } from './attempt-files.ts';
 import type { AttemptHooks } from './attempt-hooks.ts';
+import { Deadlines } from './deadlines.ts';
 
-/** Node's timers support at most 2^31 ms. */
-const DEADLINE_STEP_MS = 2 ** 30;
-/**
- * The retry interval at a deadline if no process is visible, for example because it has only just
- * started.
- */
-const DEADLINE_RETRY_MS = 100;
 /**
  * A slower launch is fetching files or blocked on a directory, and no longer counts as imminent.
  */
@@ -71,6 +64,7 @@ export interface AttemptRunnerDeps extends Omit<ChecksDeps, 'runner'> {
 export class AttemptRunner implements AttemptControl {
   private readonly launchedAtMs = new Map<Attempt, number>();
   private readonly deps: AttemptRunnerDeps;
+  private readonly deadlines: Deadlines;
   private readonly hooks: AttemptHooks;
   private readonly executors: Readonly<Record<AssignedTask['executor'], Executor>>;
 
@@ -78,6 +72,7 @@ export class AttemptRunner implements AttemptControl {
     this.hooks = hooks;
     this.executors = { ...deps.executors, custom: hooks.custom.executor };
     this.deps = deps;
+    this.deadlines = new Deadlines(deps, this);
   }
 
   /** Returns the number of launches that are expected to complete shortly. */
@@ -99,7 +94,7 @@ export class AttemptRunner implements AttemptControl {
   }
 
   /** Forwards a user's signal to a running attempt. */
-  forwardSignal(attempt: Attempt, signal: TaskSignal, to: SignalTarget = 'all'): void {
+  forwardSignal(attempt: Attempt, signal: TaskSignal, to: Recipients = 'console'): void {
     this.getProcessExecutor(attempt).signal(attempt.started!.handle, signal, to);
   }
 
@@ -219,7 +214,7 @@ export class AttemptRunner implements AttemptControl {
     // The promotion may have come before the cgroups, or just before a crash of the agent.
     if (attempt.isPromoted) this.raisePriority(attempt);
     this.hooks.custom.watched(attempt);
-    this.armDeadline(attempt);
+    this.deadlines.arm(attempt);
   }
 
   /**
@@ -232,7 +227,7 @@ export class AttemptRunner implements AttemptControl {
     attempt.amendment = amendment;
     this.deps.journal.add({ kind: 'amended', attemptId: attempt.attemptId, amendment }, saved);
     if (attempt.started === undefined || attempt.stopping !== undefined) return;
-    if (amendment.timeoutMs !== limitMs) this.armDeadline(attempt);
+    if (amendment.timeoutMs !== limitMs) this.deadlines.arm(attempt);
     if (amendment.isSuspended !== undefined)
       this.forwardSignal(attempt, amendment.isSuspended ? 'SIGSTOP' : 'SIGCONT', 'all');
   }
@@ -294,9 +289,21 @@ export class AttemptRunner implements AttemptControl {
   ): void {
     if (attempt.stopping === undefined)
       this.checkpointStopping(attempt, { cause, graceMs, ...(verdict && { verdict }) });
+    else if (attempt.stopping.atAgeMs !== undefined)
+      this.checkpointStopping(attempt, { cause: attempt.stopping.cause, graceMs });
     // The chart ignores this if the attempt is already being killed with a grace period at least as
     // short.
     attempt.lifecycle.trySend({ type: 'KILL_REQUESTED', graceMs });
+  }
+
+  /** Warns the attempt, and stops it `warningMs` later. Until then it runs, but any exit is a kill. */
+  evict(attempt: Attempt, graceMs: number, warningMs: number): void {
+    if (!attempt.lifecycle.matches('running') || attempt.task!.executor === 'custom')
+      this.stop(attempt, 'requested', graceMs);
+    else if (attempt.stopping === undefined) {
+      const atAgeMs = this.getAgeMs(attempt) + warningMs;
+      this.checkpointStopping(attempt, { cause: 'requested', graceMs, atAgeMs });
+    }
   }
 
   /** Kills the attempt and suppresses its terminal update, overriding any earlier stop cause. */
@@ -327,13 +334,15 @@ export class AttemptRunner implements AttemptControl {
     else if (terminatesCommandOnly)
       executor.terminate(handle, isInstance ? killSignal : (killSignal ?? signal), 'command');
     else if (isInstance || killSignal) executor.terminate(handle, killSignal, 'topmost');
-    else executor.terminate(handle, signal, 'all');
+    // As in Mesos, all processes of another framework's task get the signal.
+    else executor.terminate(handle, signal, attempt.task?.origin?.framework ? 'all' : 'topmost');
     // A stopped process does not handle SIGTERM.
     if (attempt.amendment?.isSuspended) this.forwardSignal(attempt, 'SIGCONT', 'all');
   }
 
   private checkpointStopping(attempt: Attempt, reason: Stopping): void {
     const stopping = { ...reason, saved: false };
+    if (attempt.stopping?.atAgeMs !== undefined) attempt.deadline?.cancel();
     attempt.stopping = stopping;
     attempt.transfer?.cancel();
     attempt.checks?.stop();
@@ -351,47 +360,7 @@ export class AttemptRunner implements AttemptControl {
   private onStoppingSaved(attempt: Attempt): void {
     if (attempt.lifecycle.matches('terminating')) this.signal(attempt, 'SIGTERM');
     else if (attempt.lifecycle.matches('killing')) this.signal(attempt, 'SIGKILL');
-  }
-
-  /**
-   * An agent that restarts between the warning signal and the deadline sends the warning again (at
-   * least once).
-   */
-  private armDeadline(attempt: Attempt): void {
-    attempt.deadline?.cancel();
-    const limitMs = getLimitMs(attempt);
-    if (limitMs === undefined) return;
-    const atMs = this.deps.clock.monotonicMs() + limitMs - this.getAgeMs(attempt);
-    const awaitEnd = () => this.at(attempt, atMs, () => this.deadlineReached(attempt));
-    const warning = attempt.task!.info.completion_warning;
-    if (warning === undefined) awaitEnd();
-    else
-      this.at(attempt, atMs - warning.before.nanoseconds / 1e6, () => {
-        awaitEnd();
-        this.forwardSignal(attempt, warning.signal, warning.to);
-      });
-  }
-
-  private at(attempt: Attempt, atMs: number, due: () => void): void {
-    const delayMs = Math.max(0, atMs - this.deps.clock.monotonicMs());
-    attempt.deadline = this.deps.clock.after(Math.min(delayMs, DEADLINE_STEP_MS), () => {
-      if (delayMs > DEADLINE_STEP_MS) this.at(attempt, atMs, due);
-      else if (isLive(attempt)) due();
-    });
-  }
-
-  /**
-   * An agent that was paused (SIGSTOP, a suspended host) runs its timers before it learns which
-   * processes exited meanwhile. An attempt without processes is therefore assumed to have ended in
-   * time, and its exit is awaited.
-   */
-  private deadlineReached(attempt: Attempt): void {
-    if (this.getUsage(attempt) !== undefined)
-      this.stop(attempt, 'timedOut', getKillGraceMs(attempt));
-    else
-      attempt.deadline = this.deps.clock.after(DEADLINE_RETRY_MS, () => {
-        if (isLive(attempt)) this.deadlineReached(attempt);
-      });
+    else if (attempt.lifecycle.matches('running')) this.deadlines.arm(attempt);
   }
 
   private getExecutor({ task, attemptId }: Attempt): Executor {

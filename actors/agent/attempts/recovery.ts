@@ -68,6 +68,7 @@ function recoverLive(
   attempt.allowed = checkpoint.allowed;
   attempt.amendment = checkpoint.amendment;
   attempt.isPromoted = checkpoint.isPromoted;
+  attempt.warnedLimitMs = checkpoint.warnedLimitMs;
   const isInSeries = task.info.series !== undefined;
   if (started !== undefined || !isInSeries) deps.allocate(attempt);
   if (started !== undefined) {
@@ -81,7 +82,7 @@ function recoverLive(
   } else if (stopping === undefined) {
     deps.deferLaunch(attemptId);
   }
-  if (stopping === undefined) return;
+  if (stopping === undefined || (started !== undefined && stopping.atAgeMs !== undefined)) return;
   const { cause, graceMs } = stopping;
   attempt.lifecycle.send({ type: cause === 'abandoned' ? 'ABANDONED' : 'KILL_REQUESTED', graceMs });
 }
@@ -97,6 +98,7 @@ export function toCheckpoint(attempt: Attempt, updates: StatusUpdateManager): Ch
     allowed,
     amendment,
     isPromoted: attempt.isPromoted,
+    warnedLimitMs: attempt.warnedLimitMs,
     stopping: stopping && pickStopping(stopping),
     updates: updates.pending(attemptId),
     ...(lastUpdate !== undefined && { lastUpdate }),

@@ -25,6 +25,8 @@ export type JournalRecord =
   | { readonly kind: 'allowed'; readonly attemptId: AttemptId; readonly allowed: Allowance }
   | { readonly kind: 'amended'; readonly attemptId: AttemptId; readonly amendment: Amendment }
   | { readonly kind: 'promoted'; readonly attemptId: AttemptId }
+  /** Releases before 1.2 skip it. */
+  | { readonly kind: 'warned'; readonly attemptId: AttemptId; readonly limitMs: number }
   | { readonly kind: 'update'; readonly update: StatusUpdate }
   | { readonly kind: 'acknowledged'; readonly attemptId: AttemptId; readonly number: number }
   | { readonly kind: 'forgotten'; readonly attemptIds: readonly AttemptId[] };
@@ -39,6 +41,7 @@ export interface CheckpointedAttempt {
   readonly allowed?: Allowance | undefined;
   readonly amendment?: Amendment | undefined;
   readonly isPromoted?: boolean | undefined;
+  readonly warnedLimitMs?: number | undefined;
   /** The unacknowledged updates, in order. */
   readonly updates: readonly StatusUpdate[];
   /** The latest update, acknowledged or not. */
@@ -116,6 +119,9 @@ export function replay(records: Iterable<JournalRecord>): Replayed {
       case 'promoted':
         change(record.attemptId, { isPromoted: true });
         break;
+      case 'warned':
+        change(record.attemptId, { warnedLimitMs: record.limitMs });
+        break;
       case 'update': {
         const { attemptId } = record.update;
         const updates = attempts.get(attemptId)?.updates ?? [];
@@ -153,6 +159,8 @@ export function toRecords(attempt: CheckpointedAttempt): JournalRecord[] {
   if (allowed !== undefined) records.push({ kind: 'allowed', attemptId, allowed });
   if (amendment !== undefined) records.push({ kind: 'amended', attemptId, amendment });
   if (attempt.isPromoted) records.push({ kind: 'promoted', attemptId });
+  if (attempt.warnedLimitMs !== undefined)
+    records.push({ kind: 'warned', attemptId, limitMs: attempt.warnedLimitMs });
   if (stopping !== undefined) records.push({ kind: 'stopping', attemptId, ...stopping });
   if (lastUpdate !== undefined && updates.length === 0)
     records.push(
@@ -168,6 +176,11 @@ export function hasEnded(attempt: CheckpointedAttempt): boolean {
 }
 
 /** Copies only the fields of `Stopping`. */
-export function pickStopping({ cause, graceMs, verdict }: Stopping): Stopping {
-  return { cause, graceMs, ...(verdict !== undefined && { verdict }) };
+export function pickStopping({ cause, graceMs, atAgeMs, verdict }: Stopping): Stopping {
+  return {
+    cause,
+    graceMs,
+    ...(atAgeMs !== undefined && { atAgeMs }),
+    ...(verdict !== undefined && { verdict }),
+  };
 }

@@ -7,11 +7,17 @@
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import type { ExecutorName, StatusUpdate } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
-import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Report } from '#protocol/tasks/task-views.ts';
 import type { TcpEnds } from '../../ports/actor.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec, ProbeTarget } from '../../ports/exec.ts';
-import type { LaunchFailure, ProcessEnd, ProcessUsage, StopTarget } from '../../ports/processes.ts';
+import type {
+  LaunchFailure,
+  ProcessEnd,
+  ProcessUsage,
+  Recipients,
+  StopTarget,
+} from '../../ports/processes.ts';
 import type { Inputs } from '../../ports/task-files.ts';
 import type { Handle } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
@@ -43,7 +49,7 @@ export interface ProcessBackedExecutor<Own extends Handle = Handle> {
    */
   watch(attemptId: AttemptId, handle: Own, ended: (end: ProcessEnd, status?: Status) => void): void;
   /** Signals all processes of the attempt. Does nothing if they are gone. */
-  signal(handle: Own, signal: TaskSignal, to?: SignalTarget): void;
+  signal(handle: Own, signal: TaskSignal, to?: Recipients): void;
   /** As `Processes.terminate`. */
   terminate?(handle: Own, signal: TaskSignal | undefined, to?: StopTarget): void;
   /** As `Processes.isPeerOf`. */

@@ -57,6 +57,8 @@ export interface Attempt {
   started?: StartRecord | undefined;
   amendment?: Amendment | undefined;
   isPromoted?: boolean | undefined;
+  /** Set once the warning signal was sent: the time limit at that moment, or 0 without one. */
+  warnedLimitMs?: number | undefined;
   /** Why the master kills the attempt, if not simply on request. Not checkpointed. */
   killCause?: MasterMessages['kill']['cause'];
   /** `saved` is true once the stop reason is checkpointed. */

@@ -15,6 +15,8 @@ export type Verdict = Pick<StatusUpdate, 'state' | 'reason' | 'message' | 'revoc
 export interface Stopping {
   readonly cause: StopCause;
   readonly graceMs: number;
+  /** Set while an evicted attempt has time to save: its age at which the stop signal is due. */
+  readonly atAgeMs?: number;
   /** Set for the cause `failed`, and when an agent that shuts down requeues its tasks. */
   readonly verdict?: Verdict;
 }

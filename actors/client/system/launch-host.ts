@@ -62,6 +62,8 @@ export interface LaunchHost {
 
 /** Implemented by the bundled framework. */
 export interface LaunchListener {
+  /** Returns all ranks of the gang that has this one; none for another attempt. */
+  listRanks(attemptId: AttemptId): readonly AttemptId[];
   /** A gang's placements are in rank order. Those that are not launched now are released. */
   onPlaced(placements: readonly TaskPlacement[]): void;
   /** A revocable launch has become an ordinary one. */

@@ -92,6 +92,10 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     this.listener.onPromoted(attemptId);
   }
 
+  listRanks({ attemptId }: Launch): readonly Launch[] {
+    return this.listener.listRanks(attemptId).flatMap((id) => this.find(id) ?? []);
+  }
+
   private toPlaced(
     request: PendingRequest,
     held: Allocation | Loan,

@@ -113,6 +113,8 @@ export interface MasterTiming {
   readonly removalIntervalMs: number;
   /** How long a new leader waits for the agents of recovered launches to reregister. */
   readonly agentReregisterTimeoutMs: number;
+  /** The longest time between the warning signal of an evicted task and its stop signal. */
+  readonly warningMsMax: number;
   /** An unanswered launch or kill message is resent after this time. */
   readonly resendMs: number;
   /** Timeout of a request that is relayed to an agent, such as reading output. */
@@ -146,6 +148,7 @@ export const defaultTiming: MasterTiming = {
   agentRestartTimeoutMs: 600_000,
   removalIntervalMs: 20_000,
   agentReregisterTimeoutMs: 20_000,
+  warningMsMax: 300_000,
   resendMs: 3_000,
   relayTimeoutMs: 5_000,
   coordStatusWaitMs: 250,

@@ -11,7 +11,13 @@ import type { SecretManager } from '../auth/secrets/secret-manager.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { MasterTiming } from '../config/options.ts';
 import type { Agent } from '../model/agent.ts';
-import { getKillGraceMs, getLaunchOwner, type Launch, toAmendMessage } from '../model/launch.ts';
+import {
+  getKillGraceMs,
+  getLaunchOwner,
+  getWarningMs,
+  type Launch,
+  toAmendMessage,
+} from '../model/launch.ts';
 import type { WriteBatcher } from '../persistence/write-batcher.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
@@ -124,11 +130,13 @@ export class LaunchDispatcher {
     const { agentId, attemptId } = launch;
     if (!this.canSendTo(agentId) || launch.executor?.type === 'DEFAULT') return;
     launch.dispatchedAtMs = this.deps.clock.monotonicMs();
+    const warningMs = launch.evictionReason && getWarningMs(launch, this.deps.timing.warningMsMax);
     const isPreempted = launch.evictionReason === 'REASON_CONTAINER_PREEMPTED';
     this.deps.messenger.send(agentId, {
       type: 'kill',
       attemptId,
       graceMs: getKillGraceMs(launch),
+      ...(warningMs && { warningMs }),
       ...(isPreempted && { cause: 'preemption' }),
       ...(launch.isRequeued && { cause: 'requeue' }),
     });

@@ -15,8 +15,10 @@ import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import type { Framework } from '../model/framework.ts';
 import {
+  type EvictionReason,
   getKillGraceMs,
   getTimeLimitMs,
+  getWarningMs,
   type Launch,
   type TransitionDetails,
 } from '../model/launch.ts';
@@ -163,6 +165,7 @@ export class LaunchLifecycle {
 
   /** Kills an active launch for its framework. A repeated call can only shorten the grace period. */
   kill(launch: Launch, graceMs: number | undefined, isRequeued: boolean | undefined): void {
+    const isWarned = launch.evictionReason !== undefined && getWarningMs(launch, Infinity) > 0;
     // The framework's own kill takes precedence over a drain or preemption as the reported reason.
     launch.evictionReason = undefined;
     launch.isRequeued = isRequeued;
@@ -170,11 +173,29 @@ export class LaunchLifecycle {
       if (graceMs !== undefined) launch.killGraceMs = graceMs;
       const atMs = this.deps.clock.wallMs();
       this.send(launch, 'KILL_REQUESTED', { atMs, reason: 'REASON_TASK_KILLED' });
-    } else if (graceMs !== undefined && graceMs < getKillGraceMs(launch))
+    } else if (isWarned) this.shortenKill(launch, graceMs ?? getKillGraceMs(launch));
+    else if (graceMs !== undefined && graceMs < getKillGraceMs(launch))
       this.shortenKill(launch, graceMs);
   }
 
-  /** Shortens the grace period of a kill that is in progress. */
+  /**
+   * Kills a launch for a drain or preemption, unless it is being killed. The other ranks of a gang
+   * are evicted with it, because they can save their work only together.
+   */
+  evict(launch: Launch, reason: EvictionReason, message: string): void {
+    const isSpared = (one: Launch) =>
+      one.chart.context.killRequested || !this.accepts(one, 'KILL_REQUESTED');
+    if (isSpared(launch)) return;
+    for (const rank of [launch, ...(launch.framework.launchOwner.listRanks?.(launch) ?? [])]) {
+      if (isSpared(rank)) continue;
+      rank.evictionReason = reason;
+      if (rank !== launch) rank.evictedWith = launch.agentId;
+      updateRunTime(this.deps.ledger, rank);
+      this.send(rank, 'KILL_REQUESTED', { atMs: this.deps.clock.wallMs(), reason, message });
+    }
+  }
+
+  /** Shortens the grace period of a kill that is in progress, and ends the wait after a warning. */
   shortenKill(launch: Launch, graceMs: number): void {
     launch.killGraceMs = graceMs;
     this.deps.launches.markDirty(launch);

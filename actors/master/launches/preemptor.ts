@@ -3,7 +3,7 @@
  * scheduling/preemption/victims.ts selects as victims. An instance is stopped by its service.
  */
 import type { ServiceListener } from '../../client/system/service-host.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Logger } from '../../ports/actor.ts';
 import type { Launch } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
@@ -17,7 +17,6 @@ import type { LaunchLifecycle } from './lifecycle.ts';
 const PROMOTIONS_PER_CALL = 200;
 
 export interface PreemptorDeps {
-  readonly clock: Clock;
   readonly log: Logger;
   readonly allocator: Allocator;
   readonly ledger: Ledger;
@@ -95,16 +94,15 @@ export class Preemptor {
   }
 
   private evict(launch: Launch): void {
-    const { clock, launchLifecycle, log } = this.deps;
+    const { launchLifecycle, log } = this.deps;
     if (!launchLifecycle.accepts(launch, 'KILL_REQUESTED')) return;
     const { attemptId, role } = launch;
     log.info('task is preempted', { attemptId, role });
-    launch.evictionReason = 'REASON_CONTAINER_PREEMPTED';
-    launchLifecycle.send(launch, 'KILL_REQUESTED', {
-      atMs: clock.wallMs(),
-      reason: 'REASON_CONTAINER_PREEMPTED',
-      message: 'preempted for a role that is below its guarantee',
-    });
+    launchLifecycle.evict(
+      launch,
+      'REASON_CONTAINER_PREEMPTED',
+      'preempted for a role that is below its guarantee',
+    );
   }
 }
 

@@ -44,6 +44,9 @@ export function updateRunTime(ledger: Ledger, launch: Launch): void {
   let longestMs = 0;
   for (const member of launch.series ?? [launch]) {
     if (member.allocations.length > 0) holder = member;
+    // Backfill would otherwise fill what earlier victims have freed, up to this one's time limit.
+    if (member.evictionReason !== undefined && member.info.completion_warning !== undefined)
+      continue;
     const waitMs = member.info.series === undefined ? 0 : limits.seriesWaitMs;
     longestMs = Math.max(longestMs, waitMs + (getTimeLimitMs(member.info) ?? Infinity));
   }

@@ -57,7 +57,7 @@ function withShortMessage(update: StatusUpdate): StatusUpdate {
 
 /** Adds the eviction reason, which the agent does not know. */
 function withEvictionReason(
-  { evictionReason, agentId, revocable }: Launch,
+  { evictionReason, evictedWith, agentId, revocable }: Launch,
   update: StatusUpdate,
 ): StatusUpdate {
   if (evictionReason === undefined || update.state !== 'TASK_KILLED') return update;
@@ -66,7 +66,9 @@ function withEvictionReason(
       ? "evicted: it was revocable, and its role's limits left no room for it"
       : 'preempted for a role that was below its guarantee';
   const message =
-    evictionReason === 'REASON_AGENT_DRAINING' ? `the agent ${agentId} is drained` : preempted;
+    evictionReason === 'REASON_AGENT_DRAINING'
+      ? `the agent ${evictedWith ?? agentId} is drained`
+      : preempted;
   return { ...update, reason: evictionReason, message };
 }
 

@@ -9,6 +9,8 @@ import type { Launch, TransitionDetails } from './launch.ts';
 export type LaunchChange = 'created' | 'updated' | 'removed';
 
 export interface LaunchOwner {
+  /** Returns the active launches of the launch's gang. */
+  listRanks?(launch: Launch): readonly Launch[];
   /**
    * Takes over the allocations of one pass of the allocator. Returns true if another pass could
    * place more.

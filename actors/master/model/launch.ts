@@ -95,6 +95,8 @@ export interface Launch {
   killGraceMs?: number;
   /** Set if the master, not the framework, has killed the task. */
   evictionReason?: EvictionReason | undefined;
+  /** Set for a rank that is evicted together with the rank on this agent. */
+  evictedWith?: AgentId | undefined;
   /** Set if the task has started on lent cpus. A promoted one is ordinary again. */
   revocable?: 'lent' | 'promoted' | undefined;
   /** The order of a revocable task's request, which its promotion has too. Without it there is none. */
@@ -159,6 +161,7 @@ export interface LaunchNode {
   readonly agentIp?: string | undefined;
   readonly killGraceMs?: number;
   readonly evictionReason?: EvictionReason | undefined;
+  readonly evictedWith?: AgentId | undefined;
   readonly revocable?: Launch['revocable'];
   readonly requestOrder?: number | undefined;
   readonly amendment?: Amendment | undefined;
@@ -192,6 +195,7 @@ export function toLaunchNode(launch: Launch): LaunchNode {
     agentIp: launch.agentIp,
     killGraceMs: launch.killGraceMs,
     evictionReason: launch.evictionReason,
+    evictedWith: launch.evictedWith,
     revocable: launch.revocable,
     requestOrder: launch.requestOrder,
     amendment: launch.amendment,
@@ -256,6 +260,7 @@ export function fromLaunchNode(
     agentIp: node.agentIp,
     killGraceMs: node.killGraceMs,
     evictionReason: node.evictionReason,
+    evictedWith: node.evictedWith,
     revocable: node.revocable,
     requestOrder: node.requestOrder,
     amendment: node.amendment,
@@ -359,4 +364,16 @@ export function toAmendMessage({
 /** Returns the time between SIGTERM and SIGKILL. */
 export function getKillGraceMs({ killGraceMs, info }: Launch): number {
   return killGraceMs ?? getTaskGraceMs(info);
+}
+
+/**
+ * Returns the time that an eviction leaves between the warning signal and SIGTERM. A kill with a
+ * grace period of its own leaves none.
+ */
+export function getWarningMs({ killGraceMs, info }: Launch, warningMsMax: number): number {
+  if (killGraceMs !== undefined || info.completion_warning === undefined) return 0;
+  // A warning without time is still sent.
+  return Math.ceil(
+    Math.min(warningMsMax, Math.max(1, info.completion_warning.before.nanoseconds / 1e6)),
+  );
 }

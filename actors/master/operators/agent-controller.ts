@@ -15,9 +15,10 @@ import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { CatalogPublisher } from '../agents/catalog-publisher.ts';
 import type { LivenessMonitor } from '../agents/liveness.ts';
+import type { MasterTiming } from '../config/options.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
-import { getKillGraceMs, getTimeLimitMs, type Launch } from '../model/launch.ts';
+import { getKillGraceMs, getTimeLimitMs, getWarningMs, type Launch } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
@@ -33,6 +34,7 @@ import type { VolumeManager } from '../volumes/volume-manager.ts';
 export interface AgentControllerDeps {
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
+  readonly timing: MasterTiming;
   readonly log: Logger;
   readonly clusterVersion: { readonly current: string };
   readonly maintenance: MaintenanceStore;
@@ -234,20 +236,19 @@ export class AgentController {
   private enforceDrainDeadline(agent: Agent, nowMs: number): void {
     const { maintenance, launchLifecycle } = this.deps;
     const drain = maintenance.getDrain(agent.id);
-    if (drain?.untilMs === undefined || nowMs < drain.untilMs) return;
+    if (drain?.untilMs === undefined) return;
     const graceMsMax = (drain.graceSecondsMax ?? Number.POSITIVE_INFINITY) * 1000;
     for (const [attemptId, launch] of [...agent.attempts]) {
       if (this.deps.isServiceInstance(attemptId)) continue;
       if (endsByOwnLimit(launch, drain)) continue;
-      if (graceMsMax < getKillGraceMs(launch)) launchLifecycle.shortenKill(launch, graceMsMax);
-      if (launch.chart.context.killRequested || !launchLifecycle.accepts(launch, 'KILL_REQUESTED'))
-        continue;
-      launch.evictionReason = 'REASON_AGENT_DRAINING';
-      launchLifecycle.send(launch, 'KILL_REQUESTED', {
-        atMs: nowMs,
-        reason: 'REASON_AGENT_DRAINING',
-        message: `the agent ${agent.id} is drained`,
-      });
+      const graceMs = getKillGraceMs(launch);
+      const warningMs = getWarningMs(launch, this.deps.timing.warningMsMax);
+      const isCapped = graceMsMax < warningMs + graceMs;
+      const endsInTime =
+        launch.stagedAtMs + (getTimeLimitMs(launch.info) ?? Infinity) <= drain.untilMs;
+      if (nowMs < drain.untilMs - (isCapped || endsInTime ? 0 : warningMs)) continue;
+      if (isCapped) launchLifecycle.shortenKill(launch, Math.min(graceMs, graceMsMax));
+      launchLifecycle.evict(launch, 'REASON_AGENT_DRAINING', `the agent ${agent.id} is drained`);
     }
   }
 

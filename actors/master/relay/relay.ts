@@ -162,7 +162,8 @@ export class AgentRelay {
       if (message.type === 'signalled' && message.found) respond({});
       else refuse(notRunning());
     });
-    this.deps.messenger.send(agentId, { type: 'signal', requestId, attemptId, signal, to });
+    const target = { to: to ?? 'all', isDefaultTarget: to === undefined };
+    this.deps.messenger.send(agentId, { type: 'signal', requestId, attemptId, signal, ...target });
   }
 
   /** Fails with NOT_RUNNING or LAUNCH_FAILED, or with TIMEOUT if the agent does not reply. */

@@ -65,6 +65,7 @@ export class FakeAgent {
   refusal: TaskReason | undefined;
   /** The grace periods of the kill messages received. */
   readonly graces: number[] = [];
+  readonly warningsMs: number[] = [];
   readonly killCauses: MasterMessages['kill']['cause'][] = [];
   /** If set, killed attempts keep running. */
   slowToKill = false;
@@ -194,6 +195,7 @@ export class FakeAgent {
         this.launch(message);
         return;
       case 'kill':
+        this.warningsMs.push(message.warningMs ?? 0);
         this.killCauses.push(message.cause);
         this.kill(message.attemptId, message.graceMs);
         return;

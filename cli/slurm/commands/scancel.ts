@@ -45,13 +45,12 @@ export const scancel: SlurmCommand = {
             ...(elements && { elements }),
             ...(signal && { graceSeconds: 0 }),
           });
-        // A task that was not submitted through sbatch has no steps, so all its processes are
-        // signalled.
+        // A task that was not submitted through sbatch has no steps, so it gets the default.
         else if (!elements)
           await requestTask(call, 'signal', {
             taskId,
             signal,
-            to: to === 'steps' && !job.label('name') ? 'all' : to,
+            to: to === 'steps' && !job.label('name') ? undefined : to,
           });
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;

@@ -189,11 +189,12 @@ function buildTimeFields(options: Options): Partial<SubmitInput> {
   const timeoutSeconds = options.read('time', limitSeconds) ?? 0;
   const warning = options.read('signal', timeoutWarning);
   // A signal at the very start would kill the job, which has not installed its handler yet.
-  if (warning !== undefined && warning.beforeSeconds >= timeoutSeconds)
+  if (warning !== undefined && timeoutSeconds > 0 && warning.beforeSeconds >= timeoutSeconds)
     warning.beforeSeconds = timeoutSeconds / 2;
   return {
     killGraceSeconds: KILL_WAIT_SECONDS,
-    ...(timeoutSeconds > 0 && { timeoutSeconds, ...(warning && { timeoutWarning: warning }) }),
+    ...(timeoutSeconds > 0 && { timeoutSeconds }),
+    ...(warning && { timeoutWarning: warning }),
     ...(options.has('begin') && { beginAtMs: options.read('begin', createTimeReader('future')) }),
     ...(options.has('deadline') && {
       deadlineAtMs: options.read('deadline', createTimeReader('future')),

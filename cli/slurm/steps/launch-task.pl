@@ -1,4 +1,5 @@
-# The parent of one task of a step. It does what Node cannot: set resource limits, and report the task's usage.
+# The parent of one task of a step. It does what Node cannot: set resource limits, report the task's usage, and
+# adopt its orphans, which it kills at SIGIO: when the step has ended, or srun has died.
 #
 #   perl launch-task.pl NAME=NUMBER...     with the numbers of runtime/agent/wrapper/kernel-numbers.ts
 #
@@ -8,14 +9,16 @@
 use strict;
 
 my %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @ARGV;
-my ($PR_SET_PDEATHSIG, $SIGKILL) = (1, 9);
+my ($PR_SET_PDEATHSIG, $PR_SET_CHILD_SUBREAPER, $SIGKILL, $SIGIO, $EINTR, $WNOHANG) = (1, 36, 9, 29, 4, 1);
+# A process that survives this many rounds of SIGKILL is blocked on a device or has changed its user.
+my ($KILLS_MAX, $KILL_PAUSE_SECONDS) = (250, 0.02);
 my ($SIG_BLOCK, $SIG_UNBLOCK, $TERM_SET) = (0, 1, pack('Q', 1 << 14));
 # Signals to the whole job or to a terminal's process group are meant for the task.
 my @IGNORED = qw(HUP INT QUIT TERM USR1 USR2 ALRM XCPU PIPE);
 $SIG{$_} = 'IGNORE' for @IGNORED;
-$0 = 'mesozoo-step';
 
-end_with_parent();
+signal_at_parent_death($SIGIO);
+syscall $NUMBER{prctl}, $PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0;
 open my $srun, '+<&=', 3 or die "descriptor 3: $!\n";
 my ($directory, $umask, $limits, $prolog, $epilog, $count, @rest) = unpack '(Z*)*', do { local $/; readline $srun };
 my @argv = splice @rest, 0, $count or exit 1;
@@ -23,23 +26,73 @@ my @argv = splice @rest, 0, $count or exit 1;
 umask $umask;
 chdir $directory or fail("chdir(): $directory");
 
-# A blocked SIGTERM stays pending, which shows local-task.ts that the task has got it with the whole process group.
+# A blocked SIGTERM stays pending, which shows local-task.ts that the task has got one: from the agent, or with
+# the whole process group.
 syscall $NUMBER{sigprocmask}, $SIG_BLOCK, $TERM_SET, 0, 8;
 my $pid = fork // fail('fork()');
 become_task() unless $pid;
 # This discards a pending signal, which may have come before the task existed.
 $SIG{TERM} = 'IGNORE';
+# By this title the agent finds the task (runtime/agent/linux/step-processes.ts).
+$0 = "mesozoo-step $ENV{MESOZOO_STEP}";
+my ($is_closed, @readers);
+$SIG{IO} = \&close_step;
 my ($status, $usage) = (pack('i'), pack('l!18'));
-syscall($NUMBER{wait4}, $pid, $status, 0, $usage) == $pid or fail('wait4()');
+while ((my $reaped = syscall $NUMBER{wait4}, -1, $status, 0, $usage) != $pid) {
+  $reaped > 0 or $! == $EINTR or fail('wait4()');
+}
+# The shell of an MPI gang's rank dies of the stop signal, while its program may still be saving.
+if ($ENV{MESOZOO_SRUN} and is_terminating()) { 1 while wait > 0 }
+$0 = 'mesozoo-reaper';
 syscall $NUMBER{sigprocmask}, $SIG_UNBLOCK, $TERM_SET, 0, 8;
-$SIG{$_} = 'DEFAULT' for @IGNORED;
 $ENV{SLURM_TASK_PID} = $pid;
-system { $epilog } $epilog if length $epilog;
+if (length $epilog) {
+  local @SIG{@IGNORED} = map {'DEFAULT'} @IGNORED;
+  system { $epilog } $epilog;
+}
 my ($user_s, $user_us, $system_s, $system_us, $kib) = unpack 'l!5', $usage;
 syswrite $srun, join(' ', unpack('i', $status), $user_s * 1e6 + $user_us, $system_s * 1e6 + $system_us, $kib) . "\n";
+close $_ for *STDIN, *STDOUT, *STDERR;
+close_step() if $is_closed;
+# The step's other tasks may still use what this one has left behind.
+1 while wait > 0;
+
+# A killed srun no longer holds the step's CPUs and GPUs, so its tasks go on only during a grace period.
+sub close_step {
+  local $!;
+  $is_closed = 1;
+  if (is_terminating()) {
+    # Without a reader, the task would die of SIGPIPE at its next output.
+    -p and open $readers[@readers], '<', $_ for '/proc/self/fd/1', '/proc/self/fd/2';
+    return;
+  }
+  for (1 .. $KILLS_MAX) {
+    my $reaped;
+    1 while ($reaped = waitpid -1, $WNOHANG) > 0;
+    last if $reaped < 0;
+    kill_children();
+    select undef, undef, undef, $KILL_PAUSE_SECONDS;
+  }
+  kill 'KILL', $$;
+}
+
+# Their children become ours for the next round.
+sub kill_children {
+  opendir my $processes, '/proc' or return;
+  for my $other (reverse grep {/^\d/} readdir $processes) {
+    open my $stat, '<', "/proc/$other/stat" or next;
+    my ($parent) = join('', readline $stat) =~ /.*\) \S (\d+)/s;
+    kill 'KILL', $other if $parent == $$;
+  }
+}
+
+sub is_terminating {
+  syscall $NUMBER{sigpending}, my $pending = pack('Q'), 8;
+  return ($pending & $TERM_SET) eq $TERM_SET;
+}
 
 sub become_task {
-  end_with_parent();
+  signal_at_parent_death($SIGKILL);
   $SIG{$_} = 'DEFAULT' for @IGNORED;
   syswrite $srun, "$$\n";
   syscall $NUMBER{sigprocmask}, $SIG_UNBLOCK, $TERM_SET, 0, 8;
@@ -51,9 +104,8 @@ sub become_task {
   fail("execve(): $argv[0]");
 }
 
-# A killed srun no longer holds the step's CPUs and GPUs, so its tasks must not go on using them.
-sub end_with_parent {
-  syscall $NUMBER{prctl}, $PR_SET_PDEATHSIG, $SIGKILL, 0, 0, 0;
+sub signal_at_parent_death {
+  syscall $NUMBER{prctl}, $PR_SET_PDEATHSIG, $_[0], 0, 0, 0;
 }
 
 # The lines that the prolog prints change the task's environment, or go to its output.

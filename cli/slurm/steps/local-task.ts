@@ -28,6 +28,8 @@ import type { Environment } from './current-job.ts';
  * long without output.
  */
 const LINGER_MS = 1_000;
+/** Those that keep writing are killed after this time, or the step would never end. */
+const LINGER_MS_MAX = 3_000;
 /** srun and the step server survive these signals while their tasks run. */
 export const PASSED_SIGNALS = [
   'SIGHUP',
@@ -74,6 +76,8 @@ export interface StepTask {
   /** Resolves after all output has been delivered. Never rejects. */
   readonly ended: Promise<TaskEnd>;
   signal(signal: NodeJS.Signals): void;
+  /** Kills all that is left of the task, except during the job's grace period. */
+  close(): void;
   sendPmi(text: string): void;
   /** Works after the task has ended too, because its endpoint may run the node's server. */
   readonly sendPmix: PmixHandler;
@@ -154,9 +158,17 @@ export function startLocalTask(
       hasSkippedTerm = true;
     else signalTask(pid, signal);
   };
+  const close = () => void child.kill('SIGIO');
+  const ended = exited.then(async (result) => {
+    const timer = setTimeout(close, LINGER_MS_MAX);
+    await Promise.all(reading);
+    clearTimeout(timer);
+    return result;
+  });
   return {
     stdin: child.stdin,
-    ended: Promise.all(reading).then(() => exited),
+    ended,
+    close,
     signal: (signal) => void started.then((pid) => hasEnded || forward(pid, signal)),
     sendPmi: (text) => void pmi?.write(text, 'latin1'),
     sendPmix: (message) => pmix.receive(message),

@@ -122,7 +122,7 @@ export function probeRemoteLibrary(socket: Socket, env: Environment): Promise<st
   }).finally(() => socket.destroy());
 }
 
-/** The caller closes the socket, when all tasks of the step have ended. */
+/** The caller closes the task when all tasks of the step have ended. */
 export function startRemoteTask(
   socket: Socket,
   spec: TaskSpec,
@@ -159,6 +159,7 @@ export function startRemoteTask(
   return {
     stdin,
     ended,
+    close: () => void socket.destroy(),
     signal: (signal) => void sendMessage(socket, { type: 'signal', signal }),
     sendPmi: (text) => void sendMessage(socket, { type: 'pmi', text }),
     sendPmix(message) {

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { signalTexts } from '#protocol/mesos/status-format.ts';
 import { fromWaitStatus } from '#protocol/mesos/wait-status.ts';
 import { getSignalName } from '#runtime/agent/linux/signals.ts';
+import { SRUN_TITLE } from '#runtime/agent/linux/step-processes.ts';
 import type { SlurmContext } from '../command.ts';
 import type { Options } from '../getopt.ts';
 import { FAILED_STATUS, PmiServer } from '../pmi/server.ts';
@@ -51,6 +52,7 @@ export async function runTasks(
     startTimer(KILL_WAIT_SECONDS, () => signalAll('SIGKILL'));
   };
   for (const signal of PASSED_SIGNALS) process.on(signal, () => signalAll(signal));
+  process.title = `${SRUN_TITLE}step ${label}`;
   const limit = startTimer(options.read('time', limitSeconds), () => {
     timedOut = true;
     call.report(`error: *** STEP ${label} CANCELLED DUE TO TIME LIMIT ***`);
@@ -106,7 +108,7 @@ export async function runTasks(
   for (const timer of [limit, waiting]) clearTimeout(timer);
   for (const input of inputs) input?.destroy();
   await pmix.close();
-  for (const { socket } of planned) socket?.destroy();
+  for (const task of tasks) task.close();
   // The step's result is that of the cause, not that of the tasks that were killed for it.
   return {
     ends: ends.map((end) => ({ ...end, status: pmi.failure?.status ?? end.status })),

@@ -55,7 +55,7 @@ async function serve(socket: Socket, job: CurrentJob, nodeEnv: Environment): Pro
   if (!(await verifyToken(socket, deriveToken(job, 'srun')))) return;
   let task: StepTask | undefined;
   socket.on('close', () => {
-    task?.signal('SIGKILL');
+    task?.close();
     task?.sendPmix({ type: 'close' });
   });
   onMessage(socket, async (message) => {

@@ -30,7 +30,7 @@ export const processSettingFields = {
     .exclude(['SIGKILL', 'SIGSTOP', 'SIGCONT', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'])
     .optional()
     .describe(
-      "The signal that begins the grace period, sent to the topmost process that handles it. Default: for a service its image's STOPSIGNAL or SIGTERM; for a task SIGTERM to all processes",
+      "The signal that begins the grace period, sent to the topmost process that handles it. Default: for a service its image's STOPSIGNAL or SIGTERM; for a task SIGTERM",
     ),
   keepsReport: z
     .boolean()

@@ -10,8 +10,8 @@ export const taskSignals = [
 export type TaskSignal = (typeof taskSignals)[number];
 
 /**
- * `all`: every process of the task. `command`: its main process. `steps`: the processes that have
- * STEP_VARIABLE. A number: the processes whose STEP_VARIABLE has that value.
+ * `all`: every process of the task. `command`: its main process. `steps`: the tasks of its `srun`
+ * steps. A number: those of that step. Without a target, the topmost processes that handle the signal.
  */
 export const signalTargets = ['all', 'command', 'steps'] as const;
 export type SignalTarget = (typeof signalTargets)[number] | number;

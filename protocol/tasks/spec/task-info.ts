@@ -118,9 +118,9 @@ export const signalFields = {
   signal: z.enum(taskSignals),
   to: z
     .union([z.enum(signalTargets), z.int().min(0)], 'all, command, steps, or the number of a step')
-    .default('all')
+    .optional()
     .describe(
-      'All processes of the task, only its main process, the `srun` steps (those with MESOZOO_STEP), or the step with this number',
+      'All processes of the task, only its main process, the tasks of its `srun` steps, or those of the step with this number. Default: the topmost processes that handle the signal',
     ),
 };
 

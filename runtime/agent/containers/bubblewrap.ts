@@ -12,10 +12,9 @@ import type { SandboxSpec } from '#actors/ports/containers.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { taskSignals } from '#protocol/tasks/spec/signals.ts';
-import { readAllStats } from '../linux/proc.ts';
+import { compareByAge, readAllStats } from '../linux/proc.ts';
 import { findProgram } from '../linux/programs.ts';
 import { toDevicePath } from './docker/create-body.ts';
-import { compareByAge } from './docker/members.ts';
 import type { LaunchContext, PreparedLaunch } from './launch/prepared.ts';
 
 /** System directories, mounted read-only. /etc/resolv.conf may link into the last one. */

@@ -17,18 +17,21 @@ import type {
   ProcessEnd,
   ProcessIdentity,
   ProcessUsage,
+  Recipients,
   StopTarget,
 } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import { anyText, optional, record } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { listAllowedCpus } from '../host/host-load.ts';
 import type { User, UserLookupResult } from '../host/users.ts';
+import { isSingleStep } from '../linux/recipients.ts';
 import { findReloadTargets } from '../linux/signal-targets.ts';
 import { sendSignal } from '../linux/signals.ts';
+import { findStepTasks } from '../linux/step-processes.ts';
 import { StopRecord } from '../linux/stop-record.ts';
 import { Termination } from '../linux/termination.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
@@ -188,7 +191,7 @@ export class ContainerProcesses extends LinuxProcesses {
       .then(this.guardUntilClosed(ended));
   }
 
-  override signal(identity: ProcessIdentity, signal: TaskSignal, to?: SignalTarget): void {
+  override signal(identity: ProcessIdentity, signal: TaskSignal, to?: Recipients): void {
     const kind = identity.container?.kind;
     // An unwatched container is an orphan, and is removed by the sweep.
     if (kind === 'image') void this.findContainer(identity)?.signal(signal, to);
@@ -219,9 +222,13 @@ export class ContainerProcesses extends LinuxProcesses {
       return;
     }
     const record = new StopRecord(getRecordPath(run, 'signalled'));
-    if (to === 'topmost') {
+    const listMembers = () => this.listMembers(identity);
+    // As in Slurm, the children of a step's task get no signal, also after it has exited.
+    const isOnlyStep = isSingleStep([identity]) && findStepTasks(listMembers()).length === 0;
+    if (to === 'topmost' && !isOnlyStep) {
+      // An agent before 1.2 has signalled all processes, and left only this marker.
+      if (record.isEmpty && hasGrace(run)) return;
       setGrace(run, true);
-      const listMembers = () => this.listMembers(identity);
       void new Termination({ listMembers, record, closed: this.closing.signal }, signal).run();
     } else if (record.isEmpty) {
       record.add(['task']);

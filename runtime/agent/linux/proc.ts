@@ -18,6 +18,10 @@ export function readAllStats(): ProcessStat[] {
   return stats;
 }
 
+export function compareByAge(a: ProcessStat, b: ProcessStat): number {
+  return a.startTime - b.startTime || a.pid - b.pid;
+}
+
 /** Returns the process's initial environment; undefined if it is unreadable. */
 export function readEnvironment(pid: number): string | undefined {
   return readProc(`/proc/${pid}/environ`);

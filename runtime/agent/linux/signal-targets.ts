@@ -81,6 +81,19 @@ export function findReloadTargets(
   return servers.length > 0 ? servers : find(({ kind, handles }) => handles && kind !== 'init');
 }
 
+/** Returns the topmost handlers, from the first member down, of a signal that the task should survive. */
+export function findHandlers(members: readonly ProcessStat[], signal: TaskSignal): ProcessStat[] {
+  const find = (trustsEveryShell: boolean) =>
+    findTopmost(members, members.slice(0, 1), (member) => {
+      const { kind, handles } = readDisposition(member, signal);
+      if (!handles || kind !== 'shell') return handles && kind === 'program';
+      // With a trap for EXIT, bash catches every fatal signal, and then dies of it.
+      return trustsEveryShell || !readDisposition(member, 'SIGABRT').handles;
+    });
+  const handlers = find(false);
+  return handlers.length > 0 ? handlers : find(true);
+}
+
 /** Whether the process has been sent the signal while it blocks it. */
 export function isPending(pid: number, signal: TaskSignal): boolean {
   return isInMask(readProc(`/proc/${pid}/status`) ?? '', 'ShdPnd', signal);

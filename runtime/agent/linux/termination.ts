@@ -1,16 +1,26 @@
 /**
  * Delivers a stop signal from the top down (decision 88). The topmost processes that handle it get
  * it once, and stop their workers themselves. When they have exited, the same rule applies to
- * whatever is left, such as a `tee` or a background `sleep`.
+ * whatever is left, such as a `tee` or a background `sleep`. The tasks of Slurm's steps get it at
+ * once, and their children never (decision 118).
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { isGone, type ProcessStat, readStat } from './proc.ts';
 import { type Disposition, findAncestors, findTopmost, readDisposition } from './signal-targets.ts';
 import { sendSignal } from './signals.ts';
+import {
+  excludeStepTasks,
+  findStepTasks,
+  isSrun,
+  listDescendants,
+  type StepProcesses,
+} from './step-processes.ts';
 import type { StopRecord } from './stop-record.ts';
 
 const POLL_MS = 50;
+/** How often to look for tasks that an srun was still starting. */
+const STEP_POLL_MS = 500;
 
 export interface TerminationDeps {
   /** Returns the task's live processes, the main one first. */
@@ -23,6 +33,8 @@ export interface TerminationDeps {
 export class Termination {
   private readonly deps: TerminationDeps;
   private readonly signal: TaskSignal;
+  /** The pids of the launchers whose tasks are being stopped. */
+  private readonly launchers = new Set<number>();
 
   constructor(deps: TerminationDeps, signal: TaskSignal) {
     this.deps = deps;
@@ -30,17 +42,35 @@ export class Termination {
   }
 
   /** Sends the first signals synchronously. Resolves when no process is left. */
-  async run(): Promise<void> {
+  async run(isNew = this.deps.record.isEmpty): Promise<void> {
     const { record, closed } = this.deps;
-    for (let isFirst = record.isEmpty; !closed.aborted; isFirst = false) {
-      const members = this.deps.listMembers();
-      if (members.length === 0) return;
+    for (let isFirst = isNew; !closed.aborted; isFirst = false) {
+      const all = this.deps.listMembers();
+      if (all.length === 0) return;
+      const tasks = findStepTasks(all);
+      for (const task of tasks) this.stopStepTask(task);
+      const members = excludeStepTasks(all, tasks);
       const signalled = members.filter((member) => record.has(member));
       const targets = signalled.length > 0 ? signalled : this.signalTopmost(members, isFirst);
-      for (const target of targets) while (isAlive(target) && !closed.aborted) await this.wait();
+      if (targets.length === 0 || targets.some(isSrun)) await this.wait(STEP_POLL_MS);
+      else
+        for (const target of targets) while (isAlive(target) && !closed.aborted) await this.wait();
       // A reader of the targets' output gets time to see its end.
       await this.wait();
     }
+  }
+
+  private stopStepTask({ launcher, members, isRank }: StepProcesses): void {
+    if (this.launchers.has(launcher.pid)) return;
+    this.launchers.add(launcher.pid);
+    const isNew = !this.deps.record.has(launcher);
+    this.deps.record.add([launcher]);
+    // This tells the launcher that the grace period has begun, in which its task outlives srun.
+    sendSignal(launcher.pid, 'SIGTERM');
+    if (isRank) {
+      const listMembers = () => listDescendants(this.deps.listMembers(), launcher);
+      void new Termination({ ...this.deps, listMembers }, this.signal).run(isNew);
+    } else if (isNew) sendSignal(members[0]!.pid, this.signal);
   }
 
   /** Returns the processes whose exit ends this round. */
@@ -63,12 +93,12 @@ export class Termination {
     for (const [other, kind] of others)
       if (ancestors.has(other.pid) && (kind === 'shell' || !isFirst))
         sendSignal(other.pid, this.signal);
-    for (const { pid } of targets) sendSignal(pid, this.signal);
+    for (const target of targets) if (!isSrun(target)) sendSignal(target.pid, this.signal);
     return targets;
   }
 
-  private wait(): Promise<void> {
-    return pause(POLL_MS, undefined, { ref: false });
+  private wait(delayMs = POLL_MS): Promise<void> {
+    return pause(delayMs, undefined, { ref: false });
   }
 }
 

@@ -4,20 +4,21 @@
  * in the command's session or with its sandbox in their environment.
  */
 import { basename } from 'node:path';
-import type { ProcessUsage } from '#actors/ports/processes.ts';
-import { isInStep, type SignalTarget, type TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import type { ProcessUsage, Recipients } from '#actors/ports/processes.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Cgroup } from '../cgroups/cgroup.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import {
   isGone,
   type ProcessStat,
-  readEnvironment,
   type readKernelUnits,
   readStat,
   sumUsage,
 } from '../linux/proc.ts';
 import type { ProcessTable } from '../linux/process-table.ts';
+import { selectRecipients } from '../linux/recipients.ts';
 import { sendSignal } from '../linux/signals.ts';
+import { isSrun } from '../linux/step-processes.ts';
 import { getCgroupName, getSandboxOfRun, getWorkOfRun } from '../sandbox/layout.ts';
 import { readEnd, type StartRecord, setGrace } from '../sandbox/runs.ts';
 
@@ -81,7 +82,7 @@ export class ProcessTree {
   }
 
   /** See `Processes.signal`. */
-  signal(signal: TaskSignal, to?: SignalTarget): void {
+  signal(signal: TaskSignal, to?: Recipients): void {
     if (to === 'command') {
       if (this.leader() !== undefined) sendSignal(this.started.identity.pid, signal);
       return;
@@ -89,10 +90,13 @@ export class ProcessTree {
     if (to === undefined && (signal === 'SIGTERM' || signal === 'SIGKILL'))
       setGrace(this.started.run, signal === 'SIGTERM');
     this.hostContext.table.invalidate();
+    const members = this.members();
+    const all = to === undefined ? members : this.addEnteredSteps(members);
+    const recipients = to === undefined ? all : selectRecipients(all, signal, to);
     const targets =
-      to === undefined || to === 'all'
-        ? selectSignalTargets(this.members(), this.started.identity.pid)
-        : this.findStepProcesses(to);
+      recipients.length === all.length && to !== 'handlers'
+        ? selectSignalTargets(all, this.started.identity.pid)
+        : recipients.map(({ pid }) => pid);
     for (const target of targets) sendSignal(target, signal);
     if (signal === 'SIGKILL') this.wakeWrapper();
   }
@@ -136,14 +140,15 @@ export class ProcessTree {
   }
 
   /** Without a cgroup, a step that an exec command started is not among the members. */
-  private findStepProcesses(to: 'steps' | number): Set<number> {
+  private addEnteredSteps(members: ProcessStat[]): ProcessStat[] {
+    if (this.group !== undefined || this.leader() === undefined) return members;
+    const { table } = this.hostContext;
     const { run, startTime } = this.started;
-    const others =
-      this.group === undefined && this.leader() !== undefined
-        ? this.hostContext.table.listBySandbox(getWorkOfRun(run), startTime)
-        : [];
-    const pids = [...this.members(), ...others].map(({ pid }) => pid);
-    return new Set(pids.filter((pid) => isInStep(readEnvironment(pid), to)));
+    const entered = table
+      .listBySandbox(getWorkOfRun(run), startTime)
+      .filter(isSrun)
+      .flatMap(({ pid }) => table.listDescendants(pid));
+    return [...new Map([...members, ...entered].map((stat) => [stat.pid, stat])).values()];
   }
 
   /** A stopped wrapper would never report the exit. */

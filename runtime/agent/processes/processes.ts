@@ -18,10 +18,11 @@ import type {
   Processes,
   ProcessIdentity,
   ProcessUsage,
+  Recipients,
 } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
-import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { hasPeerEnd } from '../../net/tcp-ends.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
@@ -200,7 +201,7 @@ export class LinuxProcesses implements Processes {
     return started && this.getProcessTree(started).started.identity;
   }
 
-  signal(identity: ProcessIdentity, signal: TaskSignal, to?: SignalTarget): void {
+  signal(identity: ProcessIdentity, signal: TaskSignal, to?: Recipients): void {
     this.trees.get(getIdentityKey(identity))?.signal(signal, to);
   }
 

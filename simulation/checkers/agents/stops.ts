@@ -13,6 +13,8 @@ const GRACE_PERIODS_MAX = 2;
 
 interface Stop {
   graceMs: number;
+  /** An upper bound of the time after a warning. */
+  atAgeMs?: number | undefined;
   /** How long the current run of the agent could have acted, and whether it has. */
   waitedMs: number;
   isSignalled: boolean;
@@ -39,12 +41,15 @@ export class StopChecker {
 
   onDurable(record: JournalRecord): void {
     if (record.kind !== 'stopping') return;
-    const stop = this.stops.get(record.attemptId) ?? {
+    const stop: Stop = this.stops.get(record.attemptId) ?? {
       graceMs: 0,
       waitedMs: 0,
       isSignalled: false,
     };
     stop.graceMs = Math.max(stop.graceMs, record.graceMs);
+    // A second record follows when the time after a warning is over.
+    if (stop.atAgeMs !== undefined) stop.waitedMs = 0;
+    stop.atAgeMs = record.atAgeMs;
     this.stops.set(record.attemptId, stop);
   }
 
@@ -61,7 +66,10 @@ export class StopChecker {
       const stop = this.stops.get(sandbox);
       if (stop === undefined || process.actor?.state() === 'stopped') continue;
       stop.waitedMs += POLL_MS;
-      const limitMs = TOLERANCE_MS + (stop.isSignalled ? GRACE_PERIODS_MAX * stop.graceMs : 0);
+      const limitMs =
+        TOLERANCE_MS +
+        (stop.atAgeMs ?? 0) +
+        (stop.isSignalled ? GRACE_PERIODS_MAX * stop.graceMs : 0);
       if (stop.waitedMs > limitMs)
         this.world.violations.report(
           'agent-stops',

@@ -72,6 +72,7 @@ const features = {
     ...withSize(request, 0.25, 32),
     command: "trap '' TERM; sleep 8",
     killGraceSeconds: random.pick([2, 4]),
+    timeoutWarning: { signal: 'SIGWINCH', beforeSeconds: 1 },
     ...(random.chance(0.5) && { timeoutSeconds: 0.5 }),
   }),
   crash: () => ({ command: 'sleep 0.2; kill -9 $$' }),

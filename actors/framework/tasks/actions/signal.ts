@@ -16,7 +16,7 @@ import type { Task } from '../model/task.ts';
 export function signalTask(
   scheduler: Scheduler,
   task: Task,
-  { signal, to }: { readonly signal: TaskSignal; readonly to: SignalTarget },
+  { signal, to }: { readonly signal: TaskSignal; readonly to?: SignalTarget },
   respond: (reply: TaskReplies['signal']) => void,
   refuse: (error: MesozooError) => void,
 ): void {

@@ -91,6 +91,10 @@ export class AttemptController implements LaunchListener {
     taskStore.writeLast(task);
   }
 
+  listRanks(attemptId: AttemptId): readonly AttemptId[] {
+    return this.findTask(attemptId)?.attempt?.ranks?.map((rank) => rank.attemptId) ?? [];
+  }
+
   persist(attemptId: AttemptId): void {
     const task = this.findTask(attemptId);
     if (task !== undefined) this.deps.taskStore.markDirty(task);

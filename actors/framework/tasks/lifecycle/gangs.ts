@@ -32,11 +32,16 @@ export class GangController {
 
   applyStatus(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
     this.recordStatus(gang, rank, status);
-    const endsAll =
-      rank.state !== 'TASK_FINISHED' ||
-      ((task.request.gang?.endsWithFirst || task.request.gang?.mpi) && rank === gang.ranks[0]);
+    const isMain =
+      (task.request.gang?.endsWithFirst || task.request.gang?.mpi) && rank === gang.ranks[0];
+    const endsAll = rank.state !== 'TASK_FINISHED' || isMain;
     const isCause = gang.firstFailure === undefined || explainsFailure(task, gang, status);
-    if (!isLive(rank) && endsAll && isCause) this.recordFirstFailure(task, gang, rank, status);
+    if (!isLive(rank) && endsAll) {
+      if (isCause) this.recordFirstFailure(task, gang, rank, status);
+      // A kill would take from an evicted rank the time that it has after its warning.
+      const isDue = (other: Rank) => isLive(other) && (isMain || other.state !== 'TASK_KILLING');
+      if (isCause || isMain) killLaunches(this.deps.launches, task, gang.ranks.filter(isDue));
+    }
     this.updateTaskState(task, gang, status);
   }
 
@@ -66,7 +71,6 @@ export class GangController {
     };
     gang.exitCode = rank.exitCode;
     gang.signal = rank.signal;
-    killLaunches(this.deps.launches, task);
   }
 
   /** Derives the task's state from the states of its ranks. */

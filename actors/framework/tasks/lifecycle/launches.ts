@@ -10,9 +10,9 @@ export function listLaunched({ chart, attempt }: Task): readonly (Attempt | Rank
   return attempt.ranks?.filter(isLive) ?? [attempt];
 }
 
-export function killLaunches(host: LaunchHost, task: Task): void {
+export function killLaunches(host: LaunchHost, task: Task, launched = listLaunched(task)): void {
   const isRequeued = task.chart.value === 'requeueing';
-  for (const { attemptId } of listLaunched(task))
+  for (const { attemptId } of launched)
     host.kill(attemptId, Math.round(getKillGraceMs(task)), isRequeued);
 }
 

@@ -177,10 +177,12 @@ export class AllocatorQueries {
           this.deps.quotas.findBlockingRole(first) !== undefined
         )
           continue;
+        // A gang's own reservation keeps what its first victims have freed.
+        const own = first.request.gang && this.deps.reservations.find(first.request)?.plan.claims;
         const isFeasible = (pool: ResourcePool) =>
           requestClass.isFeasible(pool) &&
           // Where only a backfill reservation is in the way, preemption cannot help.
-          !(this.deps.reservations.has(pool) && requestClass.hasCapacity(pool));
+          !(this.deps.reservations.has(pool) && !own?.has(pool) && requestClass.hasCapacity(pool));
         // Requests with a spread constraint affect each other's placement, so they are handled one
         // at a time.
         const count = requestClass.kind === undefined ? size : 1;

@@ -7,17 +7,13 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from '#actors/ports/actor.ts';
-import type { ProcessEnd, ProcessUsage, StopTarget } from '#actors/ports/processes.ts';
+import type { ProcessEnd, ProcessUsage, Recipients, StopTarget } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { flag, optional, record } from '#protocol/core/checks.ts';
-import {
-  isInStep,
-  type SignalTarget,
-  type TaskSignal,
-  taskSignals,
-} from '#protocol/tasks/spec/signals.ts';
+import { type TaskSignal, taskSignals } from '#protocol/tasks/spec/signals.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
-import { type ProcessStat, readEnvironment, readKernelUnits, sumUsage } from '../../linux/proc.ts';
+import { type ProcessStat, readKernelUnits, sumUsage } from '../../linux/proc.ts';
+import { selectRecipients } from '../../linux/recipients.ts';
 import { getSignalName, sendSignal } from '../../linux/signals.ts';
 import { StopRecord } from '../../linux/stop-record.ts';
 import { Termination } from '../../linux/termination.ts';
@@ -92,7 +88,7 @@ export class Container {
   }
 
   /** See `Processes.signal`. */
-  async signal(signal: TaskSignal, to?: SignalTarget): Promise<void> {
+  async signal(signal: TaskSignal, to?: Recipients): Promise<void> {
     const isEnding = signal === 'SIGKILL' || (signal === 'SIGTERM' && to === undefined);
     if (isEnding) this.cancelStart(signal);
     await this.started;
@@ -178,7 +174,7 @@ export class Container {
    * Returns false if the caller should retry. The engine is only the fallback: it signals just the
    * main process, and may be unavailable.
    */
-  private async deliver(signal: TaskSignal, to: SignalTarget | undefined): Promise<boolean> {
+  private async deliver(signal: TaskSignal, to: Recipients | undefined): Promise<boolean> {
     const members = readMembers(this.procsFile);
     if (this.procsFile === undefined || !members.every(maySignal))
       return this.signalByEngine(signal);
@@ -190,8 +186,10 @@ export class Container {
     }
     if (signal === 'SIGTERM' && to === undefined && processes.length < members.length)
       void this.pauseInit();
-    const isKill = signal === 'SIGKILL' && (to ?? 'all') === 'all';
-    for (const { pid } of isKill ? members : selectTargets(processes, to)) sendSignal(pid, signal);
+    const recipients = selectRecipients(processes, signal, to ?? 'all');
+    const isKill =
+      signal === 'SIGKILL' && (to === undefined || recipients.length === processes.length);
+    for (const { pid } of isKill ? members : recipients) sendSignal(pid, signal);
     return true;
   }
 
@@ -205,7 +203,7 @@ export class Container {
       return;
     }
     record.add(['task']);
-    for (const { pid } of selectTargets(listMembers(), to)) sendSignal(pid, signal);
+    for (const { pid } of selectRecipients(listMembers(), signal, to)) sendSignal(pid, signal);
   }
 
   /** Returns false if the engine is unavailable. */
@@ -358,15 +356,6 @@ function normalizeSignal(text: string): string {
 
 function lost(reason: string): ProcessEnd {
   return { kind: 'vanished', reason: reason };
-}
-
-function selectTargets(
-  processes: readonly ProcessStat[],
-  to: SignalTarget = 'all',
-): readonly ProcessStat[] {
-  if (to === 'all') return processes;
-  if (to === 'command') return processes.slice(0, 1);
-  return processes.filter(({ pid }) => isInStep(readEnvironment(pid), to));
 }
 
 export function maySignal({ pid }: ProcessStat): boolean {

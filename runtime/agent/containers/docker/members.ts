@@ -3,7 +3,7 @@
  * signalled without the engine.
  */
 import { read } from '../../cgroups/files.ts';
-import { isGone, type ProcessStat, readStat } from '../../linux/proc.ts';
+import { compareByAge, isGone, type ProcessStat, readStat } from '../../linux/proc.ts';
 
 /**
  * Returns the container's `cgroup.procs` file; undefined if `pid` is not, or no longer, a process
@@ -22,8 +22,4 @@ export function readMembers(list: string | undefined): ProcessStat[] {
     .flatMap((pid) => readStat(Number(pid)) ?? [])
     .filter((member) => !isGone(member))
     .sort(compareByAge);
-}
-
-export function compareByAge(a: ProcessStat, b: ProcessStat): number {
-  return a.startTime - b.startTime || a.pid - b.pid;
 }
