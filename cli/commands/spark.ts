@@ -90,7 +90,7 @@ async function submitApplication(
     name: 'spark-driver',
     queue: settings.get('spark.mesozoo.queue') ?? 'default',
     detach: settings.get('spark.mesozoo.submit.waitAppCompletion') === 'false',
-    killGraceSeconds: DRIVER_GRACE_SECONDS,
+    grace: DRIVER_GRACE_SECONDS,
     secret: ['MESOZOO_NATS'],
   });
 }

@@ -146,7 +146,7 @@ describe('submit', () => {
     cluster.replies['task.get'] = ({ taskId }) =>
       taskView({ taskId: String(taskId), state: 'TASK_RUNNING' });
     const options =
-      '-d -n build -c 2 -m 1.5g --disk 100 --gpus 1 --ports 2 -e A=1 -e HOME --depends-on a,b -q ci --priority 5 --retry 3 --timeout 5m -u me -k key1';
+      '-d -n build -c 2 -m 1.5g --disk 100 --gpus 1 --ports 2 -e A=1 -e HOME --depends-on a,b -q ci --priority 5 --retry 3 --timeout 5m --grace 1m --warning usr1@2m -u me -k key1';
     const result = await cluster.run('submit', ...options.split(' '), './build.sh', '--all', '-e');
     expect(result).toEqual({ exitCode: 0, stdout: '1\n', stderr: '' });
     expect(cluster.requests.at(-1)?.request).toEqual({
@@ -159,6 +159,8 @@ describe('submit', () => {
       priority: 5,
       retry: { attempts: 3 },
       timeoutSeconds: 300,
+      killGraceSeconds: 60,
+      timeoutWarning: { signal: 'SIGUSR1', beforeSeconds: 120 },
       user: 'me',
       idempotencyKey: 'key1',
     });

@@ -15,7 +15,6 @@ import {
   parseCount,
   parseInteger,
   parseNumber,
-  parseSecondsOption,
   parseSizeOption,
 } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
@@ -66,6 +65,7 @@ import {
   type HostOptions,
   type WaitOptions,
 } from '../../tasks/options/start-options.ts';
+import { addStopOptions, type StopOptions } from '../../tasks/options/stop-options.ts';
 import { createSubmitEnvironment } from '../../tasks/options/submit-environment.ts';
 import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
 import { submitUnlessInterrupted } from '../../tasks/requests.ts';
@@ -82,6 +82,7 @@ export interface SubmitOptions
     LimitOptions,
     HostOptions,
     RetryOptions,
+    StopOptions,
     WaitOptions {
   readonly file?: string;
   readonly pty?: boolean;
@@ -104,11 +105,8 @@ export interface SubmitOptions
   readonly singleton?: boolean;
   readonly queue?: string;
   readonly priority?: number;
-  readonly timeout?: number;
   readonly user?: string;
   readonly key?: string;
-  /** Not an option of `submit`, but other commands set it. */
-  readonly killGraceSeconds?: number;
 }
 
 /** The maximum number of ranks whose output is followed; each needs its own requests. */
@@ -208,8 +206,8 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
       '--revocable',
       'may start on cpus that other tasks leave idle; requeued if it is evicted',
     )
-    .option('--no-revocable', 'wait for cpus of its own, even if the queue is revocable')
-    .option('--timeout <time>', 'time limit per attempt: 30, 90s, 5m, 1h', parseSecondsOption)
+    .option('--no-revocable', 'wait for cpus of its own, even if the queue is revocable');
+  addStopOptions(command)
     .option('--notify <url>', 'POST the result to this URL as JSON; the URL is kept secret')
     .passThroughOptions()
     .addHelpText(
@@ -367,7 +365,8 @@ export async function buildRequest(
     ...optional('priority', options.priority),
     ...optional('retry', buildRetry(options)),
     ...optional('timeoutSeconds', options.timeout),
-    ...optional('killGraceSeconds', options.killGraceSeconds),
+    ...optional('killGraceSeconds', options.grace),
+    ...optional('timeoutWarning', options.warning),
     ...buildCheckFields(options),
     ...optional('notify', options.notify),
     ...optional('user', options.user),

@@ -93,7 +93,7 @@ export function formatSubmitCommand(request: SubmitInput): {
   } = request;
   const { array, dependsOn = [], constraints = [], retry, timeoutSeconds, gang, ...more } = rest;
   const { held, exclusive, singleton, user, placement, umask, artifacts = [], ...last } = more;
-  const { revocable, ...others } = last;
+  const { revocable, killGraceSeconds, ...others } = last;
   const { cpus, mem, disk, gpus, ports, ...customResources } = resources;
   const options: readonly (readonly [name: string, value: unknown])[] = [
     ['detach', true],
@@ -125,6 +125,7 @@ export function formatSubmitCommand(request: SubmitInput): {
     ['retry-max-delay', retry?.maxDelaySeconds],
     ['retry-except', retry?.nonRetryableExitCodes?.join() || undefined],
     ['timeout', timeoutSeconds && formatSeconds(timeoutSeconds)],
+    ['grace', killGraceSeconds],
     ['place', placement],
     ['user', user],
     ['exclusive', exclusive],
