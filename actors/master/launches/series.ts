@@ -4,7 +4,7 @@
  * the agent is running: it only matters that the allocation outlasts them all.
  */
 import { limits } from '#protocol/core/limits.ts';
-import { getTimeLimitMs, type Launch } from '../model/launch.ts';
+import { getPlannedLimitMs, type Launch } from '../model/launch.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { ShortTasks } from '../scheduling/series/short-tasks.ts';
 
@@ -44,11 +44,8 @@ export function updateRunTime(ledger: Ledger, launch: Launch): void {
   let longestMs = 0;
   for (const member of launch.series ?? [launch]) {
     if (member.allocations.length > 0) holder = member;
-    // Backfill would otherwise fill what earlier victims have freed, up to this one's time limit.
-    if (member.evictionReason !== undefined && member.info.completion_warning !== undefined)
-      continue;
     const waitMs = member.info.series === undefined ? 0 : limits.seriesWaitMs;
-    longestMs = Math.max(longestMs, waitMs + (getTimeLimitMs(member.info) ?? Infinity));
+    longestMs = Math.max(longestMs, waitMs + (getPlannedLimitMs(member) ?? Infinity));
   }
   const limitMs = longestMs === Infinity ? undefined : longestMs;
   for (const allocation of holder.allocations)

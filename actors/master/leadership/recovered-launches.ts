@@ -16,7 +16,7 @@ import type { Framework } from '../model/framework.ts';
 import {
   attachFramework,
   type DecodedLaunch,
-  getTimeLimitMs,
+  getPlannedLimitMs,
   type Launch,
 } from '../model/launch.ts';
 import { allocateRecovered } from '../scheduling/ledger/by-reservation.ts';
@@ -182,7 +182,7 @@ export class RecoveredLaunches {
     );
     for (const allocation of launch.allocations) {
       this.ledger.backdate(allocation, launch.stagedAtMs);
-      this.ledger.setRunTime(allocation, launch.stagedAtMs, getTimeLimitMs(info));
+      this.ledger.setRunTime(allocation, launch.stagedAtMs, getPlannedLimitMs(launch));
     }
   }
 

@@ -344,6 +344,14 @@ export function getTimeLimitMs({ max_completion_time }: TaskInfo): number | unde
   return max_completion_time && Math.round(max_completion_time.nanoseconds / 1e6);
 }
 
+/**
+ * Returns the limit with which backfill plans. A task that saves for an eviction may end at any
+ * moment, so nothing must start in what the other victims have freed.
+ */
+export function getPlannedLimitMs({ info, evictionReason }: Launch): number | undefined {
+  return evictionReason && info.completion_warning ? 0 : getTimeLimitMs(info);
+}
+
 export function toAmendMessage({
   attemptId,
   info,
