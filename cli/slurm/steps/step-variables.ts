@@ -1,6 +1,7 @@
 /** The SLURM_* variables of a step's tasks. An undefined value removes the variable. */
 import { networkInterfaces } from 'node:os';
 import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
+import { getTasksPerNode } from '../allocation.ts';
 import type { Options } from '../getopt.ts';
 import { buildOptionVariables } from '../prologue.ts';
 import { formatCounts } from '../values.ts';
@@ -24,8 +25,10 @@ export function buildStepVariables(
 ): Environment {
   const [step, nodes, perNode] = [String(id), String(counts.length), formatCounts(counts)];
   const tasks = String(counts.reduce((sum, each) => sum + each));
+  const tasksPerNode = getTasksPerNode(options);
   return {
     ...buildOptionVariables(options),
+    ...(tasksPerNode !== undefined && { SLURM_NTASKS_PER_NODE: String(tasksPerNode) }),
     ...(options.has('job-name') && { SLURM_JOB_NAME: options.get('job-name') }),
     ...(options.has('label') && { SLURM_LABELIO: '1' }),
     ...(options.has('unbuffered') && { SLURM_UNBUFFEREDIO: '1' }),

@@ -24,13 +24,14 @@ describe('a job without a login', { timeout: 300_000, concurrent: true }, () => 
       `echo $((SLURM_JOB_END_TIME - SLURM_JOB_START_TIME))
       squeue -hj $SLURM_JOB_ID -o '%T %e'
       sacct -nPj $SLURM_JOB_ID -o JobName
+      srun --ntasks-per-node 1 printenv SLURM_NTASKS_PER_NODE
       sbatch --wrap true
       trap 'echo signalled' USR2
       scancel -b -s USR2 $SLURM_JOB_ID
       scancel $SLURM_JOB_ID && sleep 600`,
     );
     const row = expect.stringMatching(/^RUNNING \d{4}-/);
-    expect(lines).toEqual(['600', row, 'single', 'batch', REFUSAL, 'signalled']);
+    expect(lines).toEqual(['600', row, 'single', 'batch', '1', REFUSAL, 'signalled']);
   });
 
   test('requeues its element of an array', async () => {
