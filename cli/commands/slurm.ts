@@ -6,10 +6,9 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
 import { LOGIN_VARIABLES } from '#runtime/nats/login/address.ts';
 import { version } from '#runtime/process/version.ts';
 import { abbreviateTaskIds } from '../core/abbreviate.ts';
-import { connectCommand } from '../core/connect.ts';
 import { exitCodes, formatError } from '../core/exit-codes.ts';
 import { addClusterOptions, getOption } from '../core/options.ts';
-import type { CommandDeps } from '../core/run-command.ts';
+import { type CommandDeps, connectCommand } from '../core/run-command.ts';
 import {
   commandsDirectory,
   failUsage,

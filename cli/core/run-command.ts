@@ -1,11 +1,21 @@
 /** Runs a command with a cluster connection, which is always closed afterwards. */
 
 import type { Command } from 'commander';
+import {
+  AGENT_URL_VARIABLE,
+  OWN_JOB_ONLY,
+  TASK_TOKEN_VARIABLE,
+} from '#protocol/agents/task-relay.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { type Connection, NoConnectionError } from '#runtime/nats/client-connection.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { abbreviateTaskIds } from './abbreviate.ts';
-import { connectCommand } from './connect.ts';
 import { type Context, createContext, type Platform } from './context.ts';
-import { getOption } from './options.ts';
+import { getOption, resolveClusterOptions } from './options.ts';
+
+const OWN_JOB_COMMANDS = ['ps', 'explain', 'kill', 'scontrol', 'squeue', 'sacct', 'scancel'];
+const CLUSTER_OPTIONS = ['nats', 'cluster', 'context', 'config'];
 
 /** The dependencies that every command receives. */
 export interface CommandDeps {
@@ -41,4 +51,46 @@ export async function runWithCluster(
   } finally {
     await connection.close();
   }
+}
+
+/**
+ * Connects with a login or, in a task that has none, through its agent (decision 119).
+ *
+ * `name` is that of a top-level command, or of a Slurm command. `report` gets warnings and progress.
+ * Rejects as `resolveAddress` and `connectCluster` do.
+ */
+export async function connectCommand(
+  platform: Platform,
+  command: Command,
+  name = '',
+  report?: (text: string) => void,
+): Promise<Connection> {
+  const { env } = platform;
+  try {
+    const { address, warnings } = await resolveClusterOptions(command, env);
+    for (const warning of warnings) report?.(warning);
+    return await platform.connect(address, report);
+  } catch (error) {
+    const { [AGENT_URL_VARIABLE]: url, [TASK_TOKEN_VARIABLE]: token } = env;
+    // An option may name another cluster. Variables come from the submitter, and so name this one.
+    const isNamed = CLUSTER_OPTIONS.some((option) => getOption(command, option) !== undefined);
+    if (!url || !token || isNamed) throw error;
+    const refusal = explainMissingLogin(error);
+    if (!OWN_JOB_COMMANDS.includes(name)) throw refusal;
+    const { connectThroughAgent } = await import('#runtime/net/agent-connection.ts');
+    const cluster = env.SLURM_CLUSTER_NAME || env.MESOZOO_CLUSTER || DEFAULT_CLUSTER;
+    const owner = env.MESOZOO_OWNER || LOCAL_USER;
+    return connectThroughAgent({ url, token, cluster, owner }, refusal);
+  }
+}
+
+/** Returns an error with the exit code of `cause`. Throws an unexpected one. */
+function explainMissingLogin(cause: unknown): Error {
+  const explain = (reason: string) => `${OWN_JOB_ONLY}. The login failed: ${reason}`;
+  if (cause instanceof MesozooError)
+    return new MesozooError(cause.code, explain(cause.message), { cause });
+  if (!(cause instanceof NoConnectionError)) throw cause;
+  // The message of its cause has no remedy, which would be the second one.
+  const { message } = cause.cause instanceof Error ? cause.cause : cause;
+  return new NoConnectionError(explain(message), { cause });
 }

@@ -111,6 +111,7 @@ const table = {
     packages: { 'chromium-headless-shell': () => findBrowser() !== undefined },
   },
   certutil: { suites: ['tests/hosts/tls.'], packages: { ...jdk, 'libnss3-tools': 'certutil' } },
+  bubblewrap: { suites: ['tests/workloads/training/own-job.'], packages: { bubblewrap: 'bwrap' } },
   Docker: {
     suites: [...COMPOSE_SUITES, 'tests/executors/'],
     packages: {

@@ -174,6 +174,7 @@ describe('with users', () => {
         '/help',
         '/metrics',
         '/ready',
+        '/task',
         '/version',
       ],
     ]);
