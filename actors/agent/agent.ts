@@ -39,7 +39,12 @@ import { AgentPresence } from './master/presence.ts';
 import { Registration } from './master/registration.ts';
 import { Shutdown, type ShutdownReport } from './master/shutdown.ts';
 import { MessageDispatcher } from './message-dispatcher.ts';
-import { type AgentOptions, type AgentTiming, defaultAgentTiming } from './model/options.ts';
+import {
+  type AgentOptions,
+  type AgentTiming,
+  defaultAgentTiming,
+  toAgentInfo,
+} from './model/options.ts';
 import type { AgentPorts } from './model/ports.ts';
 import { DeviceAllocator } from './resources/device-allocator.ts';
 import { Lender } from './resources/lender.ts';
@@ -114,7 +119,7 @@ export class AgentActor implements Actor {
     this.attempts = new AttemptManager({
       uptime: options.uptime,
       lastSeen: options.uptimeRecord?.previous,
-      total: options.total,
+      getTotal: () => options.total,
       ip: options.ip,
       clock,
       log: this.log,
@@ -130,10 +135,13 @@ export class AgentActor implements Actor {
         const task = withAccount(assigned, message, options.account);
         return 'state' in task ? task : this.devices.assign(task);
       },
+      awaitsReading: () => this.devices.monitor.isStale,
+      checkHealth: (task) => this.devices.checkHealth(task),
       findLendingObstacle: (task) => this.lender.findObstacle(task),
       mayLaunch: () => this.registration.mayLaunch(),
       onChanged: () => this.presence.changed(),
       onEnded: (attempt, status) => {
+        this.devices.monitor.onEnded(attempt, status);
         this.housekeeping.onEnded(attempt, status);
         this.access.history.ended(attempt, status);
         this.access.consoles.attemptEnded(attempt.attemptId, status);
@@ -163,21 +171,13 @@ export class AgentActor implements Actor {
       storage,
       identity: this.identity,
       timing: this.timing,
-      info: {
-        hostname: options.hostname,
-        ip: options.ip,
-        port: options.http?.port,
-        total: options.total,
-        attributes: options.attributes,
-        version: options.version,
-        account: options.account,
-        ...(options.whyNotLending && { whyNotLending: options.whyNotLending }),
-      },
+      info: () => toAgentInfo(options),
       reports: () => this.attempts.reports(),
       send: (to, message) => this.send(to, message),
-      externallyUsed: () => this.devices.externallyUsed,
+      withdrawal: () => this.devices.withdrawal,
       onRegistered: (abandon, complete) => {
         for (const attemptId of abandon) this.attempts.abandon(attemptId);
+        this.devices.dropWaiting();
         this.attempts.resume();
         this.updates.restartRetries(!complete);
       },
@@ -188,14 +188,8 @@ export class AgentActor implements Actor {
       listEndingInstances: () => this.shutdown?.instances?.listForMaster(),
       leave: () => this.leave(),
     });
-    const { attempts, registration, log } = this;
-    this.devices = new DeviceAllocator({
-      ...ports,
-      log,
-      gpus: options.gpus,
-      attempts,
-      registration,
-    });
+    const { attempts, registration, log, timing } = this;
+    this.devices = new DeviceAllocator({ ...ports, log, options, timing, attempts, registration });
     this.lender = new Lender({
       clock,
       lending: processes.lending,
@@ -206,6 +200,7 @@ export class AgentActor implements Actor {
     this.housekeeping = new Housekeeping({
       ...ports,
       lender: this.lender,
+      host: this.devices.monitor,
       log,
       attempts,
       registration,
@@ -227,14 +222,7 @@ export class AgentActor implements Actor {
       processes,
       send: (to, message) => this.send(to, message),
     });
-    this.presence = new AgentPresence({
-      ...ports,
-      log,
-      options,
-      registration,
-      attempts,
-      timing: this.timing,
-    });
+    this.presence = new AgentPresence({ ...ports, log, options, timing, attempts, registration });
   }
 
   // ── Lifecycle ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -247,6 +235,7 @@ export class AgentActor implements Actor {
     this.ports.files?.open(this.agentId, [...(this.replayed?.attempts.keys() ?? [])]);
     if (this.replayed !== undefined) this.attempts.recover(this.replayed);
     if (this.options.onlyCleansUp) this.attempts.stopAdmitting();
+    else this.devices.start();
     transport.subscribe(this.subjects.toAgent(this.registration.agentId), (delivery) =>
       this.dispatcher.receive(delivery),
     );
@@ -263,6 +252,7 @@ export class AgentActor implements Actor {
 
   endTurn(): void {
     this.attempts.endTurn();
+    this.devices.endTurn();
     this.housekeeping.endTurn();
     this.updates.endTurn();
     if (this.journal.wantsCompaction) this.journal.compact(this.attempts.records());
@@ -285,6 +275,7 @@ export class AgentActor implements Actor {
     this.shutdown ??= new Shutdown(deps, this.options.tasksAtStop?.() ?? 'keep');
     this.shutdown.whenComplete(done);
     registration.lifecycle.trySend({ type: 'STOP_REQUESTED' });
+    this.devices.releaseWaiting();
     this.presence.changed();
   }
 
@@ -323,6 +314,7 @@ export class AgentActor implements Actor {
       allocated: attempts.allocated,
       lent: attempts.revocable.allocated,
       used: this.housekeeping.used,
+      fault: this.devices.monitor.fault,
       attempts: attempts.countByState(),
       unacknowledged: this.updates.openCount,
       messagesRejected: this.dispatcher.rejected,

@@ -14,6 +14,7 @@ import type { Attempt } from './model/attempt.ts';
 import type { UptimeRecord } from './model/run-time.ts';
 import type { Status } from './model/status.ts';
 import { DiskLimitEnforcer } from './resources/disk-limits.ts';
+import type { HostMonitor } from './resources/host-monitor.ts';
 import type { Lender } from './resources/lender.ts';
 import type { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
 import { UsageMonitor, type UsageReport } from './resources/usage-monitor.ts';
@@ -26,6 +27,7 @@ export interface HousekeepingDeps {
   readonly journal: Journal;
   readonly attempts: AttemptManager;
   readonly lender: Lender;
+  readonly host: HostMonitor;
   readonly sandboxes: SandboxGarbageCollector;
   readonly registration: Registration;
   readonly uptimeRecord?: UptimeRecord | undefined;
@@ -104,9 +106,11 @@ export class Housekeeping {
   }
 
   private sampleUsage(): void {
-    const { attempts, registration, lender } = this.deps;
+    const { attempts, registration, lender, host } = this.deps;
     this.diskLimits.check();
     const usage = this.monitor.sample(attempts.live());
+    for (const sample of usage.attempts)
+      Object.assign(sample, host.getGpuUsage(attempts.get(sample.attemptId)!));
     this.used = usage;
     if (this.lending === undefined) lender.observe(usage);
     if (usage.attempts.length > 0) this.deps.uptimeRecord?.save();

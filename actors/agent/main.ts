@@ -89,7 +89,8 @@ void runProcess({
       config.lendableCpus === 0 ? '--lendable-cpus 0' : undefined,
     );
     const nvidia = new Nvidia(config);
-    const { gpus, capability } = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
+    const detection = { current: await nvidia.find(process.env.CUDA_VISIBLE_DEVICES) };
+    const { gpus, capability } = detection.current;
     const capabilities = [
       ...cgroups.getCapabilities().map((each) => requireDeviceNodes(each, gpus)),
       ...containerCapabilities,
@@ -152,7 +153,7 @@ void runProcess({
         ...common,
         files,
         storage,
-        hostUsage: createHostUsage(config.busyGpus === 'skip' ? nvidia : undefined),
+        hostUsage: createHostUsage(config, nvidia, detection),
         volumes: openVolumeDirectories(join(config.data, 'volumes')),
         processes,
         http,
@@ -168,6 +169,19 @@ void runProcess({
         );
         cgroups.limitAllTasks(total.mem, config.agentsPerHost);
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
+        const describeGpus = () => ({
+          gpus: detection.current.gpus,
+          total: { ...total, gpus: detection.current.gpus?.own.length ?? 0 },
+          attributes: {
+            ...toAttributes([
+              ...capabilities.map((each) => requireDeviceNodes(each, detection.current.gpus)),
+              detection.current.capability,
+            ]),
+            ...(nodeName && { nodeName }),
+            ...((bridgeAddress || !isLoopback(proxyHost)) && { [PROXY_ATTRIBUTE]: 'yes' }),
+            ...config.attributes,
+          },
+        });
         actor = new AgentActor(ports, {
           cluster: config.cluster,
           hostname: config.hostname,
@@ -177,20 +191,15 @@ void runProcess({
           ...(config.name !== undefined && { name: config.name }),
           ...(joinedHost !== undefined && { joinedHost }),
           account: { name: getCurrentAccount(), uid: process.getuid!() },
-          gpus,
-          total,
+          ...describeGpus(),
+          describeGpus,
           whyNotLending: lending[0].missing,
           lendableCpus: config.lendableCpus,
           timing: {
+            healthIntervalMs: config.healthIntervalSeconds * 1000,
             starvationMs: config.starvationSeconds * 1000,
             sandboxRetentionMs: outputDays * DAY_MS,
             sandboxBytesMax: outputMib * 1024 ** 2,
-          },
-          attributes: {
-            ...toAttributes(capabilities),
-            ...(nodeName && { nodeName }),
-            ...((bridgeAddress || !isLoopback(proxyHost)) && { [PROXY_ATTRIBUTE]: 'yes' }),
-            ...config.attributes,
           },
           version,
           dataDirectory: resolve(config.data),

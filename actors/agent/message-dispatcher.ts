@@ -101,7 +101,7 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
       });
     },
     retiring: ({ attemptIds }) => deps.onRetiring(attemptIds),
-    // The device allocator probes the GPUs if needed, and then calls `AttemptManager.launch`.
+    // The device allocator reads the host if needed, and then calls `AttemptManager.launch`.
     launch: (message) => deps.devices.launch(message),
     kill: ({ attemptId, graceMs, warningMs, cause }) => {
       const attempt = attempts.get(attemptId);

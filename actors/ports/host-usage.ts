@@ -1,19 +1,38 @@
-/** The port through which an agent detects ports and GPUs in use by any program on its host. */
+/** The port through which an agent reads the state of its host: ports, GPUs and the health check. */
 export interface HostUsage {
   /** Returns the TCP and UDP ports that currently have a listener, on any address. */
   listeningPorts(): ReadonlySet<number>;
+  readonly hasHealthCheck: boolean;
   /**
-   * Maps the id of each busy GPU to the pid that uses it. Empty if that cannot be determined.
-   * `done` is called once, asynchronously, within GPU_PROBE_TIMEOUT_MS.
+   * Absent if the host has nothing to read. `done` is called once, asynchronously, within a bounded
+   * time, with results that are no older than the call. Calls must not overlap.
    */
-  busyGpus(done: (pids: ReadonlyMap<string, number>) => void): void;
+  readonly read?: ((done: (reading: HostReading) => void) => void) | undefined;
 }
 
-export const GPU_PROBE_TIMEOUT_MS = 6_000;
+/** Errors are single lines. */
+export interface HostReading {
+  /** Why the operator's health check has failed. */
+  readonly checkError?: string | undefined;
+  /** Absent if the GPUs are declared and not detected. */
+  readonly gpus?: GpuReading | undefined;
+  /** Maps the id of each busy GPU to a pid that uses it. */
+  readonly busyGpus?: ReadonlyMap<string, number> | undefined;
+}
+
+export interface GpuReading {
+  /** The GPUs that work, by UUID, in the order of `nvidia-smi`. */
+  readonly samples: ReadonlyMap<string, GpuSample>;
+  readonly error?: string | undefined;
+}
+
+/** A figure is absent if the device does not report it. */
+export interface GpuSample {
+  readonly loadPercent?: number | undefined;
+  readonly memMiB?: number | undefined;
+}
 
 export function wrapHostUsage(use: HostUsage, input: (call: () => void) => void): HostUsage {
-  return {
-    listeningPorts: () => use.listeningPorts(),
-    busyGpus: (done) => use.busyGpus((pids) => input(() => done(pids))),
-  };
+  const { read } = use;
+  return { ...use, read: read && ((done) => read((reading) => input(() => done(reading)))) };
 }

@@ -12,6 +12,7 @@ import { AgentActor } from '../agent/agent.ts';
 import { relayThroughLeader } from '../agent/master/presence.ts';
 import type { AgentOptions } from '../agent/model/options.ts';
 import type { AgentPorts } from '../agent/model/ports.ts';
+import { FakeHostUsage } from '../agent/testing/fake-host-usage.ts';
 import { FakeProcesses } from '../agent/testing/fake-processes.ts';
 import { Host } from '../core/host.ts';
 import type { Operation } from '../framework/sdk/scheduler.ts';
@@ -28,6 +29,7 @@ export class EndToEndCluster {
   private readonly clock = this.cluster.world.clock;
   readonly processes = new FakeProcesses(this.clock);
   private readonly storage = new FakeStorage(this.clock);
+  readonly hostUsage: FakeHostUsage;
   readonly framework: TestFramework;
   master = this.cluster.master('m1');
   private host!: Host<AgentPorts>;
@@ -43,6 +45,7 @@ export class EndToEndCluster {
   constructor(options: Partial<AgentOptions> = {}, files?: TaskFiles) {
     const { cluster } = this;
     this.options = options;
+    this.hostUsage = new FakeHostUsage(options.gpus);
     this.files = files;
     // A message that cannot be sent or decoded would be retried forever, so fail the test.
     cluster.world.intercept = ({ from, subject, payload }) => {
@@ -127,6 +130,7 @@ export class EndToEndCluster {
       ...own,
       storage,
       processes,
+      hostUsage: this.hostUsage.attach(clock),
       ...(files && { files }),
       ...(joinedHost && {
         transport: relayThroughLeader(own.transport, 'mz', joinedHost),

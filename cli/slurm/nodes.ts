@@ -1,6 +1,6 @@
 /** Presents agents as Slurm nodes and queues as partitions. Every partition contains all nodes. */
 
-import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
+import { type AgentEntry, formatAgentReason } from '#protocol/cluster/agent-api.ts';
 import { resolveTimeLimits, type TimeLimits } from '#protocol/cluster/role-api.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { listRoles } from '../core/role-lookup.ts';
@@ -47,7 +47,7 @@ export function sumNodes(nodes: readonly Node[], amount: (node: Node) => number)
 }
 
 function toNode(agent: AgentEntry) {
-  const { agentId, total, available, drain } = agent;
+  const { agentId, total, available, drain, fault } = agent;
   const { nodeName, ...attributes } = agent.attributes;
   const [state, gpus] = [toNodeState(agent), total?.gpus ?? 0];
   const usedGpus = gpus - (available?.gpus ?? 0);
@@ -65,9 +65,10 @@ function toNode(agent: AgentEntry) {
     usedGpus,
     gres: gpus > 0 ? `gpu:${gpus}` : undefined,
     usedGres: gpus > 0 ? `gpu:${usedGpus}` : undefined,
-    /** Why the node accepts no jobs. */
-    reason: state === 'down' ? 'Not responding' : drain && 'Drained',
-    drainedAtMs: drain?.sinceMs,
+    /** Why the node accepts no jobs, or has withdrawn GPUs. */
+    reason:
+      state === 'down' ? 'Not responding' : (formatAgentReason(agent) ?? (drain && 'Drained')),
+    drainedAtMs: (drain ?? fault)?.sinceMs,
     features:
       Object.entries(attributes)
         .map((attribute) => attribute.join('='))
@@ -77,6 +78,7 @@ function toNode(agent: AgentEntry) {
 
 function toNodeState({ state, attempts, available }: AgentEntry): keyof typeof shortNodeStates {
   if (state === 'draining' || state === 'drained') return state;
+  if (state === 'unhealthy') return attempts > 0 ? 'draining' : 'drained';
   if (state !== 'active') return 'down';
   if (attempts === 0) return 'idle';
   return (available?.cpus ?? 0) < 1 ? 'allocated' : 'mixed';

@@ -108,6 +108,10 @@ export function addHostOptions(command: Command): Command {
       'attributes of the agents on this host, for constraints, such as rack:r1;ssd:yes',
     )
     .option(
+      '--health-check <program>',
+      'absolute path of a program that checks this host; while it fails, no task starts here',
+    )
+    .option(
       '--proxy-host <address>',
       'address of the service proxy and its DNS server; 0.0.0.0 admits other hosts (default: 127.0.0.1)',
     )

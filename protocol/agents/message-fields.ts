@@ -7,6 +7,8 @@ import {
   list,
   matching,
   numberIn,
+  oneOf,
+  record,
   refine,
   text,
 } from '../core/checks.ts';
@@ -40,6 +42,13 @@ export const amount = numberIn(0, limits.memMiBMax);
 export const longText = text(64 * 1024);
 export const requestText = text(limits.taskRequestBytes);
 export const execOutput = text(limits.execOutputBytes);
+
+/** An `AgentFault`. Its reason is printed on terminals. */
+export const agentFault = record({
+  scope: oneOf(['host', 'gpus'] as const),
+  reason: refine(text(limits.agentReasonCharacters), (reason) => !/\p{Cc}/u.test(reason)),
+  sinceMs: timestampMs,
+});
 
 export function batchOf<Item>(item: Check<Item>): Check<readonly Item[]> {
   return refine(list(item), (items) => items.length <= limits.agentBatchItems);

@@ -39,6 +39,7 @@ import type { TaskInfo } from '../tasks/spec/task-info.ts';
 import { type TaskState, taskReasons } from '../tasks/task-states.ts';
 import { terminalSize } from './attachment.ts';
 import {
+  agentFault,
   agentId,
   amount,
   attemptId,
@@ -424,13 +425,11 @@ const agentMessages = {
    * it.
    */
   epochAccepted: { epoch },
-  /**
-   * `externallyUsed` lists the GPUs and ports that programs outside the cluster use. They must not be
-   * offered.
-   */
   pong: {
     epoch,
+    /** The GPUs and ports that programs outside the cluster use, and the failed GPUs of no attempt. */
     externallyUsed: optional(resources),
+    fault: optional(agentFault),
     /** The last measurement of each volume of the ping, by id. */
     volumeUsageMiB: optional(table(amount)),
     ended: optional(list(attemptId)),
@@ -460,6 +459,8 @@ const agentMessages = {
         /** The average since the previous sample. */
         cpus: optional(amount),
         processes: optional(integer()),
+        gpuLoadPercent: optional(amount),
+        gpuMemMiB: optional(amount),
         revocable: optional(flag),
         memMiB: amount,
       }),
@@ -529,6 +530,7 @@ const agentMessages = {
 
 export type AgentMessages = MessagesOf<typeof agentMessages, RecordOf<typeof fromAgent>>;
 export type AgentMessage = AgentMessages[keyof AgentMessages];
+export type Withdrawal = Pick<AgentMessages['pong'], 'externallyUsed' | 'fault'>;
 /** An agent's message without `agentId`. */
 export type AgentMessageBody = MessagesOf<typeof agentMessages>[keyof typeof agentMessages];
 /** Throws BAD_REQUEST for an invalid message. */

@@ -66,6 +66,12 @@ export const agentEndpoints = {
         .boolean()
         .optional()
         .describe('Mark the agent as gone once it is drained, and start no task there meanwhile'),
+      reason: z
+        .string()
+        .max(limits.agentReasonCharacters)
+        .regex(/^\P{Cc}+$/u, 'expected one line of text')
+        .optional()
+        .describe('Shown in the lists of agents'),
     }),
     /** The agent after the change. */
     reply: replyType<AgentEntry>(),
@@ -106,8 +112,11 @@ export const agentRequests = requestSchemas(agentEndpoints);
 export type AgentReplies = EndpointReplies<typeof agentEndpoints>;
 export type AgentRequestName = keyof typeof agentRequests;
 
-/** `draining`: still runs tasks, or accepts short ones. `drained`: runs none, and will start none. */
-export type AgentState = AgentView['state'] | 'draining' | 'drained' | 'gone';
+/**
+ * `draining`: still runs tasks, or accepts short ones. `drained`: runs none, and will start none.
+ * `unhealthy`: starts none until its health check passes.
+ */
+export type AgentState = AgentView['state'] | 'draining' | 'drained' | 'unhealthy' | 'gone';
 
 /** An unreachable or gone agent has no resources. */
 export interface AgentEntry {
@@ -123,6 +132,7 @@ export interface AgentEntry {
   readonly serviceInstances?: number;
   /** Present while a drain is in effect, whatever the agent's state. */
   readonly drain?: DrainView;
+  readonly fault?: AgentView['fault'];
   readonly goneSinceMs?: number;
   /** Why the agent lends no cpus to revocable tasks, whatever is idle. */
   readonly whyNotLending?: string;
@@ -133,10 +143,17 @@ export interface AgentEntry {
 export function deriveAgentState({
   state,
   drain,
+  fault,
   attempts,
-}: Pick<AgentView, 'state' | 'drain' | 'attempts'>): AgentState {
+}: Pick<AgentView, 'state' | 'drain' | 'fault' | 'attempts'>): AgentState {
+  if (drain === undefined && state === 'active' && fault?.scope === 'host') return 'unhealthy';
   if (drain === undefined || state === 'unreachable') return state;
   return attempts > 0 || drain.acceptsTasks ? 'draining' : 'drained';
+}
+
+/** Returns the reasons of the agent's drain and fault, if it has any. */
+export function formatAgentReason({ drain, fault }: Pick<AgentEntry, 'drain' | 'fault'>) {
+  return [drain?.reason, fault?.reason].filter(Boolean).join('; ') || undefined;
 }
 
 /** What the cluster has lost with an agent. Absent if the agent was already marked as gone. */

@@ -13,6 +13,14 @@ export interface DrainView {
   readonly acceptsTasks?: true;
   readonly sinceMs: number;
   readonly untilMs?: number;
+  readonly reason?: string;
+}
+/** Why an agent has withdrawn resources. It offers them again by itself. */
+export interface AgentFault {
+  /** `host`: the health check fails, and nothing starts. `gpus`: only the failed GPUs are withdrawn. */
+  readonly scope: 'host' | 'gpus';
+  readonly reason: string;
+  readonly sinceMs: number;
 }
 /** What is lent to revocable tasks. Memory is in MiB, and is part of what counts as available. */
 export interface LendingView {
@@ -38,6 +46,7 @@ export interface AgentView {
   /** The agent's mesozoo version. */
   readonly version?: string;
   readonly drain?: DrainView;
+  readonly fault?: AgentFault;
 }
 export interface FrameworkView {
   readonly owner: string;

@@ -18,6 +18,7 @@ import type { Amounts } from './role-api.ts';
 export const agentStates: readonly AgentState[] = [
   'unreachable',
   'registering',
+  'unhealthy',
   'draining',
   'drained',
   'active',
@@ -114,7 +115,7 @@ export interface ResourceSummary {
 export interface AgentRow
   extends ResourceSummary,
     Pick<AgentEntry, 'agentId' | 'hostname' | 'state' | 'attributes' | 'attempts'>,
-    Pick<AgentEntry, 'drain' | 'goneSinceMs' | 'reserved'> {
+    Pick<AgentEntry, 'drain' | 'fault' | 'goneSinceMs' | 'reserved'> {
   readonly registeredAtMs?: number | undefined;
   /**
    * For an unreachable agent: the time of its last heartbeat, and the time at which its tasks will
@@ -160,6 +161,8 @@ export interface Overview {
   readonly columns: Readonly<Record<string, readonly (Column | null)[]>>;
   /** The first few unreachable or draining agents. */
   readonly unavailableAgents: readonly AgentRow[];
+  /** The first few agents with a fault. Absent from a master before 1.2. */
+  readonly faultyAgents?: readonly AgentRow[];
   /** The most recent agents that this leader removed because they were unreachable. */
   readonly removedAgents: readonly { agentId: string; hostname: string; lastHeartbeatMs: number }[];
   /**

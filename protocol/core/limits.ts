@@ -302,6 +302,8 @@ export const limits = {
    * list.
    */
   agentInfoBytes: 16 * 1024,
+  /** The reason of a fault or a drain, which every listing of agents repeats. */
+  agentReasonCharacters: 300,
   /**
    * A stored task, including sealed files and variables. It is written together with its first
    * state. protocol/nats/payload-sizes.ts lowers it to fit `max_payload`.

@@ -91,5 +91,8 @@ export interface TaskStats extends Pick<HealthView, 'healthy' | 'ready'> {
     readonly cpuSeconds: number;
     readonly memMiB: number;
     readonly processes?: number | undefined;
+    /** The mean over its GPUs, and their sum. Absent unless each of them reports the figure. */
+    readonly gpuLoadPercent?: number | undefined;
+    readonly gpuMemMiB?: number | undefined;
   };
 }

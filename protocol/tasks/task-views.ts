@@ -203,6 +203,8 @@ export interface ExplainReply {
   }[];
   /** The number of agents that were not considered because they are drained. */
   readonly agentsDrained?: number;
+  /** The first few hosts that have withdrawn resources which the task could use. */
+  readonly faults?: readonly { readonly hostname: string; readonly reason: string }[];
   /**
    * The number of requests ahead of this one, in all roles. Under drf and capacity, only the next
    * request of each other role counts.

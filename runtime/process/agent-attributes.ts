@@ -38,3 +38,8 @@ export const attributes = z
   )
   // MessagePack decoding would rename it.
   .refine((all) => !Object.hasOwn(all, '__proto__'), 'the name __proto__ is reserved');
+
+/** The program need not exist yet: it may be on the very mount that it checks. */
+export const healthCheck = z
+  .string()
+  .regex(/^\/\S+$/, 'expected the absolute path of a program, without arguments');

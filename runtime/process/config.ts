@@ -15,7 +15,7 @@ import type { MasterId, MemberId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { isCustomName, type PortRange, scalarNames } from '#protocol/resources/resources.ts';
 import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
-import { attributes, customResources } from './agent-attributes.ts';
+import { attributes, customResources, healthCheck } from './agent-attributes.ts';
 import { parseReplyPrefixes } from './reply-prefixes.ts';
 
 const token = z
@@ -317,6 +317,10 @@ const schemas = {
       gpuDevices: z.string().min(1).default('/dev'),
       /** Whether to allocate GPUs that processes outside the cluster are using. */
       busyGpus: z.enum(['skip', 'give']).default('skip'),
+      healthCheck: healthCheck.optional(),
+      /** The time between two readings of the GPUs and the health check. */
+      healthIntervalSeconds: integer.min(1).max(86_400).default(10),
+      healthTimeoutSeconds: integer.min(1).max(600).default(30),
       ports: portRanges.optional(),
       resources: customResources.default({}),
       /** With `cleanup`, the agent kills the tasks of its previous run and exits. */

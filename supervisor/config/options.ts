@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
-import { attributes, customResources } from '#runtime/process/agent-attributes.ts';
+import { attributes, customResources, healthCheck } from '#runtime/process/agent-attributes.ts';
 import { parseReplyPrefixes } from '#runtime/process/reply-prefixes.ts';
 import { isPackage } from '#runtime/process/version.ts';
 import { DEFAULT_DATA_DIRECTORY } from '../core/paths.ts';
@@ -39,6 +39,7 @@ const schema = z.strictObject({
   isolation: z.enum(['auto', 'required', 'none']).optional(),
   dockerSocket: z.string().min(1).optional(),
   containerMounts: z.string().min(1).optional(),
+  healthCheck: healthCheck.optional(),
   proxyHost: z.union([z.ipv4(), z.ipv6()], 'expected an IP address, such as 0.0.0.0').optional(),
   dnsPort: integerOption(0, 65_535).optional(),
   resources: z
@@ -111,6 +112,7 @@ export function buildAgentEnv(options: UpOptions) {
   return {
     ...(options.resources !== undefined && { MESOZOO_RESOURCES: options.resources }),
     ...(options.attributes !== undefined && { MESOZOO_ATTRIBUTES: options.attributes }),
+    ...(options.healthCheck !== undefined && { MESOZOO_HEALTH_CHECK: options.healthCheck }),
     ...(proxyHost !== undefined && { MESOZOO_PROXY_HOST: proxyHost }),
     ...(dnsPort !== undefined && { MESOZOO_DNS_PORT: String(dnsPort) }),
     ...(isolation !== undefined && { MESOZOO_ISOLATION: isolation }),

@@ -20,7 +20,7 @@ import {
 } from '#protocol/resources/resources.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import type { Processes } from '../../ports/processes.ts';
 import type { TaskFiles } from '../../ports/task-files.ts';
@@ -55,24 +55,18 @@ import type { AssignedTask } from '../model/task.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
 import type { AttemptHooks } from './attempt-hooks.ts';
 import { AttemptRunner } from './attempt-runner.ts';
+import { LaunchQueue, type LaunchQueueDeps } from './launch-queue.ts';
 import { buildAttemptReports, recoverAttempts, toCheckpoint } from './recovery.ts';
 import { RevocableLedger } from './revocable-ledger.ts';
 import { SeriesManager } from './series-manager.ts';
 import { Tombstones } from './tombstones.ts';
 
-/**
- * Further launches wait in the queue, where they can still be cancelled: one that an executor has
- * accepted will start.
- */
-const LAUNCHING_MAX = 8;
-
-export interface AttemptManagerDeps {
-  readonly total: Resources;
+export interface AttemptManagerDeps extends LaunchQueueDeps {
+  getTotal(): Resources;
   readonly ip?: string | undefined;
   readonly clock: Clock;
   readonly uptime?: (() => Uptime) | undefined;
   readonly lastSeen?: Uptime | undefined;
-  readonly log: Logger;
   readonly journal: Journal;
   readonly updates: StatusUpdateManager;
   readonly executors: Executors;
@@ -85,8 +79,6 @@ export interface AttemptManagerDeps {
   assignResources(task: AssignedTask, message: MasterMessages['launch']): AssignedTask | Status;
   /** Returns why a revocable task cannot run here. */
   findLendingObstacle(task: AssignedTask): string | undefined;
-  /** False while the agent may have missed an `abandon` message: see `Registration.mayLaunch`. */
-  mayLaunch(): boolean;
   /** The allocation or the set of live attempts may have changed. */
   onChanged(): void;
   /** The attempt's terminal update has been created. */
@@ -109,12 +101,7 @@ export class AttemptManager implements AttemptLookup {
   });
   private readonly parser: TaskParser;
   private readonly tombstones: Tombstones;
-  /**
-   * Checkpointed but not started before a restart or a pause of the agent. They wait for `resume`.
-   */
-  private readonly waitingForResume = new Set<AttemptId>();
-  /** Checkpointed attempts that are waiting to be launched. */
-  private readonly launchQueue: Attempt[] = [];
+  private readonly launchQueue: LaunchQueue;
   private readonly machine: typeof attemptMachine;
   /** The resources of all live ordinary attempts. Only this class changes it. */
   allocated: Resources = NOTHING;
@@ -126,6 +113,7 @@ export class AttemptManager implements AttemptLookup {
     this.deps = deps;
     this.hooks = deps.createHooks(this);
     this.runner = new AttemptRunner(deps, this.hooks);
+    this.launchQueue = new LaunchQueue(deps, this.runner);
     this.parser = new TaskParser(deps.seal);
     this.tombstones = new Tombstones(deps.journal);
     this.series = new SeriesManager({
@@ -213,8 +201,7 @@ export class AttemptManager implements AttemptLookup {
 
   /** Queues a checkpointed attempt for its launch. */
   enqueueLaunch(attempt: Attempt): void {
-    this.launchQueue.push(attempt);
-    this.launchQueued();
+    this.launchQueue.add(attempt);
   }
 
   kill(attemptId: AttemptId, graceMs: number): void {
@@ -279,7 +266,7 @@ export class AttemptManager implements AttemptLookup {
       admit: (attemptId, task, state) => this.admit(attemptId, task, state),
       allocate: (attempt) => this.allocate(attempt),
       report: (attempt, status) => this.report(attempt, status),
-      deferLaunch: (attemptId) => this.waitingForResume.add(attemptId),
+      deferLaunch: (attemptId) => this.launchQueue.defer(this.attempts.get(attemptId)!),
       series: this.series,
       bootId: this.deps.uptime?.().bootId,
     });
@@ -292,13 +279,7 @@ export class AttemptManager implements AttemptLookup {
    */
   resume(): void {
     this.revocable.dropWaiting();
-    if (this.leaving) return;
-    for (const attemptId of this.waitingForResume) {
-      this.deps.log.info('resuming deferred launch', { attemptId });
-      const attempt = this.attempts.get(attemptId);
-      if (attempt !== undefined) this.runner.begin(attempt);
-    }
-    this.waitingForResume.clear();
+    if (!this.leaving) this.launchQueue.resume();
   }
 
   /** Rejects all further launches, because the agent is shutting down. */
@@ -310,16 +291,16 @@ export class AttemptManager implements AttemptLookup {
   endTurn(): void {
     for (const launch of this.revocable.takeWaiting())
       if (this.deps.mayLaunch()) this.launch(launch);
+    this.launchQueue.advance();
     this.hooks.groups.endTurn();
     this.series.endTurn();
-    this.launchQueued();
     this.tombstones.endTurn();
   }
 
   // ── Queries ───────────────────────────────────────────────────────────────────────────────────────────────
 
   get available(): Resources {
-    return subtractResources(this.deps.total, this.allocated);
+    return subtractResources(this.deps.getTotal(), this.allocated);
   }
 
   countByState(): ReadonlyMap<string, number> {
@@ -449,18 +430,6 @@ export class AttemptManager implements AttemptLookup {
         `the agent has insufficient resources: available ${formatResources(this.available)}, requested ${formatResources(requested)}`,
       );
     return undefined;
-  }
-
-  /**
-   * Rechecks `mayLaunch` for each attempt, because the agent may have been paused while it was
-   * queued.
-   */
-  private launchQueued(): void {
-    while (this.launchQueue.length > 0 && this.runner.launching() < LAUNCHING_MAX) {
-      const attempt = this.launchQueue.shift()!;
-      if (this.deps.mayLaunch()) this.runner.begin(attempt);
-      else this.waitingForResume.add(attempt.attemptId);
-    }
   }
 
   /**

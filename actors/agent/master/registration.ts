@@ -14,6 +14,7 @@ import type {
   MasterMessage,
   MasterMessages,
   StatusUpdate,
+  Withdrawal,
 } from '#protocol/agents/messages.ts';
 import {
   FIRST_CLUSTER_VERSION,
@@ -23,7 +24,6 @@ import {
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
 import type { AgentId, Epoch, MasterId } from '#protocol/core/ids.ts';
-import type { Resources } from '#protocol/resources/resources.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger, Random, Storage, Timer } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
@@ -55,10 +55,9 @@ export interface RegistrationDeps {
     readonly registrationBackoffMinMs: number;
     readonly registrationBackoffMaxMs: number;
   };
-  readonly info: AgentInfo;
+  readonly info: () => AgentInfo;
   readonly reports: () => readonly AttemptReport[];
-  /** Returns the resources that programs outside the cluster use. */
-  readonly externallyUsed: () => Resources | undefined;
+  readonly withdrawal: () => Withdrawal;
   /** Throws PAYLOAD_TOO_LARGE. */
   readonly send: (to: MasterId, message: AgentMessageBody) => void;
   /** `complete` is true if the registration carried all unacknowledged updates. */
@@ -266,13 +265,12 @@ export class Registration {
   }
 
   ping(message: MasterMessages['ping'], answers: PingAnswers = {}): void {
-    const externallyUsed = this.deps.externallyUsed();
     this.hasUsers = message.hasUsers === true;
     this.raiseClusterVersion(message.clusterVersion);
     this.send(message.masterId, {
       type: 'pong',
       epoch: message.epoch,
-      ...(externallyUsed && { externallyUsed }),
+      ...this.deps.withdrawal(),
       ...answers,
     });
     this.announcedPingIntervalMs = message.nextInMs;
@@ -327,7 +325,7 @@ export class Registration {
     const { leader } = this;
     if (leader === undefined) return;
     const versions = this.usesProtocol9 ? formatVersions : previousFormatVersions;
-    const info = { ...this.deps.info, protocolVersion: versions.agentProtocol };
+    const info = { ...this.deps.info(), protocolVersion: versions.agentProtocol };
     const attempts = this.deps.reports();
     const { epoch } = leader;
     const afterSerial = this.lastReply?.epoch === epoch ? this.lastReply.serial : 0;
@@ -363,10 +361,10 @@ export class Registration {
     this.spreadMs = undefined;
     this.deps.onRegistered(abandon, this.sentAllUpdates);
     this.lifecycle.trySend({ type: 'REGISTERED' });
-    // Report these before the master offers the agent; the first ping comes later.
-    const externallyUsed = this.deps.externallyUsed();
-    if (externallyUsed !== undefined)
-      this.send(leader.masterId, { type: 'pong', epoch, externallyUsed });
+    // Report this before the master offers the agent; the first ping comes later.
+    const withdrawal = this.deps.withdrawal();
+    if (withdrawal.externallyUsed || withdrawal.fault)
+      this.send(leader.masterId, { type: 'pong', epoch, ...withdrawal });
     this.send(leader.masterId, { type: 'epochAccepted', epoch });
     // The shutdown began while the agent was registering.
     if (this.lifecycle.matches('leaving')) this.announceDraining();

@@ -7,6 +7,8 @@ export interface Gpu {
   readonly id: string;
   /** Identifies the GPU after a restart at which `nvidia-smi` fails. */
   readonly index: number;
+  /** For a MIG instance: the UUID of its GPU. */
+  readonly parentId?: string | undefined;
   /** `/dev/nvidia0`; undefined where none was found. */
   readonly deviceNode?: string | undefined;
 }

@@ -1,5 +1,6 @@
 /** The options and timing parameters of an agent. */
 
+import type { AgentInfo } from '#protocol/agents/messages.ts';
 import type { Account } from '#protocol/auth/accounts.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
@@ -32,6 +33,8 @@ export interface AgentOptions {
   /** Undefined on a host without GPUs. */
   readonly gpus?: HostGpus | undefined;
   readonly total: Resources;
+  /** Returns the options that depend on the GPUs. `gpus` is a new object once a GPU has appeared. */
+  readonly describeGpus?: () => Pick<AgentOptions, 'gpus' | 'total' | 'attributes'>;
   /** Why `Processes.lending` is missing, and the remedy. */
   readonly whyNotLending?: string | undefined;
   /** A fixed number of cpus to lend, instead of an estimate. */
@@ -66,6 +69,13 @@ export interface AgentOptions {
   readonly onlyCleansUp?: boolean;
 }
 
+/** Returns what the agent registers with. */
+export function toAgentInfo(options: AgentOptions): AgentInfo {
+  const { hostname, ip, http, total, attributes, version, account, whyNotLending } = options;
+  const info = { hostname, ip, port: http?.port, total, attributes, version, account };
+  return whyNotLending ? { ...info, whyNotLending } : info;
+}
+
 export interface AgentTiming {
   /** The range of the exponential backoff between registration attempts, before jitter. */
   readonly registrationBackoffMinMs: number;
@@ -77,6 +87,8 @@ export interface AgentTiming {
   /** The state for the agent's znode is reported at most once in this time. */
   readonly znodeIntervalMs: number;
   readonly usageIntervalMs: number;
+  /** The time between two readings of the GPUs and the health check. */
+  readonly healthIntervalMs: number;
   /** A revocable attempt is ended if it is runnable for this long, and gets almost no cpu time. */
   readonly starvationMs: number;
   /** How long a custom executor may take to subscribe, after its start or a disconnect. */
@@ -103,6 +115,7 @@ export const defaultAgentTiming: AgentTiming = {
   updateRetryMaxMs: 30_000,
   znodeIntervalMs: 1_000,
   usageIntervalMs: 1_000,
+  healthIntervalMs: 10_000,
   starvationMs: 60_000,
   executorRegistrationTimeoutMs: 60_000,
   followIntervalMs: 100,

@@ -36,17 +36,17 @@ it('a GPU belongs to one attempt until it ends, even across a restart; other att
 
 it('an externally used GPU is skipped, named in the rejection with its process, and offered again when free', () => {
   const { world, visible, takenAfter } = started();
-  world.busyGpus.set('GPU-0', 4711);
+  world.hostUsage.busyGpus.set('GPU-0', 4711);
   world.launch('a.1', oneGpu);
-  world.busyGpus.set('GPU-1', 1);
+  world.hostUsage.busyGpus.set('GPU-1', 1);
   world.launch('b.1', oneGpu);
   expect(visible()).toEqual(['GPU-1']);
   expect(world.updates('b.1')).toMatchObject([
     { state: 'TASK_LOST', message: expect.stringContaining('(GPU-0 by process 4711)') },
   ]);
   expect(takenAfter(12_000)).toMatchObject({ gpus: 1 });
-  world.busyGpus.delete('GPU-0');
-  expect(takenAfter(6_000)).toBeUndefined();
+  world.hostUsage.busyGpus.delete('GPU-0');
+  expect(takenAfter(11_000)).toBeUndefined();
 });
 
 it('an attempt that is killed during the GPU probe never starts', () => {
@@ -58,20 +58,32 @@ it('an attempt that is killed during the GPU probe never starts', () => {
   expect(world.states('a.1')).toEqual(['TASK_KILLED']);
 });
 
+it.each([
+  ['rejected at a shutdown', (world: AgentWorld) => world.stop(), ['TASK_LOST']],
+  ['left to a new leader', (world: AgentWorld) => world.lead('m2', 11), []],
+])('a launch that waits for a reading is %s', (_, interrupt, states) => {
+  const { world, visible } = started();
+  world.hostUsage.readingMs = 2_000;
+  world.launch('a.1', oneGpu);
+  interrupt(world);
+  world.run(3_000);
+  expect([visible(), world.states('a.1')]).toEqual([[], states]);
+});
+
 it('ports of other programs are reported as externally used, those of attempts are not', () => {
   const { world, takenAfter } = started();
   world.launch('a.1', { resources: { ...NOTHING, ports: [[31000, 31000]] } });
-  for (const port of [22, 31002, 31000, 31001]) world.listening.add(port);
+  for (const port of [22, 31002, 31000, 31001]) world.hostUsage.listening.add(port);
   world.launch('b.1', { resources: { ...NOTHING, ports: [[31001, 31001]] } });
   expect(world.updates('b.1')).toMatchObject([{ reason: 'REASON_INSUFFICIENT_RESOURCES' }]);
   expect(takenAfter(0)?.ports).toEqual([[31001, 31002]]);
-  world.listening.clear();
+  world.hostUsage.listening.clear();
   expect(takenAfter(6_000)).toBeUndefined();
 });
 
 it('a new leader learns the externally used resources without a ping', () => {
   const { world } = started();
-  world.listening.add(31001);
+  world.hostUsage.listening.add(31001);
   world.launch('a.1', { resources: { ...NOTHING, ports: [[31001, 31001]] } });
   world.lead('m2', 11);
   world.run(1000);

@@ -1,10 +1,11 @@
 /**
  * Allocates specific GPUs and checks ports, so that an attempt never gets one that another attempt
- * or a program outside the cluster uses. The host is probed when a launch needs them. A launch that
- * conflicts is rejected, and the master stops offering the busy resources until they are free
- * again.
+ * or a program outside the cluster uses, or that has failed. A launch that conflicts is rejected, as
+ * is every launch while the health check fails, and the master stops offering those resources until
+ * they are usable again.
  */
-import type { MasterMessages } from '#protocol/agents/messages.ts';
+import type { MasterMessages, Withdrawal } from '#protocol/agents/messages.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
@@ -14,51 +15,95 @@ import {
   type Resources,
 } from '#protocol/resources/resources.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
-import { GPU_PROBE_TIMEOUT_MS, type HostUsage } from '../../ports/host-usage.ts';
+import type { HostUsage } from '../../ports/host-usage.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import type { Registration } from '../master/registration.ts';
-import { assignGpus, type Gpu, type HostGpus } from '../model/gpus.ts';
+import { assignGpus, type Gpu } from '../model/gpus.ts';
 import { insufficientResources } from '../model/launch-rejections.ts';
+import type { AgentOptions, AgentTiming } from '../model/options.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
+import { HostMonitor } from './host-monitor.ts';
 
-/** The probe interval while some resource is used externally. */
+/** The probe interval while some port is used externally. */
 const PROBE_INTERVAL_MS = 5_000;
-/**
- * A launch that has waited longer may have been abandoned, and is dropped. The master resends it if
- * it still wants it.
- */
-const LAUNCH_AGE_MAX_MS = GPU_PROBE_TIMEOUT_MS + 2_000;
 
 export interface DeviceAllocatorDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly hostUsage?: HostUsage | undefined;
-  readonly gpus: HostGpus | undefined;
+  /** Updated in place when a GPU appears. */
+  readonly options: AgentOptions;
+  readonly timing: AgentTiming;
   readonly attempts: AttemptManager;
   readonly registration: Registration;
 }
 
 export class DeviceAllocator {
+  readonly monitor: HostMonitor;
+  /** What the master must not offer. */
+  withdrawal: Withdrawal = {};
   private readonly deps: DeviceAllocatorDeps;
   private busyPorts: readonly number[] = [];
   /** Maps the id of each externally used GPU to the pid that uses it. */
   private busyGpus: ReadonlyMap<string, number> = new Map();
-  /** The launches that wait for the GPU probe in progress. */
-  private waiting: MasterMessages['launch'][] | undefined;
+  /** An attempt that ends during a reading may still appear on its GPU, but not on these. */
+  private unallocatedBeforeReading: readonly Gpu[] = [];
+  /** The launches that wait for a reading. */
+  private readonly waiting = new Map<AttemptId, MasterMessages['launch']>();
   private timer: Timer | undefined;
-  /** The resources that programs outside the cluster use. Undefined if there are none. */
-  externallyUsed: Resources | undefined;
 
   constructor(deps: DeviceAllocatorDeps) {
     this.deps = deps;
+    this.monitor = new HostMonitor({
+      ...deps,
+      intervalMs: deps.timing.healthIntervalMs,
+      onReadingBegun: () => {
+        this.unallocatedBeforeReading = this.getUnallocatedGpus();
+      },
+      onReading: () => this.onReading(),
+    });
   }
 
-  /** Passes a launch to the attempt manager, after a GPU probe if it requests GPUs. */
+  start(): void {
+    this.monitor.start();
+    this.report();
+  }
+
+  /** Passes a launch to the attempt manager, after a reading if it requests GPUs or one is due. */
   launch(message: MasterMessages['launch']): void {
-    const { attempts, gpus, hostUsage } = this.deps;
-    if (gpus && hostUsage && requestsGpus(message)) this.probeGpus().push(message);
+    const { attempts, registration } = this.deps;
+    const mayStart = !attempts.has(message.attemptId) && !registration.lifecycle.matches('leaving');
+    const needsReading = mayStart && (this.monitor.isStale || requestsGpus(message));
+    if (needsReading && this.monitor.read()) this.waiting.set(message.attemptId, message);
     else attempts.launch(message);
+  }
+
+  /** Also call at a shutdown, so that the waiting launches are rejected and not lost. */
+  releaseWaiting(): void {
+    const { attempts, registration } = this.deps;
+    const launches = [...this.waiting.values()];
+    this.waiting.clear();
+    if (registration.mayLaunch()) for (const message of launches) attempts.launch(message);
+  }
+
+  /** Call at a registration. The master resends the launches that it still wants. */
+  dropWaiting(): void {
+    this.waiting.clear();
+  }
+
+  /** Withdraws a failed GPU that an attempt has released, before the master learns of that end. */
+  endTurn(): void {
+    if (this.monitor.fault !== undefined) this.report();
+  }
+
+  /** Returns the status that rejects the task if the host or one of the task's GPUs has failed. */
+  checkHealth({ gpus }: AssignedTask): Status | undefined {
+    const { fault } = this.monitor;
+    if (fault === undefined) return undefined;
+    const isAffected =
+      fault.scope === 'host' || gpus?.assigned.some((gpu) => this.monitor.hasFailed(gpu));
+    return isAffected ? this.reject(fault.reason) : undefined;
   }
 
   /**
@@ -66,6 +111,8 @@ export class DeviceAllocator {
    * available resources.
    */
   assign(task: AssignedTask): AssignedTask | Status {
+    const rejection = this.checkHealth(task);
+    if (rejection !== undefined) return rejection;
     const requested = fromMesos(task.info.resources);
     if (requested.ports.length > 0) {
       this.probePorts();
@@ -73,12 +120,12 @@ export class DeviceAllocator {
       if (port !== undefined)
         return this.reject(`another program listens on port ${port}; other ports are offered now`);
     }
-    const { gpus } = this.deps;
+    const { gpus } = this.deps.options;
     if (gpus === undefined) return task;
     const count = Math.floor(requested.gpus);
-    const free =
-      count === 0 ? [] : this.getUnallocatedGpus().filter(({ id }) => !this.busyGpus.has(id));
+    const free = count === 0 ? [] : this.getUnallocatedGpus().filter((gpu) => this.isUsable(gpu));
     if (free.length >= count) return { ...task, gpus: assignGpus(gpus, free.slice(0, count)) };
+    if (this.monitor.fault !== undefined) return this.reject(this.monitor.fault.reason);
     const users = Array.from(this.busyGpus, ([id, pid]) => `${id} by process ${pid}`).join(', ');
     return this.reject(
       `GPUs are in use outside the cluster (${users}): end those programs, or start the agent with --busy-gpus give`,
@@ -87,15 +134,19 @@ export class DeviceAllocator {
 
   private reject(reason: string): Status {
     // Report before the rejection, which makes the master schedule the task again.
-    this.report();
+    this.report(true);
     return insufficientResources(reason);
   }
 
+  private isUsable(gpu: Gpu): boolean {
+    return !this.busyGpus.has(gpu.id) && !this.monitor.hasFailed(gpu);
+  }
+
   private getUnallocatedGpus(): readonly Gpu[] {
-    const held = [...this.deps.attempts.live()].flatMap(({ task }) => task?.gpus?.assigned ?? []);
-    return this.deps.gpus!.own.filter(
-      ({ id, index }) => !held.some((gpu) => gpu.id === id || gpu.index === index),
-    );
+    const { attempts, options } = this.deps;
+    if (options.gpus === undefined) return [];
+    const held = [...attempts.live()].flatMap(({ task }) => task?.gpus?.assigned ?? []);
+    return options.gpus.own.filter((gpu) => !held.some((other) => isSameGpu(gpu, other)));
   }
 
   private probePorts(): void {
@@ -104,52 +155,59 @@ export class DeviceAllocator {
     this.busyPorts = listening.filter((port) =>
       free.ports.some(([first, last]) => first <= port && port <= last),
     );
-    if (this.externallyUsed !== undefined) this.report();
+    if (this.withdrawal.externallyUsed !== undefined) this.report();
   }
 
-  /** Starts a probe unless one is running. Returns the list of launches that continue after it. */
-  private probeGpus(): MasterMessages['launch'][] {
-    if (this.waiting !== undefined) return this.waiting;
-    const { clock, attempts, registration, hostUsage } = this.deps;
-    const launches: MasterMessages['launch'][] = [];
-    const startedAtMs = clock.monotonicMs();
-    // An attempt that ends during the probe may still appear on its GPU.
-    const unheld = new Set(this.getUnallocatedGpus().map(({ id }) => id));
-    const { epoch } = registration;
-    hostUsage!.busyGpus((pids) => {
-      this.waiting = undefined;
-      this.busyGpus = new Map([...pids].filter(([id]) => unheld.has(id)));
-      if (this.externallyUsed !== undefined) this.report();
-      const isLate = clock.monotonicMs() - startedAtMs > LAUNCH_AGE_MAX_MS;
-      if (isLate || registration.epoch !== epoch || !registration.mayLaunch()) return;
-      for (const message of launches) attempts.launch(message);
-    });
-    this.waiting = launches;
-    return launches;
+  private onReading(): void {
+    const pids = [...(this.monitor.reading?.busyGpus ?? [])];
+    const unallocated = new Set(this.unallocatedBeforeReading.map(({ id }) => id));
+    this.busyGpus = new Map(pids.filter(([id]) => unallocated.has(id)));
+    this.adoptDetectedGpus();
+    this.report();
+    if (!this.monitor.isStale) this.releaseWaiting();
   }
 
-  /** Reports the externally used resources to the master. Every later pong repeats them. */
-  private report(): void {
-    const { clock, registration, log } = this.deps;
-    const sum = this.busyPorts
+  private adoptDetectedGpus(): void {
+    const { options, registration, log } = this.deps;
+    const detected = options.describeGpus?.();
+    // A registration in progress may already have sent the old total, so a later reading adopts them.
+    if (detected === undefined || detected.gpus === options.gpus || !registration.isAdmitted)
+      return;
+    Object.assign(options, detected);
+    log.info('GPUs detected', { gpus: detected.total.gpus });
+    registration.registerAgain();
+  }
+
+  /**
+   * Reports a changed withdrawal to the master. Every later pong repeats it. A failed GPU that an
+   * attempt holds is left out, because the master would subtract it twice.
+   */
+  private report(evenIfUnchanged = false): void {
+    const { clock, registration } = this.deps;
+    const { fault } = this.monitor;
+    const unusable = this.getUnallocatedGpus().filter((gpu) => !this.isUsable(gpu));
+    const externallyUsed = this.busyPorts
       .map(toPortResource)
-      .reduce(addResources, { ...NOTHING, gpus: this.busyGpus.size });
-    const externallyUsed = isNothing(sum) ? undefined : sum;
-    this.externallyUsed = externallyUsed;
-    registration.sendToMaster((epoch) => ({
-      type: 'pong',
-      epoch,
-      ...(externallyUsed && { externallyUsed }),
-    }));
-    if (externallyUsed === undefined) log.info('all GPUs and ports are offered again');
-    else this.timer ??= clock.after(PROBE_INTERVAL_MS, () => this.probeAgain());
+      .reduce(addResources, { ...NOTHING, gpus: unusable.length });
+    const before = this.withdrawal;
+    this.withdrawal = {
+      ...(!isNothing(externallyUsed) && { externallyUsed }),
+      ...(fault && { fault }),
+    };
+    if (evenIfUnchanged || JSON.stringify(before) !== JSON.stringify(this.withdrawal))
+      registration.sendToMaster((epoch) => ({ type: 'pong', epoch, ...this.withdrawal }));
+    if (this.busyPorts.length === 0) return;
+    this.timer ??= clock.after(PROBE_INTERVAL_MS, () => {
+      this.timer = undefined;
+      this.probePorts();
+    });
   }
+}
 
-  private probeAgain(): void {
-    this.timer = undefined;
-    if (this.busyPorts.length > 0) this.probePorts();
-    if (this.busyGpus.size > 0) this.probeGpus();
-  }
+/** Indices shift when a GPU disappears, so they identify only a GPU without a UUID. */
+function isSameGpu(one: Gpu, other: Gpu): boolean {
+  const lacksUuid = [one, other].some(({ id, index }) => id === String(index));
+  return lacksUuid ? one.index === other.index : one.id === other.id;
 }
 
 /** `info` has not been validated yet. */

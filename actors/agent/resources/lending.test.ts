@@ -225,11 +225,11 @@ describe('eviction', () => {
     const world = new LendingWorld();
     world.processes.onSignal = () => undefined;
     world.borrow('a.1', { ports: [[31000, 31001]] });
-    world.listening.add(31000).add(31001);
+    world.hostUsage.listening.add(31000).add(31001);
     world.own('killed.1', { ports: [[31001, 31001]] });
     world.own('owner.1', { ports: [[31000, 31000]] });
     world.kill('killed.1', 0);
-    world.listening.clear();
+    world.hostUsage.listening.clear();
     world.processes.end('a.1', { kind: 'signalled', signal: 'SIGKILL' });
     world.run(10);
     expect(world.processes.running()).toEqual(['owner.1']);

@@ -30,5 +30,6 @@ test('reports resources, attempts and rejections', () => {
     'utf8',
   );
   const listed = [...reference.matchAll(/^\| `(mesozoo_agent_\w+)`/gm)].map(([, name]) => name!);
-  expect(listed.sort()).toEqual([...families.keys()].sort());
+  const names = world.agent.metricFamilies().map(({ name }) => name);
+  expect(listed.sort()).toEqual(names.filter((name) => name.startsWith('mesozoo_agent_')).sort());
 });

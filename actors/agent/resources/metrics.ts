@@ -1,7 +1,9 @@
 /** The agent's Prometheus metrics. docs/reference/metrics.md lists their names. */
+import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
 import { inUnits, toQuantities } from '#protocol/resources/quantities.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { type MetricFamily, type SingleMetric, toMetricFamily } from '../../shared/prometheus.ts';
+import type { UsageReport } from './usage-monitor.ts';
 
 export interface AgentMetricsInput {
   readonly agentId: string;
@@ -13,7 +15,8 @@ export interface AgentMetricsInput {
   readonly total: Resources;
   readonly allocated: Resources;
   readonly lent: Resources;
-  readonly used: { readonly cpus: number; readonly memMiB: number };
+  readonly used: UsageReport;
+  readonly fault: AgentFault | undefined;
   /** Counts by state, including ended attempts that are not yet acknowledged. */
   readonly attempts: ReadonlyMap<string, number>;
   readonly unacknowledged: number;
@@ -23,7 +26,7 @@ export interface AgentMetricsInput {
 }
 
 export function buildAgentMetrics(input: AgentMetricsInput): MetricFamily[] {
-  const { agentId: id, hostname, version, used } = input;
+  const { agentId: id, hostname, version, used, fault } = input;
   const single = (name: string, kind: SingleMetric['kind'], value: number, help: string) =>
     toMetricFamily({ name, kind, value }, help);
   return [
@@ -53,6 +56,26 @@ export function buildAgentMetrics(input: AgentMetricsInput): MetricFamily[] {
       ],
     },
     {
+      name: 'mesozoo_agent_fault',
+      kind: 'gauge',
+      help: '1 while the health check fails (scope host) or GPUs have failed (scope gpus)',
+      samples: [
+        fault ? { value: 1, labels: { scope: fault.scope, reason: fault.reason } } : { value: 0 },
+      ],
+    },
+    {
+      name: 'mesozoo_agent_task_gpu_utilization_ratio',
+      kind: 'gauge',
+      help: "The mean load of a running task's GPUs",
+      samples: listTaskSamples(used, 'gpuLoadPercent', (percent) => percent / 100),
+    },
+    {
+      name: 'mesozoo_agent_task_gpu_memory_bytes',
+      kind: 'gauge',
+      help: "The memory in use on a running task's GPUs",
+      samples: listTaskSamples(used, 'gpuMemMiB', (mebibytes) => mebibytes * 1024 ** 2),
+    },
+    {
       name: 'mesozoo_agent_attempts',
       kind: 'gauge',
       help: 'Attempts by state; an ended attempt counts until its update is acknowledged',
@@ -68,7 +91,7 @@ export function buildAgentMetrics(input: AgentMetricsInput): MetricFamily[] {
       'mesozoo_agent_launches_rejected_total',
       'counter',
       input.launchesRejected,
-      'Launches rejected because they did not fit or the agent was shutting down',
+      'Launches rejected because they did not fit, or the agent had a fault or was shutting down',
     ),
     {
       name: 'mesozoo_agent_master_messages_rejected_total',
@@ -89,6 +112,20 @@ function amounts(name: string, help: string, resources: Resources): MetricFamily
       labels: { resource },
     })),
   };
+}
+
+function listTaskSamples(
+  { attempts }: UsageReport,
+  field: 'gpuLoadPercent' | 'gpuMemMiB',
+  convert: (value: number) => number,
+) {
+  return attempts.flatMap(({ attemptId, [field]: value }) => {
+    if (value === undefined) return [];
+    return {
+      value: convert(value),
+      labels: { task: attemptId.split('.')[0]!, attempt: attemptId },
+    };
+  });
 }
 
 function counts(of: ReadonlyMap<string, number>, label: string) {

@@ -19,6 +19,7 @@ import { type VirtualTransport, VirtualWorld } from '../../testing/virtual-world
 import { AgentActor } from '../agent.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { AgentPorts } from '../model/ports.ts';
+import { FakeHostUsage } from './fake-host-usage.ts';
 import { FakeProcesses } from './fake-processes.ts';
 
 export const total: Resources = { cpus: 4, mem: 1024, disk: 0, gpus: 0, ports: [[31000, 31009]] };
@@ -59,15 +60,14 @@ export class AgentWorld {
   /** Additional ports for the next start. */
   morePorts: Partial<AgentPorts> = {};
   crashes: unknown[] = [];
-  /** The ports and GPUs in use on the host. */
-  readonly listening = new Set<number>();
-  readonly busyGpus = new Map<string, number>();
+  readonly hostUsage: FakeHostUsage;
   private readonly options: Partial<AgentOptions>;
   private host: Host<AgentPorts> | undefined;
   private current: AgentActor | undefined;
 
   constructor(options: Partial<AgentOptions> = {}) {
     this.options = options;
+    this.hostUsage = new FakeHostUsage(options.gpus);
     this.peer.subscribe('>', ({ subject, payload, reply }) => {
       if (subject === 'mz.agent.request.leader') this.announceLeader(reply!);
       else this.receive(subject, payload);
@@ -99,10 +99,7 @@ export class AgentWorld {
     const ports: AgentPorts = {
       ...common,
       storage: this.storage,
-      hostUsage: {
-        listeningPorts: () => this.listening,
-        busyGpus: (done) => this.clock.after(1, () => done(this.busyGpus)),
-      },
+      hostUsage: this.hostUsage.attach(this.clock),
       processes: this.processes,
       ...this.morePorts,
     };

@@ -22,7 +22,7 @@ export interface AgentCondition {
   /** Undefined until the agent has registered with this leader. */
   readonly address: string | undefined;
   /** `away`: unreachable, stopping, or not yet registered with this leader. */
-  readonly state: 'open' | 'away' | 'draining' | 'pastDrainDeadline';
+  readonly state: 'open' | 'away' | 'unhealthy' | 'draining' | 'pastDrainDeadline';
   /** Also set while the agent is away. */
   readonly isDrained: boolean;
 }

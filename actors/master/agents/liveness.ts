@@ -4,10 +4,10 @@
  * retransmission of unanswered launch and kill messages.
  */
 
-import type { AgentMessages } from '#protocol/agents/messages.ts';
+import type { AgentMessages, Withdrawal } from '#protocol/agents/messages.ts';
 import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
-import { contains, NOTHING, type Resources } from '#protocol/resources/resources.ts';
+import { contains, NOTHING } from '#protocol/resources/resources.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import { LocalHealth } from '../../core/local-health.ts';
@@ -17,7 +17,7 @@ import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
-import { isConnected } from '../model/agent.ts';
+import { isConnected, isUnhealthy } from '../model/agent.ts';
 import type { TransitionDetails } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
@@ -262,17 +262,21 @@ export class LivenessMonitor {
 
   onPong(
     agent: Agent,
-    { externallyUsed, volumeUsageMiB, ended = [] }: AgentMessages['pong'],
+    { externallyUsed, fault, volumeUsageMiB, ended = [] }: AgentMessages['pong'],
   ): void {
     if (volumeUsageMiB !== undefined) agent.volumeUsageMiB = volumeUsageMiB;
     for (const id of ended) if (agent.awaitedEnds?.has(id)) agent.awaitedEnds.set(id, true);
-    this.updateExternalUse(agent, externallyUsed);
+    this.updateWithdrawal(agent, { externallyUsed, fault });
   }
 
-  /** Excludes the resources that programs outside the cluster use from offers. */
-  private updateExternalUse(agent: Agent, externallyUsed: Resources | undefined): void {
-    if (JSON.stringify(externallyUsed) === JSON.stringify(agent.externallyUsed)) return;
-    if (externallyUsed && !contains(agent.externallyUsed ?? NOTHING, externallyUsed))
+  /** Excludes from offers what has failed, and what programs outside the cluster use. */
+  private updateWithdrawal(agent: Agent, { externallyUsed, fault }: Withdrawal): void {
+    const hasSameScope = fault?.scope === agent.fault?.scope;
+    // The decoder admits further fields, which must not reach clients.
+    agent.fault = fault && { scope: fault.scope, reason: fault.reason, sinceMs: fault.sinceMs };
+    if (hasSameScope && JSON.stringify(externallyUsed) === JSON.stringify(agent.externallyUsed))
+      return;
+    if (isUnhealthy(agent) || !contains(agent.externallyUsed ?? NOTHING, externallyUsed ?? NOTHING))
       this.withdraw(agent);
     agent.externallyUsed = externallyUsed;
     this.deps.agents.open(agent);

@@ -10,7 +10,7 @@ import type {
 } from '../../client/system/service-host.ts';
 import type { MasterOptions } from '../config/options.ts';
 import type { Kernel } from '../kernel/kernel.ts';
-import type { Agent } from '../model/agent.ts';
+import { type Agent, isUnhealthy } from '../model/agent.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
 import { acceptsTasks } from '../state/maintenance.ts';
 import { KernelPlaces } from './service-places.ts';
@@ -32,6 +32,7 @@ export function createServiceHost(
     areAllAgentsOpen: () =>
       kernel.leader.isSettled() &&
       agents.areAllActive() &&
+      agents.listFaulty().length === 0 &&
       agents.size === kernel.allocator.candidates.size,
     clusterVersion: () => kernel.clusterVersion.current,
     isSettled: () => kernel.leader.isSettled(),
@@ -130,7 +131,7 @@ function confirmEnded(kernel: Kernel, agentId: AgentId, attemptId: AttemptId): b
 function getAgentState({ maintenance, clock }: Kernel, agent: Agent): AgentCondition['state'] {
   if (agent.chart.state !== 'active' || agent.chart.context.isStopping) return 'away';
   const drain = maintenance.getDrain(agent.id);
-  if (drain === undefined) return 'open';
+  if (drain === undefined) return isUnhealthy(agent) ? 'unhealthy' : 'open';
   const { untilMs = Number.POSITIVE_INFINITY } = drain;
   return clock.wallMs() < untilMs ? 'draining' : 'pastDrainDeadline';
 }

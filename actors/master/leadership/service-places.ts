@@ -19,6 +19,7 @@ import {
   type ServicePlaces,
 } from '../../client/system/service-host.ts';
 import type { Kernel } from '../kernel/kernel.ts';
+import { isUnhealthy } from '../model/agent.ts';
 import { sumResources } from '../scheduling/ledger/instance-allocations.ts';
 import type { Allocation } from '../scheduling/ledger/ledger.ts';
 import type { Place } from '../scheduling/placement/places.ts';
@@ -216,7 +217,10 @@ export class KernelPlaces implements ServicePlaces {
   /** An agent that is only away may return, and until then its resources are of no use to others. */
   private hasLostAgent({ kept: [first] }: Place): boolean {
     const agent = first && this.kernel.agents.get(first.pool.agentId);
-    return first !== undefined && (agent === undefined || agent.chart.context.isDrained);
+    return (
+      first !== undefined &&
+      (agent === undefined || agent.chart.context.isDrained || isUnhealthy(agent))
+    );
   }
 
   /**
@@ -225,7 +229,14 @@ export class KernelPlaces implements ServicePlaces {
    */
   private isOvercommitted({ kept: [first] }: Place): boolean {
     if (first?.pool.agent === undefined || !isNothing(first.pool.free)) return false;
-    const { total, externallyUsed = NOTHING } = first.pool.agent;
+    const { total, externallyUsed = NOTHING, hasFailedGpus } = first.pool.agent;
+    // The place may keep the very GPU that has failed.
+    if (
+      hasFailedGpus &&
+      first.resources.gpus > 0 &&
+      isNegative(subtractResources(total, first.pool.allocated))
+    )
+      return true;
     const used = sumResources(this.kernel.ledger.instances.listIn(first.pool));
     return isNegative(subtractResources(addResources(total, externallyUsed), used));
   }

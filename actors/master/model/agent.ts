@@ -2,6 +2,7 @@
 import type { EventFromLogic } from 'xstate';
 import { type AgentStatusContext, agentStatusMachine } from '#machines/scheduling/agent-status.ts';
 import type { AgentInfo } from '#protocol/agents/messages.ts';
+import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { type ChartSnapshot, SharedChart } from '../../core/shared-chart.ts';
@@ -40,8 +41,9 @@ export interface Agent {
   volumeUsageMiB?: Readonly<Record<string, number>>;
   /** Lost attempts whose end a singleton awaits, and whether the agent has confirmed it. */
   awaitedEnds?: Map<AttemptId, boolean>;
-  /** GPUs and ports that are in use by programs outside the cluster. */
+  /** GPUs and ports that are in use by programs outside the cluster, and failed GPUs. */
   externallyUsed?: Resources | undefined;
+  fault?: AgentFault | undefined;
   registeredAtMs: number;
   /** How often the agent has registered with this leader. */
   registrationCount: number;
@@ -77,4 +79,9 @@ export interface Agent {
 /** Whether the agent is registered, or completing its registration, and answers pings. */
 export function isConnected({ chart }: Agent): boolean {
   return chart.outerState === 'connected';
+}
+
+/** Whether the agent's health check fails, so that nothing may start on it. */
+export function isUnhealthy({ fault }: Agent): boolean {
+  return fault?.scope === 'host';
 }

@@ -271,7 +271,7 @@ export class AgentController {
     const view = agent && this.deps.agents.getView(agent);
     if (view === undefined || record?.state === 'gone')
       return buildAbsentEntry(agentId, agent, record, this.deps.clock.wallMs());
-    const { hostname, total, available, attributes, attempts, drain, lending } = view;
+    const { hostname, total, available, attributes, attempts, drain, fault, lending } = view;
     const state = deriveAgentState(view);
     const serviceInstances = [...(drain ? agent!.attempts.keys() : [])].filter(
       this.deps.isServiceInstance,
@@ -291,6 +291,7 @@ export class AgentController {
       ...(lending && { lending }),
       ...(serviceInstances > 0 && { serviceInstances }),
       ...(drain !== undefined && { drain }),
+      ...(fault && { fault }),
       ...(reserved.length > 0 && { reserved }),
       ...(whyNotLending !== undefined && { whyNotLending }),
     };

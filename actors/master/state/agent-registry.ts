@@ -148,15 +148,24 @@ export class AgentRegistry {
     );
   }
 
-  /** Opens the agent for allocation, unless it is stopping, drained or incompatible. */
-  open({ id, chart, info, externallyUsed }: Agent): void {
+  /** Opens the agent for allocation, unless it is stopping, drained, unhealthy or incompatible. */
+  open({ id, chart, info, externallyUsed, fault }: Agent): void {
     if (chart.state !== 'active' || info === undefined || !this.isCompatible(info)) return;
     const { hostname, attributes, account } = info;
     const total = subtractExternalUse(info, externallyUsed);
-    const agent: OpenAgent = { agentId: id, hostname, attributes, total, account, externallyUsed };
-    if (chart.value === 'active') this.ledger.open(agent);
+    const agent: OpenAgent = {
+      agentId: id,
+      hostname,
+      attributes,
+      total,
+      account,
+      externallyUsed,
+      hasFailedGpus: fault?.scope === 'gpus',
+    };
+    const isHealthy = fault?.scope !== 'host';
+    if (chart.value === 'active' && isHealthy) this.ledger.open(agent);
     else this.ledger.locate(agent);
-    if (chart.value === 'draining')
+    if (chart.value === 'draining' && isHealthy)
       this.ledger.draining.set(id, {
         agent,
         untilMs: getBackfillEndMs(this.maintenance.getDrain(id)!),
@@ -251,6 +260,13 @@ export class AgentRegistry {
       .filter((view) => view !== undefined);
   }
 
+  /** Lists the reachable agents that have withdrawn resources because of a fault. */
+  listFaulty(): Agent[] {
+    return [...this.agents.values()].filter(
+      ({ chart, fault }) => fault && chart.state === 'active',
+    );
+  }
+
   countDrained(): number {
     return [...this.agents.values()].filter(({ chart }) => chart.context.isDrained).length;
   }
@@ -275,6 +291,7 @@ export class AgentRegistry {
       registeredAtMs: agent.registeredAtMs,
       version: info.version,
       ...(drain !== undefined && { drain: toDrainView(drain, this.clock.wallMs()) }),
+      ...(agent.fault && state !== 'unreachable' && { fault: agent.fault }),
     };
   }
 

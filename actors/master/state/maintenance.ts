@@ -27,6 +27,7 @@ const record = z.discriminatedUnion('state', [
     /** Unset for a drain without time, and for one that began before the cluster version 1.2. */
     backfills: z.boolean().optional(),
     thenGone: z.boolean().optional(),
+    reason: z.string().optional(),
   }),
   z.object({ state: z.literal('gone'), hostname: z.string(), sinceMs: z.number() }),
 ]);
@@ -43,10 +44,11 @@ export function acceptsTasks(drain: DrainRecord, nowMs: number): boolean {
 }
 
 export function toDrainView(drain: DrainRecord, nowMs: number): DrainView {
-  const { sinceMs, untilMs } = drain;
+  const { sinceMs, untilMs, reason } = drain;
   return {
     sinceMs,
     ...(untilMs !== undefined && { untilMs }),
+    ...(reason && { reason }),
     ...(acceptsTasks(drain, nowMs) && { acceptsTasks: true }),
   };
 }

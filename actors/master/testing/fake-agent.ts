@@ -12,6 +12,7 @@ import type {
   MasterMessage,
   MasterMessages,
   StatusUpdate,
+  Withdrawal,
 } from '#protocol/agents/messages.ts';
 import type { Account } from '#protocol/auth/accounts.ts';
 import { pack, unpack } from '#protocol/core/codec.ts';
@@ -63,6 +64,7 @@ export class FakeAgent {
   version = '1';
   /** If set, every launch is rejected with this reason. */
   refusal: TaskReason | undefined;
+  withdrawal: Withdrawal = {};
   /** The grace periods of the kill messages received. */
   readonly graces: number[] = [];
   readonly warningsMs: number[] = [];
@@ -294,6 +296,7 @@ export class FakeAgent {
     this.send({
       type: 'pong',
       epoch,
+      ...this.withdrawal,
       ...(volumeUsageMiB && { volumeUsageMiB }),
       ...(ended && { ended }),
     });

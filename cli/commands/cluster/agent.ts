@@ -2,7 +2,12 @@
 
 import type { Command } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
-import type { AgentEntry, AgentLosses, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import {
+  type AgentEntry,
+  type AgentLosses,
+  type AgentReplies,
+  formatAgentReason,
+} from '#protocol/cluster/agent-api.ts';
 import { formatVolumeName } from '#protocol/cluster/volume-usage.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { findAgent, listAgents } from '../../core/agent-lookup.ts';
@@ -48,6 +53,7 @@ function addList(agent: Command, deps: CommandDeps): void {
       `
 STATE is "draining" while tasks still run or may start on the agent, and "drained" afterwards. CPUS LENT appears
 while cpus are allocated and unused: those that revocable tasks have borrowed, and the agent's estimate.
+An agent is "unhealthy" while its health check fails. REASON says why, and names failed GPUs.
 
 Examples:
   mesozoo agent ls
@@ -231,7 +237,8 @@ function formatAgentsTable(agents: readonly AgentEntry[], now: number): string {
       { title: 'STATE', value: ({ state }) => state },
       {
         title: 'SINCE',
-        value: ({ drain, goneSinceMs }) => formatTime(drain?.sinceMs ?? goneSinceMs),
+        value: ({ drain, fault, goneSinceMs }) =>
+          formatTime((drain ?? fault)?.sinceMs ?? goneSinceMs),
       },
       { title: 'UNTIL', value: ({ drain }) => formatDeadline(drain?.untilMs, now) },
       {
@@ -248,6 +255,7 @@ function formatAgentsTable(agents: readonly AgentEntry[], now: number): string {
       },
       ...listLendingColumns(agents),
       { title: 'TASKS', align: 'right', value: ({ attempts }) => attempts },
+      ...(agents.some(formatAgentReason) ? [{ title: 'REASON', value: formatAgentReason }] : []),
       {
         title: 'ATTRIBUTES',
         value: ({ attributes }) =>

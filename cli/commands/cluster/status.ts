@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { deriveAgentState } from '#protocol/cluster/agent-api.ts';
+import { deriveAgentState, formatAgentReason } from '#protocol/cluster/agent-api.ts';
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import { type CoordReport, listSilentCoords } from '#protocol/cluster/health.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
@@ -179,6 +179,9 @@ function formatAgents(state: ClusterState): string {
       ...listLendingColumns(state.agents),
       { title: 'TASKS', align: 'right', value: (agent) => agent.attempts },
       { title: 'VERSION', value: (agent) => agent.version },
+      ...(state.agents.some(formatAgentReason)
+        ? [{ title: 'REASON', value: formatAgentReason }]
+        : []),
     ],
     [...state.agents].sort((a, b) => (a.agentId < b.agentId ? -1 : 1)),
   );

@@ -119,6 +119,14 @@ function formatStatsTable(
     used && `${formatNumber(used.cpus ?? 0, 2)} of ${booked.cpus}${revocable ? ' lent' : ''}`;
   const memory = ({ used, booked }: TaskStats) =>
     used && `${formatMebibytes(used.memMiB)} of ${formatMebibytes(booked.memMiB)}`;
+  const gpuLoad = ({ used }: TaskStats) =>
+    used?.gpuLoadPercent === undefined ? undefined : `${used.gpuLoadPercent}%`;
+  const gpuMemory = ({ used }: TaskStats) =>
+    used?.gpuMemMiB === undefined ? undefined : formatMebibytes(used.gpuMemMiB);
+  const gpuColumns = [
+    { title: 'GPU LOAD', align, value: gpuLoad },
+    { title: 'GPU MEM', align, value: gpuMemory },
+  ] as const;
   return formatTable(
     [
       {
@@ -130,6 +138,7 @@ function formatStatsTable(
       { title: 'AGENT', value: (task) => getAgentName(task.agentId) },
       { title: 'CPUS', align, value: cpus },
       { title: 'MEM', align, value: memory },
+      ...gpuColumns.filter(({ value }) => tasks.some(value)),
       {
         title: 'CPU TIME',
         align,

@@ -32,6 +32,8 @@ export function formatExplanation(reply: Explanation, nowMs: number): readonly s
   if (remedy !== undefined) sentences.push(`What would let it run: ${remedy}.`);
   if (agentsDrained !== undefined)
     sentences.push(`Drained agents, which were not considered: ${agentsDrained}.`);
+  for (const { hostname, reason } of reply.faults ?? [])
+    sentences.push(`Fault on ${hostname}: ${reason}.`);
   if (directory !== undefined) {
     const { path, agents } = directory;
     const named = formatTruncatedList(agents.slice(0, AGENTS_NAMED), agents.length);

@@ -1,19 +1,64 @@
 /** Implements the HostUsage port on Linux. */
 import { closeSync, openSync, readSync } from 'node:fs';
-import type { HostUsage } from '#actors/ports/host-usage.ts';
+import type { HostReading, HostUsage } from '#actors/ports/host-usage.ts';
 import type { Nvidia } from './nvidia.ts';
+import { TimedProgram, toReasonLine } from './timed-program.ts';
 
 const LISTEN = '0A';
 /** The state of a bound, unconnected UDP socket. */
 const CLOSE = '07';
 const ROW = /^ *\d+: \w+:(\w{4}) \w+:\w{4} (\w\w) /;
 
-/** Without `nvidia`, no GPU is reported as busy. */
-export function createHostUsage(nvidia?: Nvidia): HostUsage {
+export interface HostUsageOptions {
+  readonly healthCheck?: string | undefined;
+  readonly healthTimeoutSeconds: number;
+  readonly busyGpus: 'skip' | 'give';
+}
+
+interface GpuDetection {
+  current: Awaited<ReturnType<Nvidia['find']>>;
+}
+
+/** A reading that lists a new GPU replaces `detection.current`. */
+export function createHostUsage(
+  options: HostUsageOptions,
+  nvidia: Nvidia,
+  detection: GpuDetection,
+): HostUsage {
+  const { healthCheck } = options;
+  const program = new TimedProgram(options.healthTimeoutSeconds * 1000);
+  const isDeclared = detection.current.gpus?.own[0]?.id === '0';
+  const readsGpus = nvidia.mayFindGpus() && !isDeclared;
+  const read = async (): Promise<HostReading> => {
+    const checkError = healthCheck && (await runHealthCheck(program, healthCheck));
+    if (!readsGpus) return { checkError };
+    const gpus = await nvidia.read();
+    await detectNewGpus(nvidia, detection, [...gpus.samples.keys()]);
+    const skipsBusy = options.busyGpus === 'skip' && gpus.samples.size > 0;
+    return { checkError, gpus, busyGpus: skipsBusy ? await nvidia.busy() : undefined };
+  };
   return {
     listeningPorts: readListeningPorts,
-    busyGpus: (done) => void Promise.resolve(nvidia?.busy() ?? new Map()).then(done),
+    hasHealthCheck: healthCheck !== undefined,
+    read: healthCheck || readsGpus ? (done) => void read().then(done) : undefined,
   };
+}
+
+/** Resolves with the reason of a failure. The program's words come first, as `sinfo -R` shows few. */
+async function runHealthCheck(program: TimedProgram, path: string): Promise<string | undefined> {
+  const { output, failure } = await program.run([path]);
+  if (failure === undefined) return undefined;
+  const line = toReasonLine(output.trim().split('\n').at(-1)!);
+  return line === '' ? `health check ${failure}` : `${line} (health check ${failure})`;
+}
+
+async function detectNewGpus(nvidia: Nvidia, detection: GpuDetection, uuids: readonly string[]) {
+  const has = ({ gpus }: GpuDetection['current'], uuid: string) =>
+    gpus?.all.some(({ id, parentId = id }) => parentId === uuid);
+  const added = uuids.filter((uuid) => !has(detection.current, uuid));
+  if (added.length === 0) return;
+  const found = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
+  if (added.some((uuid) => has(found, uuid))) detection.current = found;
 }
 
 /**

@@ -4,16 +4,16 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
 import type { Gpu, HostGpus } from '#actors/agent/model/gpus.ts';
-import { GPU_PROBE_TIMEOUT_MS } from '#actors/ports/host-usage.ts';
-import { runProgram } from '../wrapper/launcher.ts';
+import type { GpuReading, GpuSample } from '#actors/ports/host-usage.ts';
+import { TimedProgram, toReasonLine } from './timed-program.ts';
 
 const DRIVER = '/proc/driver/nvidia/gpus';
 const SHARED_NODES = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools'];
-/** 128 + SIGKILL */
-const KILLED = 137;
+const TIMEOUT_MS = 5_000;
+/** Replaces the figures of a failed GPU. Working GPUs may print `[N/A]` or `[Unknown Error]`. */
+const FAILURE_MARK = /GPU is lost|GPU requires reset|ERR!/i;
 
 export interface NvidiaOptions {
   /** A name on the PATH, or a path. */
@@ -37,16 +37,11 @@ interface QueryResult {
 
 export class Nvidia {
   private readonly options: NvidiaOptions;
-  private readonly timeoutMs: number;
-  /**
-   * The running `nvidia-smi`. One that is blocked in the driver cannot be killed, so no second one
-   * is started.
-   */
-  private running: ReturnType<typeof runProgram> | undefined;
+  private readonly program: TimedProgram;
 
-  constructor(options: NvidiaOptions, timeoutMs = GPU_PROBE_TIMEOUT_MS - 1000) {
+  constructor(options: NvidiaOptions, timeoutMs = TIMEOUT_MS) {
     this.options = options;
-    this.timeoutMs = timeoutMs;
+    this.program = new TimedProgram(timeoutMs);
   }
 
   /**
@@ -95,6 +90,28 @@ export class Nvidia {
     return { gpus: { all, own, sharedNodes }, capability: { name: 'gpu', value, missing } };
   }
 
+  mayFindGpus(): boolean {
+    return this.options.gpus !== 0 && this.findProgram() !== undefined;
+  }
+
+  /** Lists the GPUs that work now, with their load and memory. */
+  async read(): Promise<GpuReading> {
+    let { output, error } = await this.runQuery(
+      '--query-gpu=index,uuid,name,memory.total,utilization.gpu,memory.used',
+    );
+    const samples = new Map<string, GpuSample>();
+    for (const [row, id] of output.matchAll(/^ *\d+, *(GPU-[\w-]+).*/gm)) {
+      const [loadPercent, memMiB] = row
+        .split(',')
+        .slice(4)
+        .map((text) => (/^ *\d{1,7} *$/.test(text) ? Number(text) : undefined));
+      const mark = FAILURE_MARK.exec(row)?.[0];
+      if (mark === undefined) samples.set(id!, { loadPercent, memMiB });
+      else error ??= `nvidia-smi reports "${mark}"`;
+    }
+    return { samples, error };
+  }
+
   /** Maps the UUID of each busy GPU to the pid of a process that uses it. */
   async busy(): Promise<Map<string, number>> {
     const { output } = await this.runQuery('--query-compute-apps=gpu_uuid,pid');
@@ -105,33 +122,15 @@ export class Nvidia {
   private async runQuery(query: string): Promise<QueryResult> {
     const path = this.findProgram();
     if (path === undefined) return { output: '', error: `${this.options.nvidiaSmi} was not found` };
-    const seconds = this.timeoutMs / 1000;
-    // timeout(1) also kills the children if nvidia-smi is a script.
-    const argv = [
-      'timeout',
-      '-s',
-      'KILL',
-      String(seconds),
+    const { output, failure } = await this.program.run([
       path,
       query,
       '--format=csv,noheader,nounits',
-    ];
-    this.running ??= runProgram(argv).finally(() => {
-      this.running = undefined;
-    });
-    const end = await Promise.race([
-      this.running,
-      pause(this.timeoutMs + 500, undefined, { ref: false }),
     ]);
-    if (end === undefined || end.status === KILLED)
-      return { output: '', error: `nvidia-smi timed out after ${seconds} s` };
-    const { status, output } = end;
+    if (failure === undefined) return { output };
     // If one GPU has failed, nvidia-smi exits with an error but still lists the others.
-    if (status === 0) return { output };
-    return {
-      output,
-      error: `nvidia-smi exited with ${status}: ${output.trim().split('\n')[0]!.slice(0, 200)}`,
-    };
+    const line = output.split('\n').find((text) => text.trim() !== '' && !/^ *\d+,/.test(text));
+    return { output, error: `nvidia-smi ${failure}${line ? `: ${toReasonLine(line)}` : ''}` };
   }
 
   private findProgram(): string | undefined {

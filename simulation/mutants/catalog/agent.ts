@@ -102,7 +102,7 @@ export const agentMutants: readonly Mutant[] = [
     fix: '99d03985',
     edits: [
       {
-        file: 'actors/agent/attempts/attempt-manager.ts',
+        file: 'actors/agent/attempts/launch-queue.ts',
         find: 'if (this.deps.mayLaunch()) this.runner.begin',
         replace: 'if (true) this.runner.begin',
       },

@@ -15,6 +15,7 @@ import { ChartLink } from '../components/chart-link.ts';
 import { Command } from '../components/command.ts';
 import {
   formatAmount,
+  formatGpuUsage,
   formatNumber,
   formatResourceName,
   formatResources,
@@ -49,6 +50,7 @@ export function Agent({ agentId }: { agentId: string }): VNode {
     <div class="column">
       <${Panel} title=${getAgentName(agentId)} note=${`on ${hostname}`} side=${html`<${ChartLink} of=${[`agent.${agentId}`]} />`}>
         <p class="pad status-summary"><${StatusIcon} kind=${agentStates[state].icon} /><span>${agentStates[state].label}${formatStateDetails(agent)}</span></p>
+        ${[agent.drain?.reason, agent.fault?.reason].map((reason) => reason && html`<p class="pad status-summary"><${StatusIcon} kind="warn" /><span>${reason}</span></p>`)}
         ${state !== 'gone' && html`<${DrainControls} agent=${agent} />`}
       <//>
       <${RunningTasks} agentId=${agentId} />
@@ -84,6 +86,8 @@ export function formatStateDetails({
   const since = (atMs?: number) => (atMs === undefined ? '' : ` since ${formatTime(atMs)}`);
   const tasks = pluralize(attempts, 'task');
   if (state === 'gone') return `${since(agent.goneSinceMs)}: permanently removed.`;
+  if (state === 'unhealthy')
+    return `${since(agent.fault!.sinceMs)}: accepts no new tasks until its health check passes.`;
   if (state === 'drained')
     return `${since(drain!.sinceMs)}: no tasks are running, and none will be scheduled.`;
   if (state === 'draining')
@@ -129,13 +133,14 @@ function DrainControls({ agent: { agentId, drain, attempts } }: { agent: AgentRo
 function RunningTasks({ agentId }: { agentId: string }): Content {
   const result = useRequest<TaskReplies['stats']>('task.stats', { agentId, limit: TASKS_SHOWN });
   const { tasks = [], more } = result.value ?? {};
+  const hasGpus = tasks.some(({ used }) => used && formatGpuUsage(used));
   const all = html`<a class="link" href=${buildHref('tasks', '', { q: `agent:${agentId}` })}>All tasks</a>`;
   return html`<${Panel} title="Running tasks" note=${more ? `first ${TASKS_SHOWN}` : undefined} side=${all} result=${result}>
     ${result.value && tasks.length === 0 && html`<p class="empty">No running tasks.</p>`}
     ${
       tasks.length > 0 &&
       html`<table>
-        <thead><tr><th>Task</th><th class="right">CPUs used</th><th class="right">Memory used</th><th class="wide-only"><span class="visually-hidden">More</span></th></tr></thead>
+        <thead><tr><th>Task</th><th class="right">CPUs used</th><th class="right">Memory used</th>${hasGpus && html`<th class="right">GPUs used</th>`}<th class="wide-only"><span class="visually-hidden">More</span></th></tr></thead>
         <tbody>
           ${tasks.map(
             ({
@@ -150,6 +155,7 @@ function RunningTasks({ agentId }: { agentId: string }): Content {
               <td class="name"><a data-row href=${frameworkId === 'tasks' ? buildHref('task', taskId) : buildHref('frameworks', frameworkId)}>${name}${frameworkId === 'tasks' && /_\d+$/.exec(taskId)?.[0]}</a>${revocable && html` <small>revocable</small>`}</td>
               <td class="right">${used?.cpus === undefined ? '–' : formatNumber(used.cpus)} <small>of ${formatNumber(booked.cpus)}</small></td>
               <td class="right">${used ? formatMebibytes(used.memMiB) : '–'} <small>of ${formatMebibytes(booked.memMiB)}</small></td>
+              ${hasGpus && html`<td class="right">${(used && formatGpuUsage(used)) || '–'}</td>`}
               <td class="right wide-only"><${ChartLink} of=${[`attempt.${attemptId}`]} /></td>
             </tr>`,
           )}

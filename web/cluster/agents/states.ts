@@ -5,6 +5,7 @@ import type { StatusKind } from '../components/status-icon.ts';
 export const agentStates: Readonly<Record<AgentState, { icon: StatusKind; label: string }>> = {
   unreachable: { icon: 'fail', label: 'Unreachable' },
   registering: { icon: 'wait', label: 'Registering' },
+  unhealthy: { icon: 'fail', label: 'Unhealthy' },
   draining: { icon: 'warn', label: 'Draining' },
   drained: { icon: 'ended', label: 'Drained' },
   active: { icon: 'run', label: 'Active' },

@@ -1,5 +1,7 @@
 /** Formats numbers and resource amounts with their units. */
+
 import { formatMebibytes } from '../../../protocol/core/format.ts';
+import type { TaskStats } from '../../../protocol/tasks/exec-api.ts';
 
 const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 
@@ -53,4 +55,10 @@ export function formatResources(amounts: object): string {
     .filter(([, number]) => typeof number === 'number' && number > 0)
     .map(([name, number]) => formatAmount(name, number))
     .join(', ');
+}
+
+/** `87% load, 30 GiB`, or '' without figures. */
+export function formatGpuUsage({ gpuLoadPercent, gpuMemMiB }: NonNullable<TaskStats['used']>) {
+  const load = gpuLoadPercent !== undefined && `${gpuLoadPercent}% load`;
+  return [load, gpuMemMiB !== undefined && formatMebibytes(gpuMemMiB)].filter(Boolean).join(', ');
 }

@@ -91,7 +91,7 @@ function getCoordAlerts(members: Members): readonly Alert[] {
 }
 
 function getAgentAlerts(
-  { agents, unavailableAgents, removedAgents, warnings }: Overview,
+  { agents, unavailableAgents, faultyAgents = [], removedAgents, warnings }: Overview,
   nowMs: number,
 ): readonly Alert[] {
   const alerts: Alert[] = [];
@@ -100,7 +100,7 @@ function getAgentAlerts(
     alerts.push({
       severity: 'fail',
       title: 'No active agents',
-      text: 'Tasks stay queued until an agent starts, reconnects or is undrained.',
+      text: 'Tasks stay queued until an agent starts, reconnects, recovers or is undrained.',
       action: ['View agents', buildHref('agents')],
     });
   if (unreachable > ALERTS_PER_KIND_MAX)
@@ -121,6 +121,14 @@ function getAgentAlerts(
       action: ['View agent', buildHref('agents', row.agentId)],
     });
   }
+  for (const { agentId, hostname, fault } of faultyAgents)
+    alerts.push({
+      severity: fault!.scope === 'host' ? 'fail' : 'warn',
+      title: `${getAgentName(agentId)} ${fault!.scope === 'host' ? 'is unhealthy' : 'has a GPU fault'}`,
+      text: `On ${hostname}: ${fault!.reason}`,
+      sinceMs: fault!.sinceMs,
+      action: ['View agent', buildHref('agents', agentId)],
+    });
   for (const { agentId, hostname, lastHeartbeatMs } of removedAgents
     .filter((one) => nowMs - one.lastHeartbeatMs < HOUR_MS)
     .slice(-ALERTS_PER_KIND_MAX))

@@ -103,7 +103,8 @@ export function assignAgentIndexes(
   for (const { location, kept, index } of instances.filter((one) => !isRetired(one))) {
     if (location !== undefined) running.set(location.agentId, index);
     const { agentId } = location ?? kept?.[0] ?? {};
-    if (agentId && serviceHost.getAgent(agentId)?.state === 'away') wanted.add(agentId);
+    const state = agentId && serviceHost.getAgent(agentId)?.state;
+    if (state === 'away' || state === 'unhealthy') wanted.add(agentId!);
   }
   const occupied = new Set(instances.map(({ index }) => index));
   // The index names the volumes on the agent, so it is reserved for the agent's return.

@@ -70,7 +70,7 @@ export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo 
       MESOZOO_TASK_NUMBER: String(task.order),
       ...(elementNumber && { MESOZOO_ELEMENT_NUMBER: String(elementNumber) }),
       ...buildChangeVariables(task),
-      ...(task.attempts > 1 && { MESOZOO_RESTARTS: String(task.attempts - 1) }),
+      ...(task.restarts && task.attempts > 1 && { MESOZOO_RESTARTS: String(task.restarts) }),
       ...buildNodeVariables(attempt.ranks ?? [attempt], rank),
       ...(isGang(attempt) && buildGangVariables(attempt, rank, request)),
     },

@@ -29,6 +29,7 @@ export function buildOverview(
     resources,
     columns: Object.fromEntries(chartedResources.map((name) => [name, buildColumns(rows, name)])),
     unavailableAgents: [...first('unreachable'), ...first('draining')],
+    faultyAgents: rows.filter(({ fault }) => fault).slice(0, ALERTS_MAX),
     removedAgents: [...eventBus.recentlyLost.values()]
       .filter(({ id }) => operators.maintenance.get(id) === undefined)
       .map(({ id, info, lastSeenAtMs }) => ({

@@ -1,9 +1,13 @@
 /** Handles EXPLAIN: reports why a request is pending, or why a launched task makes no progress. */
 
+import { canRunAs } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import type { CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
+import { resolveDefaults } from '#protocol/resources/defaults.ts';
+import { fits } from '#protocol/resources/resources.ts';
+import type { Agent } from '../../model/agent.ts';
 import type { Framework } from '../../model/framework.ts';
 import { qualifyRequestId } from '../../model/framework.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
@@ -18,6 +22,7 @@ import type { ExpectedStart, StartForecast } from '../../scheduling/forecast/sta
 import type { Ledger, ResourcePool } from '../../scheduling/ledger/ledger.ts';
 import { explainLending } from '../../scheduling/lending/explain.ts';
 import type { LendingPass } from '../../scheduling/lending/lending-pass.ts';
+import { Constraints } from '../../scheduling/placement/constraints.ts';
 import { SINGLE_RANK } from '../../scheduling/placement/gang.ts';
 import { createShortfallFinder, type Shortfall } from '../../scheduling/placement/reasons.ts';
 import type { PendingRequest } from '../../scheduling/placement/request.ts';
@@ -188,27 +193,56 @@ export class Explainer {
     });
   }
 
+  /** Lists the faults of the first few agents that could otherwise run the request. */
+  private listFaults(request: PendingRequest): NonNullable<Explanation['faults']> {
+    const { agents } = this.deps;
+    const couldRun = ({ id, info, chart, fault }: Agent) =>
+      chart.value === 'active' &&
+      (fault!.scope === 'host' || request.resources.gpus > 0) &&
+      canRunAs(info!.account, request.account) &&
+      new Constraints(request.constraints).allow({ ...info!, agentId: id }) &&
+      fits(info!.total, resolveDefaults(info!.total, request));
+    return agents
+      .listFaulty()
+      .filter(couldRun)
+      .slice(0, HOSTS_LISTED)
+      .map(({ info, fault }) => ({ hostname: info!.hostname, reason: fault!.reason }));
+  }
+
   private explainCapacity(id: RequestId, request: PendingRequest, ahead?: number): Explanation {
     const { allocator, agents } = this.deps;
     const place = (sign: string) => (ahead ? `${sign} ${ahead} ahead of it` : '');
     const evaluated = this.evaluateAgents(request);
     const agentsDrained = agents.countDrained();
+    const isShort = (...kinds: Shortfall['kind'][]) =>
+      evaluated.every((one) => one.lacks.some(({ kind }) => kinds.includes(kind)));
+    const faults = this.listFaults(request);
+    if (faults.length > 0 && isShort('account', 'constraint', 'tooSmall'))
+      return {
+        summary: 'every agent that could run it fails its health check',
+        waitingFor: 'agents',
+        remedy: 'repair one of those hosts, or add an agent',
+        faults,
+      };
     if (evaluated.length === 0)
       return {
-        summary: agentsDrained > 0 ? 'all agents are drained or away' : 'no agent is registered',
+        summary: describeClosedAgents(agentsDrained, agents.listFaulty().length),
         waitingFor: 'agents',
         remedy: agentsDrained > 0 ? 'undrain an agent, or start one' : 'start an agent',
       };
     const { ranks } = request.gang ?? SINGLE_RANK;
     const possible = request.gang === undefined ? ranks : allocator.queries.countPossible(id);
-    const never = possible < ranks && this.deps.leader.isSettled() && agents.areAllActive();
+    const never =
+      possible < ranks &&
+      faults.length === 0 &&
+      this.deps.leader.isSettled() &&
+      agents.areAllActive();
     const common = {
       ...summarize(evaluated),
       ...(agentsDrained > 0 && { agentsDrained }),
+      ...(faults.length > 0 && { faults }),
       ...(never && { never }),
     };
-    const isShort = (...kinds: Shortfall['kind'][]) =>
-      evaluated.every((one) => one.lacks.some(({ kind }) => kinds.includes(kind)));
     if (isShort('account'))
       return {
         summary: `no agent can run tasks as the account ${request.account}`,
@@ -263,6 +297,11 @@ export class Explainer {
       ...common,
     };
   }
+}
+
+function describeClosedAgents(drained: number, faulty: number): string {
+  if (faulty > 0) return 'all agents are unhealthy, drained or away';
+  return drained > 0 ? 'all agents are drained or away' : 'no agent is registered';
 }
 
 function listHosts(pools: readonly ResourcePool[]): readonly string[] {

@@ -32,8 +32,9 @@ export interface OpenAgent {
   readonly hostname: string;
   readonly attributes: Readonly<Record<string, string>>;
   readonly total: Resources;
-  /** Resources beyond `total` that are in use by programs outside the cluster. */
+  /** Resources beyond `total` that are in use by programs outside the cluster, or have failed. */
   readonly externallyUsed?: Resources | undefined;
+  readonly hasFailedGpus?: boolean;
   readonly account?: UnixAccount | undefined;
 }
 

@@ -84,7 +84,9 @@ export function createShortfallFinder(
       if (name === 'mem' && demands.unnamed?.mem && free.cpus < effective.cpus) continue;
       const taken =
         agent.externallyUsed === undefined ? 0 : getAmountOrPorts(agent.externallyUsed, name);
-      const outside = taken === 0 ? '' : `, ${taken} taken by programs outside the cluster`;
+      const hasFailed = agent.hasFailedGpus && name !== 'ports';
+      const cause = hasFailed ? 'withdrawn' : 'taken by programs outside the cluster';
+      const outside = taken === 0 ? '' : `, ${taken} ${cause}`;
       const keeper = kept.find(({ resources }) => getAmountOrPorts(resources, name) > 0);
       const reserved = keeper
         ? `, ${getAmountOrPorts(sumResources(kept), name)} reserved for instances such as ${places!.findKeeper(keeper)!.id}`

@@ -18,7 +18,13 @@ import { session } from '../../api/connection.ts';
 import { useRequest } from '../../api/use-request.ts';
 import { ButtonGroup } from '../../components/button-group.ts';
 import { Command } from '../../components/command.ts';
-import { formatAmount, formatNumber, formatPart, pluralize } from '../../components/format.ts';
+import {
+  formatAmount,
+  formatGpuUsage,
+  formatNumber,
+  formatPart,
+  pluralize,
+} from '../../components/format.ts';
 import { Panel } from '../../components/panel.ts';
 import { StatusIcon } from '../../components/status-icon.ts';
 import { Clock, nowMs, Since } from '../../components/time.ts';
@@ -122,6 +128,7 @@ export function ResourceUsage({ task }: Props): VNode {
           : 'default share of the host, no limit';
     return html`<dt>${title}</dt><dd>${requested !== undefined && requested > 0 && usage !== undefined && html`<${Meter} ratio=${usage / requested} />`}${text}</dd>`;
   };
+  const gpuUsage = samples.map(formatGpuUsage).filter(Boolean).join('; ');
   const limitMs = request.timeoutSeconds && request.timeoutSeconds * 1000;
   const rest = Object.entries(others).filter(([, number]) => number > 0);
   const rules = request.constraints.flatMap(formatRules);
@@ -130,6 +137,7 @@ export function ResourceUsage({ task }: Props): VNode {
     <dl class="properties pad">
       ${renderResource('CPUs', 'cpus', allocated?.cpus ?? cpus ?? 1, sum('cpus') ?? meanCpus)}
       ${renderResource('Memory', 'mem', allocated?.mem || mem, sum('memMiB') ?? (array?.used ?? used)?.memMiB)}
+      ${gpuUsage && html`<dt>GPUs</dt><dd>${gpuUsage}</dd>`}
       ${
         limitMs !== undefined &&
         html`<dt>Time</dt><dd>${

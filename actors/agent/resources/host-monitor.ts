@@ -1,0 +1,129 @@
+/**
+ * Reads the host's GPUs and its health check, periodically and on request, and derives the agent's
+ * fault from the last reading (decision 121).
+ */
+import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Clock, Logger, Timer } from '../../ports/actor.ts';
+import type { GpuSample, HostReading, HostUsage } from '../../ports/host-usage.ts';
+import type { Attempt } from '../model/attempt.ts';
+import type { Gpu } from '../model/gpus.ts';
+import type { AgentOptions } from '../model/options.ts';
+import type { Status } from '../model/status.ts';
+
+export interface HostMonitorDeps {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly hostUsage?: HostUsage | undefined;
+  readonly options: Pick<AgentOptions, 'gpus'>;
+  readonly intervalMs: number;
+  onReadingBegun(): void;
+  onReading(): void;
+}
+
+export class HostMonitor {
+  reading: HostReading | undefined;
+  fault: AgentFault | undefined;
+  private readonly deps: HostMonitorDeps;
+  private isReading = false;
+  private timer: Timer | undefined;
+  /** Counts the events that make all earlier readings stale. */
+  private generation = 0;
+  /** The generation in which `reading` began. */
+  private readGeneration = 0;
+
+  constructor(deps: HostMonitorDeps) {
+    this.deps = deps;
+  }
+
+  /** Whether starts must wait for a reading, which is then in progress. */
+  get isStale(): boolean {
+    return this.readGeneration < this.generation;
+  }
+
+  start(): void {
+    const { hostUsage, clock } = this.deps;
+    const reason = 'its first health check is still running';
+    if (hostUsage?.hasHealthCheck) this.fault = { scope: 'host', reason, sinceMs: clock.wallMs() };
+    this.invalidate();
+    this.read();
+  }
+
+  /** A kill counts too: the rank on a bad host may hang until another rank has failed. */
+  onEnded({ task, started }: Attempt, { state }: Status): void {
+    if (task === undefined || state === 'TASK_FINISHED') return;
+    if (started !== undefined || state === 'TASK_FAILED') this.invalidate();
+  }
+
+  /** Begins a reading, unless one is in progress. Returns false if there is nothing to read. */
+  read(): boolean {
+    const { hostUsage, clock, intervalMs } = this.deps;
+    if (hostUsage?.read === undefined) return false;
+    if (this.isReading) return true;
+    const { generation } = this;
+    this.isReading = true;
+    this.timer?.cancel();
+    this.deps.onReadingBegun();
+    hostUsage.read((reading) => {
+      this.isReading = false;
+      this.reading = reading;
+      this.readGeneration = generation;
+      this.timer = clock.after(intervalMs, () => this.read());
+      this.updateFault();
+      this.deps.onReading();
+      if (this.isStale) this.read();
+    });
+    return true;
+  }
+
+  hasFailed({ id, parentId = id }: Gpu): boolean {
+    return this.reading?.gpus?.samples.has(parentId) === false;
+  }
+
+  /** Returns the mean load and the total memory of the attempt's GPUs, if each reports them. */
+  getGpuUsage({ task }: Attempt): { gpuLoadPercent?: number; gpuMemMiB?: number } | undefined {
+    const samples = task?.gpus?.assigned.map(({ id }) => this.reading?.gpus?.samples.get(id));
+    if (!samples?.length) return undefined;
+    const sum = (field: keyof GpuSample) =>
+      samples.every((sample) => sample?.[field] !== undefined)
+        ? samples.reduce((total, sample) => total + sample![field]!, 0)
+        : undefined;
+    const [load, gpuMemMiB] = [sum('loadPercent'), sum('memMiB')];
+    return {
+      ...(load !== undefined && { gpuLoadPercent: Math.round(load / samples.length) }),
+      ...(gpuMemMiB !== undefined && { gpuMemMiB }),
+    };
+  }
+
+  private invalidate(): void {
+    const { hostUsage, options } = this.deps;
+    if (hostUsage?.read === undefined) return;
+    if (!hostUsage.hasHealthCheck && !options.gpus?.own.length) return;
+    this.generation += 1;
+    this.read();
+  }
+
+  private updateFault(): void {
+    const { clock, log } = this.deps;
+    const { checkError } = this.reading!;
+    const scope = checkError === undefined ? 'gpus' : 'host';
+    const reason = (checkError ?? this.explainGpuFault())?.slice(0, limits.agentReasonCharacters);
+    if (reason === this.fault?.reason) return;
+    const sinceMs = this.fault?.scope === scope ? this.fault.sinceMs : clock.wallMs();
+    this.fault = reason === undefined ? undefined : { scope, reason, sinceMs };
+    if (reason === undefined) log.info('host is healthy');
+    else log.warn('resources withdrawn', { scope, reason });
+  }
+
+  private explainGpuFault(): string | undefined {
+    const { gpus } = this.deps.options;
+    if (gpus === undefined) return undefined;
+    const error = this.reading?.gpus?.error;
+    const failed = new Set(gpus.own.filter((gpu) => this.hasFailed(gpu)).map(({ index }) => index));
+    if (failed.size > 0)
+      return `GPU ${[...failed].join()} withdrawn: ${error ?? 'not listed by nvidia-smi'}`;
+    const isOfAnotherAgent = gpus.own.length > 0 && gpus.all.some((gpu) => this.hasFailed(gpu));
+    // The error is all that is known of a GPU that had failed before the agent started.
+    return isOfAnotherAgent ? undefined : error;
+  }
+}
