@@ -11,6 +11,7 @@ import {
 import { writeBatchScript } from '../control/batch-script.ts';
 import { findTargets } from '../control/targets.ts';
 import { updateJobs } from '../control/update.ts';
+import { namesNodes, updateNodes } from '../control/update-nodes.ts';
 import {
   type Description,
   describeJob,
@@ -32,12 +33,14 @@ export const scontrol: SlurmCommand = {
        scontrol hold|release|requeue|requeuehold|suspend|resume JOB...
        scontrol write batch_script JOB [FILE]
        scontrol update JobId=JOB NAME=VALUE...
+       scontrol update NodeName=NODES State=DRAIN|RESUME [Reason=TEXT]
        scontrol ping`,
   options: 'o|oneliner',
   ignored: 'a|all M|clusters= d|details Q|quiet v|verbose',
   async run(call, options, [input = '', ...words]) {
     const verb = input.toLowerCase().replace('uhold', 'hold');
     if (verb === 'show') call.print(await show(call, options, words));
+    else if (verb === 'update' && namesNodes(words)) await updateNodes(call, words);
     else if (verb === 'update') await updateJobs(call, words);
     else if (verb === 'write') await writeBatchScript(call, words);
     else if (verb === 'suspend' || verb === 'resume')
