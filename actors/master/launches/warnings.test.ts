@@ -16,7 +16,7 @@ function start(count: number) {
   for (const agent of agents) agent.slowToKill = true;
   cluster.run(4_000);
   const run = (beforeSeconds: number, fields: object = {}) => {
-    const timeoutWarning = { signal: 'SIGUSR1', beforeSeconds };
+    const timeoutWarning = { signal: 'SIGUSR1', beforeSeconds } as const;
     const taskId = cluster.submit({
       name: 'long',
       resources: { cpus: 1 },
