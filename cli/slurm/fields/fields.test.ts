@@ -68,6 +68,9 @@ const createAgent = (
     ...rest,
   };
 };
+const roles = [
+  { role: 'lab', settings: { timeoutSecondsDefault: 1800, timeoutSecondsMax: 172_800 } },
+];
 const agents = [
   createAgent('n10', 8),
   createAgent('n9', 4),
@@ -79,6 +82,7 @@ test.each([
   ['-o %N/%t/%c', ['n11/drain/4', 'n[9-10]/idle/4+', 'n12/down/4']],
   ['-e -t idle -S -c,N -o %N/%c', ['n10/8', 'n[9,11]/4']],
   ['-t idle&drain -o %N', ['n11']],
+  ['-p default,lab/a -o %R,%l,%L', ['default,infinite,n/a', 'lab/a,2-00:00:00,30:00']],
   ['-d -o %N', ['n12']],
   ['-r -o %N', ['n[9-11]']],
   ['-R -o %N/%E/%H', ['n11/Drained/1970-01-01T00:00:00', 'n12/Not responding/Unknown']],
@@ -86,7 +90,10 @@ test.each([
   const printed: string[] = [];
   const call = {
     platform: { env: {} },
-    connect: async () => ({ subjects: { agents: () => '' }, request: async () => ({ agents }) }),
+    connect: async () => ({
+      subjects: { agents: () => '', role: () => '' },
+      request: async () => ({ agents, roles }),
+    }),
     print: (lines: string[]) => printed.push(...lines),
   } as unknown as SlurmContext;
   await sinfo.run(call, readOptions(`-h -p default ${line}`.split(' '), sinfo).options, []);
