@@ -113,7 +113,7 @@ test('with passwords configured, only the listed routes are public', () => {
   expect(open).toEqual([
     masterRoutes,
     masterRoutes,
-    ['/', '/api/v1/executor', '/files', '/health', '/help', '/ready', '/version'],
+    ['/', '/api/v1/executor', '/files', '/health', '/help', '/ready', '/task', '/version'],
   ]);
   expect(cluster.request(subscription).headers['www-authenticate']).toBe(
     'Basic realm="mesos-master-scheduler"',
