@@ -18,6 +18,7 @@ import type { Processes } from '../ports/processes.ts';
 import type { AttemptManager } from './attempts/attempt-manager.ts';
 import type { AttachManager } from './exec/attach-manager.ts';
 import type { ExecManager } from './exec/exec-manager.ts';
+import type { ExecSessions } from './exec/exec-sessions.ts';
 import type { OutputStreamer } from './exec/output-streamer.ts';
 import type { Registration } from './master/registration.ts';
 import type { DeviceAllocator } from './resources/device-allocator.ts';
@@ -38,6 +39,7 @@ export interface MessageDispatcherDeps {
   readonly output: OutputStreamer;
   readonly attachments: AttachManager;
   readonly execs: ExecManager;
+  readonly execSessions: ExecSessions;
   readonly processes: Processes;
   readonly onRetiring: (attemptIds: MasterMessages['retiring']['attemptIds']) => void;
   readonly send: (to: MasterId, message: AgentMessageBody) => void;
@@ -91,6 +93,7 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
     ping: (message) => {
       const { volumeSizesMiB, confirmEnded } = message;
       const volumeUsageMiB = attempts.hooks.volumes.onPing(volumeSizesMiB);
+      deps.execSessions.onPing(message.partitioned);
       // This also refuses a launch of the attempt that is still on its way.
       for (const attemptId of confirmEnded ?? []) attempts.abandon(attemptId);
       const isLive = (id: string) =>

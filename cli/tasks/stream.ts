@@ -55,6 +55,8 @@ export interface TaskStreamOptions {
 const POLL_INTERVAL_MS = 1_000;
 /** Long enough for a cluster restart. A master failover takes only seconds. */
 const STATE_TIMEOUT_MS = 60_000;
+/** A client that follows a task waits through a network partition as long as a batch task. */
+const FOLLOW_TIMEOUT_MS = 310_000;
 /** Long enough for an agent to restart. */
 const OUTPUT_TIMEOUT_MS = 30_000;
 const TAIL_BLOCK_BYTES = 16 * 1024;
@@ -320,13 +322,14 @@ class TaskStream {
     name: Name,
     request: object,
   ): Promise<TaskReplies[Name]> {
+    const stateTimeoutMs = this.attemptId === undefined ? STATE_TIMEOUT_MS : FOLLOW_TIMEOUT_MS;
     return this.connection.request(
       this.connection.subjects.task(name),
       { taskId: this.taskId, ...request },
       {
         idempotent: true,
         // Output can be read later, but following cannot continue without the task's state.
-        retryTimeoutMs: name === 'get' ? STATE_TIMEOUT_MS : 0,
+        retryTimeoutMs: name === 'get' ? stateTimeoutMs : 0,
       },
     );
   }
@@ -336,7 +339,7 @@ class TaskStream {
  * Whether the error only means that no output is available: the task has not started, or its agent
  * is unreachable.
  */
-function hasNoOutput(error: unknown): error is MesozooError {
+export function hasNoOutput(error: unknown): error is MesozooError {
   return error instanceof MesozooError && noOutput.has(error.code);
 }
 

@@ -38,6 +38,8 @@ export const CHANNEL_WINDOW_BYTES = 1024 * 1024;
  */
 export const ATTACH_TIMEOUT_MS = 10_000;
 export const ATTACH_HEARTBEAT_MS = 1_000;
+/** This much silence between an agent with tasks and the master suggests a network partition. */
+export const CUT_SUSPECTED_MS = 4_000;
 
 const within = (least: number, most: number): Check<number> =>
   refine(integer(least), (value) => value <= most);
@@ -70,6 +72,8 @@ const clientMessages = {
     interrupts: integer(),
     /** The size of the client's terminal, if the task has a terminal. */
     size: optional(terminalSize),
+    /** The client's silence does not count while a network partition may be its cause. */
+    survivesPartitions: optional(flag),
   },
   /** Opens a connection to a port on the agent's host. */
   connect: { channel, port: within(1, 65_535) },

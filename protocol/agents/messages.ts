@@ -179,6 +179,8 @@ const masterMessages = {
     volumeSizesMiB: optional(table(amount)),
     /** Attempts to abandon, and to list in `pong.ended` once their tasks have no process here. */
     confirmEnded: optional(list(attemptId)),
+    /** Ranks of gangs that have another rank on a silent agent. */
+    partitioned: optional(list(attemptId)),
     /** The next ping may take this long, because the agent is idle (decision 97). */
     nextInMs: optional(numberIn(1, 86_400_000)),
     /** Tells an agent of release 1.1, which starts with a quorum session, to send `presence` instead. */

@@ -113,6 +113,29 @@ describe('a client', () => {
     expect(pipes.get('a.1')!.written).toBe('half');
   });
 
+  it.each(['its agent', 'another rank', 'nothing'])(
+    'of a step is silent while %s is cut off',
+    (cut) => {
+      const world = running();
+      const client = new Client(world);
+      const getStateAfter = (seconds: number, partitioned?: AttemptId[]) => {
+        for (let second = 0; second < seconds; second++) {
+          if (partitioned) world.sendFromMaster({ type: 'ping', partitioned });
+          world.run(1000);
+        }
+        return world.processes.pipes.get('port 80')!.state;
+      };
+      client.heartbeat({ survivesPartitions: true });
+      client.send({ type: 'connect', channel: 1, port: 80 });
+      if (cut === 'nothing') expect(getStateAfter(12, [])).toBe('destroyed');
+      else {
+        expect(getStateAfter(200, cut === 'its agent' ? undefined : [id])).toBe('open');
+        expect(getStateAfter(30, [])).toBe('open');
+        expect(getStateAfter(35, [])).toBe('destroyed');
+      }
+    },
+  );
+
   it('learns that stdin is lost if a previous agent process has written to it', () => {
     const world = running();
     new Client(world).heartbeat();

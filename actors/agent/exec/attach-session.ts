@@ -24,6 +24,8 @@ import type { Console } from './console.ts';
 import type { ExecSessions } from './exec-sessions.ts';
 
 const TOKEN_BYTES = 16;
+/** After a partition, the client may reconnect to NATS this much later than the agents. */
+const RECONNECT_TIMEOUT_MS = 60_000;
 
 export interface AttachSessionDeps extends Pick<Ports, 'clock' | 'random' | 'log' | 'transport'> {
   readonly subjects: Subjects;
@@ -56,6 +58,8 @@ export class AttachSession {
   /** The client's reply subject, known from its first heartbeat. */
   private inbox: string | undefined;
   private silentMs = 0;
+  private timeoutMs = ATTACH_TIMEOUT_MS;
+  private survivesPartitions = false;
   private interrupts = 0;
   private timer: Timer;
 
@@ -120,6 +124,7 @@ export class AttachSession {
       return;
     }
     this.silentMs = 0;
+    this.timeoutMs = ATTACH_TIMEOUT_MS;
     if (message.type === 'clientHeartbeat') this.onHeartbeat(message);
     else if (message.type === 'leave') this.close();
     else if (message.type !== 'connect' && this.channels.has(message.channel))
@@ -132,10 +137,12 @@ export class AttachSession {
     input,
     size,
     interrupts,
+    survivesPartitions = false,
   }: AttachedClientMessages['clientHeartbeat']): void {
     if (!isInbox(inbox, this.deps.transport.replyPrefixes)) return;
     const isFirst = this.inbox === undefined;
     this.inbox = inbox;
+    this.survivesPartitions = survivesPartitions;
     this.target.heartbeat(input, isFirst);
     if (interrupts > this.interrupts) this.target.signal('SIGINT');
     this.interrupts = Math.max(this.interrupts, interrupts);
@@ -147,7 +154,11 @@ export class AttachSession {
   private tick(): void {
     this.timer = this.deps.clock.after(ATTACH_HEARTBEAT_MS, () => this.tick());
     this.silentMs += ATTACH_HEARTBEAT_MS;
-    if (this.silentMs > ATTACH_TIMEOUT_MS) this.close();
-    else for (const channel of this.channels.values()) channel.tick();
+    if (this.survivesPartitions && this.deps.execSessions.isPartitioned(this.attemptId))
+      this.timeoutMs = this.silentMs + RECONNECT_TIMEOUT_MS;
+    if (this.silentMs > this.timeoutMs) this.close();
+    // Retransmissions into a partition would only fill buffers.
+    else if (this.silentMs <= ATTACH_TIMEOUT_MS)
+      for (const channel of this.channels.values()) channel.tick();
   }
 }

@@ -4,9 +4,11 @@
  * lost the permission. Sessions stay open while no leader responds.
  */
 
+import { CUT_SUSPECTED_MS } from '#protocol/agents/attachment.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentLoginReply, SessionUser } from '#protocol/auth/user-api.ts';
 import { pack } from '#protocol/core/codec.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { RequestMultiplexer } from '../../client/request-multiplexer.ts';
 import type { Ports, Timer } from '../../ports/actor.ts';
@@ -41,6 +43,8 @@ export class ExecSessions {
   private readonly open = new Set<ExecSession>();
   private requests: RequestMultiplexer | undefined;
   private timer: Timer | undefined;
+  private pingedAtMs = Number.NEGATIVE_INFINITY;
+  private partitioned: readonly AttemptId[] = [];
 
   constructor(deps: ExecSessionsDeps) {
     this.deps = deps;
@@ -55,6 +59,17 @@ export class ExecSessions {
     if (user.name !== LOCAL_USER) this.open.add(session);
     this.scheduleReauthorization();
     return () => void this.open.delete(session);
+  }
+
+  onPing(partitioned: readonly AttemptId[] = []): void {
+    this.pingedAtMs = this.deps.clock.monotonicMs();
+    this.partitioned = partitioned;
+  }
+
+  /** Whether this agent, or that of another rank of the attempt, has no contact with the master. */
+  isPartitioned(attemptId: AttemptId): boolean {
+    const silentMs = this.deps.clock.monotonicMs() - this.pingedAtMs;
+    return silentMs > CUT_SUSPECTED_MS || this.partitioned.includes(attemptId);
   }
 
   stop(): void {

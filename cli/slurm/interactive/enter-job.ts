@@ -56,6 +56,7 @@ export async function runStepInJob(
     interactive: size !== undefined || context.piped !== undefined,
     size,
     forwardsInterrupt: true,
+    survivesPartitions: true,
   });
   if (failure === undefined) return exitCode;
   throw new MesozooError('LAUNCH_FAILED', `Job step aborted in job ${jobId}: ${failure}`);

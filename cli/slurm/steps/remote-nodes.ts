@@ -11,15 +11,15 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { PortForwarder } from '../../tasks/attached/forwarding.ts';
-import { requestTask, type SlurmContext } from '../command.ts';
+import type { SlurmContext } from '../command.ts';
 import { FAILED_STATUS } from '../pmi/server.ts';
 import { type CurrentJob, deriveToken, type Environment } from './current-job.ts';
 import { connectDirectly } from './direct.ts';
 import type { OutputHandler, PmiHandlers, StepTask, TaskEnd, TaskSpec } from './local-task.ts';
 import { onMessage, sendMessage, verifyToken } from './wire.ts';
 
-/** The batch script may start before the step servers of the other nodes. */
-const CONNECT_TIMEOUT_MS = 120_000;
+/** The batch script may start before the step servers of the other nodes, or during a partition. */
+const CONNECT_TIMEOUT_MS = 310_000;
 const RETRY_MS = 100;
 const LOST = 'lost the connection to its node';
 
@@ -90,9 +90,16 @@ export class RemoteNodes {
 
   private async forwardPorts(node: number, failed: (reason: string) => void): Promise<Route[]> {
     const { call, job } = this;
-    this.task ??= requestTask(call, 'get', { taskId: job.taskId });
+    const connection = await call.connect();
+    this.task ??= connection.request(
+      connection.subjects.task('get'),
+      { taskId: job.taskId },
+      { idempotent: true, retryTimeoutMs: CONNECT_TIMEOUT_MS },
+    );
     const ranges = (await this.task).attempt?.ranks?.[node]?.resources.ports ?? [];
-    const forwarder = new PortForwarder(await call.connect(), job.taskId, node, failed);
+    const forwarder = new PortForwarder(connection, job.taskId, node, failed, {
+      survivesPartitions: true,
+    });
     void forwarder.denied.then(({ message }) => failed(message));
     this.forwarders.push(forwarder);
     const routes: Route[] = [];

@@ -11,6 +11,7 @@ import {
   type AttachedAgentMessage,
   type AttachedClientMessage,
   type ChannelMessage,
+  CUT_SUSPECTED_MS,
   type ExecEnd,
   INPUT_CHANNEL,
   type InputState,
@@ -21,8 +22,11 @@ import { pack } from '#protocol/core/codec.ts';
 import { hostWritableInbox, parseSubjectHost } from '#protocol/nats/subjects.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { probeAgent } from './probe-agent.ts';
 
 export interface AttachmentOptions {
+  /** Both ends wait through a network partition, for as long as the attempt does. */
+  readonly survivesPartitions?: boolean | undefined;
   readonly rank?: number | undefined;
   /** Whether this client writes to the task's stdin. */
   readonly input?: boolean;
@@ -72,6 +76,8 @@ export class Attachment {
   private lastReceivedAtMs: number;
   private timer: Timer | undefined;
   private isClosed = false;
+  private probeTimer: Timer | undefined;
+  private isProbing = false;
 
   constructor(
     connection: Connection,
@@ -144,6 +150,7 @@ export class Attachment {
     this.say({ type: 'leave' });
     this.isClosed = true;
     this.timer?.cancel();
+    this.probeTimer?.cancel();
     this.subscription.unsubscribe();
     for (const [number, channel] of this.channels) if (number !== INPUT_CHANNEL) channel.destroy();
   }
@@ -157,21 +164,41 @@ export class Attachment {
       input,
       interrupts,
       ...(size !== undefined && { size }),
+      ...(options.survivesPartitions && { survivesPartitions: true }),
     });
   }
 
   private scheduleHeartbeat(): void {
     const { clock } = this.connection.ports;
     this.timer = clock.after(ATTACH_HEARTBEAT_MS, () => {
-      if (clock.monotonicMs() - this.lastReceivedAtMs > ATTACH_TIMEOUT_MS) {
+      const isSilent = this.isSilent();
+      if (isSilent && !this.options.survivesPartitions) {
         this.handleLoss();
         return;
       }
       this.sendHeartbeat();
       for (const [channel, port] of this.pendingConnections)
         this.say({ type: 'connect', channel, port });
-      for (const channel of this.channels.values()) channel.tick();
+      if (!isSilent) for (const channel of this.channels.values()) channel.tick();
+      else if (!this.isProbing) void this.probe();
       this.scheduleHeartbeat();
+    });
+  }
+
+  private isSilent(): boolean {
+    return this.connection.ports.clock.monotonicMs() - this.lastReceivedAtMs > ATTACH_TIMEOUT_MS;
+  }
+
+  /** An agent that stays silent although it answers the master has closed the session. */
+  private async probe(): Promise<void> {
+    this.isProbing = true;
+    const { lastReceivedAtMs } = this;
+    const result = await probeAgent(this.connection, this.attemptId, this.options.rank ?? 0);
+    if (this.isClosed) return;
+    // If the partition has just healed, the next heartbeats are answered.
+    this.probeTimer = this.connection.ports.clock.after(CUT_SUSPECTED_MS, () => {
+      this.isProbing = false;
+      if (result !== 'unreachable' && this.lastReceivedAtMs === lastReceivedAtMs) this.handleLoss();
     });
   }
 

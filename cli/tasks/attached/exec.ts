@@ -32,13 +32,14 @@ interface ExecSessionOptions {
   readonly size: TerminalSize | undefined;
   /** The first Ctrl-C or SIGTERM sends SIGINT to the command, instead of disconnecting. */
   readonly forwardsInterrupt?: boolean;
+  readonly survivesPartitions?: boolean;
 }
 
 /** Resolves when the command exits. Disconnecting early kills the command. */
 export async function runExecSession(
   context: Context,
   target: ExecTarget,
-  { interactive, size, forwardsInterrupt = false }: ExecSessionOptions,
+  { interactive, size, forwardsInterrupt = false, survivesPartitions }: ExecSessionOptions,
 ): Promise<ExecEnd> {
   const { promise: ended, resolve: end } = Promise.withResolvers<ExecEnd>();
   const disconnect = (signal = 'SIGINT') => end({ exitCode: signalToExitCode(signal) });
@@ -51,6 +52,7 @@ export async function runExecSession(
   const attachment = new Attachment(context.connection, target, {
     input: source !== undefined,
     size,
+    survivesPartitions,
     exited: end,
     lost: () => end({ failure: 'lost contact with the agent, which ends the command' }),
   });
