@@ -101,7 +101,7 @@ describe('a new leader', () => {
       state: 'TASK_RUNNING',
       waitingFor: 'agent',
     });
-    cluster.run(25_000);
+    cluster.run(305_000);
     expect(cluster.get(lost)).toMatchObject({ state: 'TASK_LOST', reason: 'REASON_AGENT_REMOVED' });
     expect(cluster.get(again).state).toBe('TASK_QUEUED');
     agent.silent = false;

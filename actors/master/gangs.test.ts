@@ -182,7 +182,7 @@ describe('a gang', () => {
     agents[0]!.silent = true;
     cluster.run(15_000);
     expect(cluster.get(id).state).toBe('TASK_UNREACHABLE');
-    cluster.run(60_000);
+    cluster.run(300_000);
     expect(agents[1]!.killed).toHaveLength(1);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', reason: 'REASON_AGENT_REMOVED' });
   });
@@ -194,7 +194,7 @@ describe('a gang', () => {
     rebooted!.agent.silent = true;
     const failure = { exitCode: 1, reason: 'REASON_COMMAND_EXITED' } as const;
     peer!.agent.status(peer!.attemptId, 'TASK_FAILED', failure);
-    cluster.run(75_000);
+    cluster.run(315_000);
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', reason: 'REASON_AGENT_REMOVED' });
   });
 

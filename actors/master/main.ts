@@ -119,6 +119,7 @@ void runProcess({
             agentRestartTimeoutMs: config.agentRestartSeconds * 1000,
             ...(config.agentRemoveSeconds !== undefined && {
               agentRemoveTimeoutMs: config.agentRemoveSeconds * 1000,
+              batchUnreachableTimeoutMs: config.agentRemoveSeconds * 1000,
               agentReregisterTimeoutMs: config.agentRemoveSeconds * 1000,
             }),
           },

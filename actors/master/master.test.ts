@@ -415,7 +415,7 @@ describe('an agent', () => {
     agent.run(cluster.attempt(id));
     cluster.run(50);
     agent.silent = true;
-    cluster.run(45_000);
+    cluster.run(315_000);
     expect(cluster.get(lost)).toMatchObject({ state: 'TASK_LOST', reason: 'REASON_AGENT_REMOVED' });
     const other = cluster.agent('a2', master);
     cluster.run(1_000);
@@ -535,7 +535,7 @@ describe('an agent', () => {
     agent.run(orphan!);
     cluster.run(50);
     agent.silent = true;
-    cluster.run(45_000);
+    cluster.run(315_000);
     expect(cluster.get(lost).state).toBe('TASK_LOST');
     agent.slowToAbandon = true;
     agent.silent = false;

@@ -30,6 +30,7 @@ export const agentStatusMachine = setup({
       | { type: 'RESTART_ANNOUNCED' }
       | { type: 'CONTACT_LOST' }
       | { type: 'MASS_FAILURE_DETECTED' }
+      | { type: 'REMOVAL_DUE' }
       | { type: 'LEFT' }
       | { type: 'REMOVED' }
       | { type: 'MARKED_GONE' },
@@ -70,8 +71,10 @@ export const agentStatusMachine = setup({
       },
       states: {
         /** Known from recovered launches, but not yet registered with this leader. */
-        awaited: { tags: 'awaited' },
-        unreachable: { tags: 'unreachable' },
+        awaited: { tags: 'awaited', on: { REMOVAL_DUE: 'overdue' } },
+        unreachable: { tags: 'unreachable', on: { REMOVAL_DUE: 'overdue' } },
+        /** Only batch tasks still wait for it. To services and external frameworks it is removed. */
+        overdue: { tags: 'unreachable' },
       },
     },
     connected: {

@@ -153,6 +153,7 @@ const table: Record<string, Partial<Record<(typeof events)[number], string>>> = 
     ATTEMPT_DRAINED: 'queued',
     AGENT_LOST: 'queued',
     KILL_REQUESTED: 'unreachable',
+    REQUEUE_REQUESTED: 'requeueing',
   },
   finished: {},
   failed: {},

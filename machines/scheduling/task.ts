@@ -65,6 +65,7 @@ export const taskMachine = setup({
   guards: {
     mayRetry: ({ context }) => context.attemptsLeft > 0 && !context.killRequested,
     killWasRequested: ({ context }) => context.killRequested,
+    killWasNotRequested: ({ context }) => !context.killRequested,
     isHeld: ({ context }) => context.held,
   },
 }).createMachine({
@@ -197,6 +198,7 @@ export const taskMachine = setup({
           tags: 'TASK_UNREACHABLE',
           on: {
             KILL_REQUESTED: { actions: 'recordKill' },
+            REQUEUE_REQUESTED: { guard: 'killWasNotRequested', target: 'requeueing' },
             ATTEMPT_STAGING: [
               { guard: 'killWasRequested', target: 'killing' },
               { target: 'staging' },

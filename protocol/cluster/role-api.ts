@@ -11,6 +11,7 @@ import {
 import { limits } from '../core/limits.ts';
 import { canonicalRoleName } from '../resources/mesos-resources.ts';
 import { parseQuota, QUOTA_EXAMPLES } from '../resources/role-quota.ts';
+import { unreachableSeconds } from '../resources/unreachable-wait.ts';
 import type { UserShare } from '../resources/user-share.ts';
 import { treePaths, validatePath } from '../znodes/paths.ts';
 
@@ -95,6 +96,13 @@ export const roleSettingFields = {
     .optional()
     .describe(
       "Its tasks may start on idle cpus of other tasks, unless they opt out; default: the parent's setting",
+    ),
+  unreachableSeconds: unreachableSeconds
+    .unwrap()
+    .nullable()
+    .optional()
+    .describe(
+      "How long its batch tasks wait for an unreachable agent, unless they choose a time; default: the parent's setting",
     ),
 } as const;
 /** The settings as they are stored in the role's znode. */
@@ -271,6 +279,7 @@ export interface RoleSettingsView {
   readonly timeoutSecondsDefault?: number;
   readonly timeoutSecondsMax?: number;
   readonly revocable?: boolean;
+  readonly unreachableSeconds?: number;
 }
 /** Amounts by resource name: cpus, mem and disk in MiB, and the number of gpus and ports. */
 export type Amounts = Readonly<Record<string, number>>;

@@ -26,6 +26,7 @@ const features = {
   retryPolicy: { since: '1.2', name: 'this setting' },
   roleLimits: { since: '1.2', name: 'this setting' },
   drainBackfill: { since: '1.2', name: 'starting a task on a draining agent' },
+  unreachableWait: { since: '1.2', name: 'this setting' },
   endPositions: { since: '1.2', name: "the position of a task's end" },
   autoValues: { since: '1.2', name: 'a record of a service version that contains "auto"' },
   entryBallots: { since: '1.2', name: 'a log entry that carries its ballot' },

@@ -54,6 +54,11 @@ export function requireSupportedTaskFields(
 ): void {
   if (findField(request, ['revocable']) && !isFeatureEnabled('lending', clusterVersion))
     throw refuseFeature('lending', clusterVersion, 'revocable');
+  if (
+    findField(request, ['unreachableSeconds']) &&
+    !isFeatureEnabled('unreachableWait', clusterVersion)
+  )
+    throw refuseFeature('unreachableWait', clusterVersion, 'unreachableSeconds');
   const retryField =
     !isFeatureEnabled('retryPolicy', clusterVersion) && findField(request, RETRY_FIELDS);
   if (retryField) throw refuseFeature('retryPolicy', clusterVersion, retryField);

@@ -151,6 +151,7 @@ const taskFields = z.object(submitRequest.shape).omit({
   singleton: true,
   stdin: true,
   terminal: true,
+  unreachableSeconds: true,
 }).shape;
 
 const fields = z.strictObject({

@@ -5,6 +5,7 @@ import { limits } from '../core/limits.ts';
 import { constraints } from '../resources/constraints.ts';
 import { resourceRequest } from '../resources/resources.ts';
 import { validateRoleName } from '../resources/role-names.ts';
+import { unreachableSeconds } from '../resources/unreachable-wait.ts';
 import { parseIndices } from './arrays/index-ranges.ts';
 import { countPorts, validateContainerRequest } from './spec/container-request.ts';
 import { executionFields } from './spec/execution-settings.ts';
@@ -211,6 +212,7 @@ export const submitRequest = z
       .describe(
         'If false, an attempt that is lost with its host, drained or preempted counts toward the retry limit, and `requeue` is refused; by default the task is requeued',
       ),
+    unreachableSeconds,
     revocable: z
       .boolean()
       .optional()

@@ -220,6 +220,8 @@ export interface ExplainReply {
   readonly expectedStartMs?: number;
   /** `expectedStartMs` is absent only because the end of another task cannot be predicted. */
   readonly waitsForUnknownEnd?: true;
+  /** The earliest time at which the attempt is lost, unless its unreachable agent returns. */
+  readonly waitEndsAtMs?: number;
   /** A human-readable hint on what would let the task run. */
   readonly remedy?: string;
   /** What decides its place among the users of its role. Set if the role has several. */

@@ -251,7 +251,7 @@ const schemas = {
         .optional(),
       /**
        * Time until the tasks of an unreachable agent are lost: if it announced a restart, and
-       * otherwise.
+       * otherwise. The latter has no default here, because those of batch tasks and services differ.
        */
       agentRestartSeconds: seconds.default(defaultTiming.agentRestartTimeoutMs / 1000),
       agentRemoveSeconds: seconds.optional(),

@@ -107,6 +107,8 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
     masterTiming: {
       ...draw(random.fork('master'), masterTiming, timingChance),
       ...draw(random, agentLossTiming, timingChance > 0 ? 1 : 0),
+      // The default would outlast every run.
+      batchUnreachableTimeoutMs: random.fork('batch').pick([0, 0, 3000, 8000]),
       ...profile.masterTiming,
     },
     masterLimits: draw(random.fork('master'), masterLimits, timingChance),

@@ -26,7 +26,7 @@ const INSTALLATION = '/usr/local/lib/mesozoo';
 /** Generous: it only catches a cluster that does not recover. */
 export const TIMEOUT_MS = 300_000;
 /** With the default of 10,000, tasks would reach the history only after two hours. */
-const ENV = { MESOZOO_ENDED_TASKS_IN_TREE: '200' };
+const ENV = { MESOZOO_ENDED_TASKS_IN_TREE: '200', MESOZOO_AGENT_REMOVE_SECONDS: '30' };
 const NATS_LOGS: Partial<Record<ProcessName, string>> = {
   nats: 'nats',
   'outer-nats': 'nats-outer',

@@ -42,6 +42,13 @@ export interface TaskPlacement {
 /** The kernel's state of an active launch, as JSON. The framework stores it without reading it. */
 export type LaunchRecord = object;
 
+/** What a batch task's wait for an unreachable agent depends on. */
+export interface BatchTask {
+  readonly unreachableSeconds: number | undefined;
+  /** The task itself is being killed or requeued: an eviction or another rank's end does not count. */
+  readonly isBeingKilled: boolean;
+}
+
 /** Implemented by master/bundled/bundled-owner.ts. */
 export interface LaunchHost {
   /** Adds or replaces resource requests. */
@@ -53,6 +60,8 @@ export interface LaunchHost {
   launch(placement: TaskPlacement, info: TaskInfo): TaskStatus | undefined;
   /** A repeated call can only shorten the grace period. Ignored for an ended launch. */
   kill(attemptId: AttemptId, graceMs: number, isRequeued: boolean): void;
+  /** The unreachable launch of a batch task is lost at the next tick. Ignored for any other. */
+  giveUp(attemptId: AttemptId): void;
   /** Replaces the time limit, and suspends or resumes the launch. Ignored for an ended launch. */
   amend(attemptId: AttemptId, limit: TaskInfo['max_completion_time'], isSuspended?: boolean): void;
   isActive(attemptId: AttemptId): boolean;
@@ -70,6 +79,8 @@ export interface LaunchListener {
   onPromoted(attemptId: AttemptId): void;
   /** Each status is reported once. TASK_KILLING may be reported from within `LaunchHost.kill`. */
   onStatus(status: TaskStatus, revocation?: Revocation): void;
+  /** Returns undefined for a task of a service. */
+  findBatchTask(attemptId: AttemptId): BatchTask | undefined;
   /** The next commit must include the launch's record. */
   persist(attemptId: AttemptId): void;
 }

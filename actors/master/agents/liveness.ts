@@ -1,12 +1,13 @@
 /**
  * Monitors agents with pings. An agent that stops answering becomes unreachable. After a further
- * timeout it is removed and its attempts are lost (see removal.ts). Also triggers the
- * retransmission of unanswered launch and kill messages.
+ * timeout it is overdue (removal.ts), and it is removed once no attempt waits for it any more
+ * (unreachable-wait.ts). Also triggers the retransmission of unanswered launch and kill messages.
  */
 
+import { CUT_SUSPECTED_MS } from '#protocol/agents/attachment.ts';
 import type { AgentMessages, Withdrawal } from '#protocol/agents/messages.ts';
 import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
-import type { AgentId } from '#protocol/core/ids.ts';
+import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { contains, NOTHING } from '#protocol/resources/resources.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
@@ -17,8 +18,8 @@ import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
-import { isConnected, isUnhealthy } from '../model/agent.ts';
-import type { TransitionDetails } from '../model/launch.ts';
+import { isConnected, isOverdue, isUnhealthy } from '../model/agent.ts';
+import { getTaskId, type Launch, type TransitionDetails } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
@@ -29,6 +30,7 @@ import type { FrameworkStore } from '../state/framework-store.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
 import { RemovalLimiter } from './removal.ts';
+import { listExpired } from './unreachable-wait.ts';
 
 /** An idle agent gets at least this many pings within the timeout. */
 const IDLE_PINGS_PER_TIMEOUT = 3;
@@ -56,6 +58,8 @@ export class LivenessMonitor {
   private readonly deps: LivenessMonitorDeps;
   private readonly removal: RemovalLimiter;
   private readonly health: LocalHealth;
+  /** The tasks with an attempt or rank on a silent agent. */
+  private readonly cutOffTasks = new Set<TaskId>();
   private tickedAtMs: number;
   private resentAtMs: number;
 
@@ -76,7 +80,8 @@ export class LivenessMonitor {
         ? timing.agentRestartTimeoutMs
         : timing.agentReregisterTimeoutMs;
       agent.attempts = attempts;
-      agent.removeAtMs = clock.monotonicMs() + waitMs;
+      agent.disconnectedAtMs = clock.monotonicMs();
+      agent.removeAtMs = agent.disconnectedAtMs + waitMs;
     }
   }
 
@@ -98,6 +103,7 @@ export class LivenessMonitor {
     const timeoutMs = timing.pingTimeoutMs + this.health.getAllowanceMs(nowMs);
     for (const agent of [...agents.all()]) {
       agent.lastSeenAtMs += pausedMs;
+      agent.disconnectedAtMs += pausedMs;
       agent.removeAtMs += pausedMs;
       if (!isCutOff) this.checkAgent(agent, nowMs, timeoutMs);
     }
@@ -107,6 +113,7 @@ export class LivenessMonitor {
       slicer.run(this.removal, this.removeEach(this.removal.findDue(nowMs)));
     if (nowMs - this.resentAtMs < timing.resendMs / 2) return;
     this.resentAtMs = nowMs;
+    this.updateCutOffTasks(nowMs);
     slicer.runIfIdle(this, this.resendToAll());
   }
 
@@ -149,9 +156,51 @@ export class LivenessMonitor {
       if (agents.get(agent.id) !== agent || isConnected(agent)) continue;
       if (agent.removeAtMs > clock.monotonicMs()) continue;
       const { size } = agent.attempts;
-      this.remove(agent);
+      this.markOverdue(agent);
       yield weigh(size);
     }
+    for (const agent of agents.all()) {
+      if (agent.chart.state !== 'unreachable') continue;
+      const count = this.endExpiredWaits(agent);
+      if (count > 0) yield weigh(count);
+    }
+  }
+
+  private markOverdue(agent: Agent): void {
+    const { agents, eventBus, clock, slicer } = this.deps;
+    const wasAwaited = agent.chart.state === 'awaited';
+    if (wasAwaited) eventBus.onAgentLost(agent, 'unreachable');
+    agents.send(agent, 'REMOVAL_DUE');
+    this.endExpiredWaits(agent);
+    this.notifyFrameworks(agent);
+    if (!wasAwaited || agent.attempts.size === 0) return;
+    const message = 'the agent has not registered with the new leader';
+    const details = { atMs: clock.wallMs(), reason: 'REASON_AGENT_DISCONNECTED', message } as const;
+    slicer.run(agent, this.markUnreachable(agent, details));
+  }
+
+  /** Returns the number of attempts that are lost. */
+  private endExpiredWaits(agent: Agent): number {
+    const { clock, log } = this.deps;
+    const expired = listExpired(this.deps, agent, clock.monotonicMs());
+    if (isOverdue(agent) && expired.length === agent.attempts.size) this.remove(agent);
+    else if (expired.length > 0) {
+      log.warn('attempts are given up', { agentId: agent.id, attempts: expired.length });
+      this.markLost(expired);
+    }
+    return expired.length;
+  }
+
+  private updateCutOffTasks(nowMs: number): void {
+    this.cutOffTasks.clear();
+    for (const { lastSeenAtMs, attempts } of this.deps.agents.all())
+      if (nowMs - lastSeenAtMs > CUT_SUSPECTED_MS)
+        for (const attemptId of attempts.keys()) this.cutOffTasks.add(getTaskId(attemptId));
+  }
+
+  private listPartitioned({ attempts }: Agent): AttemptId[] {
+    if (this.cutOffTasks.size === 0) return [];
+    return [...attempts.keys()].filter((id) => this.cutOffTasks.has(getTaskId(id)));
   }
 
   private *resendToAll(): WeightedSteps {
@@ -211,12 +260,14 @@ export class LivenessMonitor {
     const awaited = [...(agent.awaitedEnds ?? [])].flatMap(([id, hasEnded]) =>
       hasEnded ? [] : id,
     );
+    const partitioned = this.listPartitioned(agent);
     this.deps.messenger.send(agent.id, {
       type: 'ping',
       hasUsers: !this.deps.users.isEmpty,
       clusterVersion,
       ...(sizes.length > 0 && { volumeSizesMiB: Object.fromEntries(sizes) }),
       ...(awaited.length > 0 && { confirmEnded: awaited }),
+      ...(partitioned.length > 0 && { partitioned }),
       ...(nextInMs > pingIntervalMs && { nextInMs }),
       ...(isFeatureEnabled('sessionlessAgents', clusterVersion) && { closeSession: true }),
     });
@@ -244,7 +295,8 @@ export class LivenessMonitor {
     const message = restarts
       ? `the agent was stopped and left the task running: waiting ${waitMs / 1000} s for it to return`
       : explanation;
-    agent.removeAtMs = clock.monotonicMs() + waitMs;
+    agent.disconnectedAtMs = clock.monotonicMs();
+    agent.removeAtMs = agent.disconnectedAtMs + waitMs;
     this.withdraw(agent);
     // The agent's own state changes at once, because the detection of a mass failure depends on it.
     slicer.run(agent, this.markUnreachable(agent, { atMs: clock.wallMs(), reason, message }));
@@ -293,19 +345,32 @@ export class LivenessMonitor {
    * frameworks receive.
    */
   remove(agent: Agent, explanation?: string): void {
-    const { clock, log, agents, launchLifecycle, maintenance, frameworkStore } = this.deps;
+    const { log, agents, maintenance, eventBus } = this.deps;
     log.warn('agent is removed', { agentId: agent.id, attempts: agent.attempts.size });
+    const areFrameworksNotified = isOverdue(agent);
+    this.markLost([...agent.attempts.values()], explanation);
+    eventBus.onAgentLost(agent, 'removed');
+    agents.send(agent, maintenance.isGone(agent.id) ? 'MARKED_GONE' : 'REMOVED');
+    if (!areFrameworksNotified) this.notifyFrameworks(agent);
+  }
+
+  private markLost(launches: readonly Launch[], explanation?: string): void {
+    const { clock, launchLifecycle } = this.deps;
     const atMs = clock.wallMs();
-    const message = explanation ?? `the agent ${agent.id} did not come back`;
-    for (const launch of [...agent.attempts.values()]) {
+    for (const launch of launches) {
+      const cause = launch.isGivenUp
+        ? 'could not be reached to stop the task'
+        : 'did not come back';
+      const message = explanation ?? `the agent ${launch.agentId} ${cause}`;
       // The bundled framework treats both reasons alike.
       const isByOperator = explanation !== undefined && !launch.framework.isBundled;
       const reason = isByOperator ? 'REASON_AGENT_REMOVED_BY_OPERATOR' : 'REASON_AGENT_REMOVED';
       launchLifecycle.send(launch, 'ATTEMPT_LOST', { atMs, reason, message });
     }
-    this.deps.eventBus.onAgentLost(agent, 'removed');
-    agents.send(agent, maintenance.isGone(agent.id) ? 'MARKED_GONE' : 'REMOVED');
-    for (const framework of frameworkStore.all())
+  }
+
+  private notifyFrameworks(agent: Agent): void {
+    for (const framework of this.deps.frameworkStore.all())
       framework.send({ type: 'FAILURE', failure: { agent_id: { value: agent.id } } });
   }
 }

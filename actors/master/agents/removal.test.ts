@@ -51,7 +51,7 @@ describe('agents that become unreachable', () => {
     const { cluster, master, agents } = withUnreachableAgents(4, 0);
     const resources = { cpus: 4 };
     const tasks = agents.map((_, index) =>
-      cluster.submit({ name: `t${index}`, requeue: false, resources }),
+      cluster.submit({ name: `t${index}`, requeue: false, unreachableSeconds: 0, resources }),
     );
     cluster.run(100);
     for (const agent of agents) agent.run(agent.started[0]!);

@@ -8,7 +8,7 @@
 import type { Logger } from '../../ports/actor.ts';
 import type { MasterTiming } from '../config/options.ts';
 import type { Agent } from '../model/agent.ts';
-import { isConnected } from '../model/agent.ts';
+import { isConnected, isOverdue } from '../model/agent.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
 /** A mass failure involves at least this many agents. */
@@ -31,7 +31,7 @@ export class RemovalLimiter {
     this.deps = deps;
   }
 
-  /** Returns the agents to remove now. Call on every tick. */
+  /** Returns the agents that become overdue now. Call on every tick. */
   findDue(nowMs: number): readonly Agent[] {
     const due: Agent[] = [];
     const failed: Agent[] = [];
@@ -41,6 +41,7 @@ export class RemovalLimiter {
         present += 1;
         continue;
       }
+      if (isOverdue(agent)) continue;
       if (nowMs >= agent.removeAtMs) due.push(agent);
       if (this.hasJustFailed(agent, nowMs) && !agent.chart.context.isRestarting) failed.push(agent);
     }

@@ -35,7 +35,8 @@ test('it gets no new tasks and a longer timeout; once it is back, the normal tim
   agent.silent = false;
   expect(stateAfter(2_000)).toBe('TASK_RUNNING');
   agent.silent = true;
-  expect(stateAfter(45_000)).toBe('TASK_QUEUED');
+  expect(stateAfter(120_000)).toBe('TASK_UNREACHABLE');
+  expect(stateAfter(195_000)).toBe('TASK_QUEUED');
 });
 
 test('the next leader waits as long, and no longer', () => {

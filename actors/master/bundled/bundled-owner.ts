@@ -9,6 +9,7 @@ import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { getReservation } from '#protocol/resources/mesos-resources.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
 import type {
+  BatchTask,
   LaunchHost,
   LaunchListener,
   LaunchRecord,
@@ -166,6 +167,15 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   kill(attemptId: AttemptId, graceMs: number, isRequeued: boolean): void {
     const launch = this.find(attemptId);
     if (launch !== undefined) this.kernel.launchLifecycle.kill(launch, graceMs, isRequeued);
+  }
+
+  giveUp(attemptId: AttemptId): void {
+    const launch = this.find(attemptId);
+    if (launch?.chart.value === 'unreachable') launch.isGivenUp = true;
+  }
+
+  findBatchTask({ attemptId }: Launch): BatchTask | undefined {
+    return this.listener.findBatchTask(attemptId);
   }
 
   amend(attemptId: AttemptId, limit: TaskInfo['max_completion_time'], isSuspended?: boolean): void {

@@ -105,8 +105,10 @@ export interface MasterTiming {
   readonly idlePingsPerSecond: number;
   /** An agent that sends nothing for this long becomes unreachable. */
   readonly pingTimeoutMs: number;
-  /** An agent that stays unreachable for this long is removed, and its attempts are lost. */
+  /** An agent that stays unreachable for this long loses its attempts, except batch tasks. */
   readonly agentRemoveTimeoutMs: number;
+  /** A batch task's default wait for an unreachable agent, if above the removal timeout. */
+  readonly batchUnreachableTimeoutMs: number;
   /** The removal timeout for an agent that was stopped and left its attempts running. */
   readonly agentRestartTimeoutMs: number;
   /** After a mass failure, which may be a network partition, one agent is removed per interval. */
@@ -145,6 +147,7 @@ export const defaultTiming: MasterTiming = {
   idlePingsPerSecond: 50,
   pingTimeoutMs: 10_000,
   agentRemoveTimeoutMs: 30_000,
+  batchUnreachableTimeoutMs: 300_000,
   agentRestartTimeoutMs: 600_000,
   removalIntervalMs: 20_000,
   agentReregisterTimeoutMs: 20_000,

@@ -216,7 +216,7 @@ export class KernelPlaces implements ServicePlaces {
 
   /** An agent that is only away may return, and until then its resources are of no use to others. */
   private hasLostAgent({ kept: [first] }: Place): boolean {
-    const agent = first && this.kernel.agents.get(first.pool.agentId);
+    const agent = first && this.kernel.agents.getUnlessOverdue(first.pool.agentId);
     return (
       first !== undefined &&
       (agent === undefined || agent.chart.context.isDrained || isUnhealthy(agent))

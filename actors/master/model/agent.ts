@@ -13,7 +13,7 @@ import type { MeasuredUsage } from './measured-usage.ts';
 const agentStates = ['awaited', 'registering', 'active', 'unreachable'] as const;
 /** The state that the APIs report. Draining and stopping agents count as `active`: they still receive messages. */
 export type AgentState = (typeof agentStates)[number] | 'removed';
-type AgentPhase = AgentState | 'draining' | 'stopping' | 'left' | 'gone';
+type AgentPhase = AgentState | 'draining' | 'stopping' | 'overdue' | 'left' | 'gone';
 export type AgentEventType = EventFromLogic<typeof agentStatusMachine>['type'];
 
 const agentActions = ['saveRestart', 'clearRestart', 'unregister'] as const;
@@ -54,7 +54,9 @@ export interface Agent {
   pingedAtMs: number;
   /** How long the last ping waited for a tick. The next interval is that much shorter. */
   pingLatenessMs: number;
-  /** Monotonic time at which a disconnected agent is removed. */
+  /** Monotonic time at which this leader lost contact, or began to await the agent. */
+  disconnectedAtMs: number;
+  /** Monotonic time at which a disconnected agent is removed, unless batch tasks wait for it. */
   removeAtMs: number;
   /** Monotonic time at which it announced its shutdown. Valid while the chart's `isStopping` is set. */
   stopAnnouncedAtMs: number;
@@ -74,6 +76,11 @@ export interface Agent {
   reportRequests: number;
   /** Started attempts that were missing from its last report, with the serial of the first such. */
   missing: ReadonlyMap<AttemptId, number>;
+}
+
+/** Whether the agent would have been removed, if no batch task waited for it. */
+export function isOverdue({ chart }: Agent): boolean {
+  return chart.value === 'overdue';
 }
 
 /** Whether the agent is registered, or completing its registration, and answers pings. */

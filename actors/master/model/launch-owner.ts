@@ -2,6 +2,7 @@
  * The owner of a launch: how the kernel reaches the framework that it runs a task for. An external
  * framework has launches/external-owner.ts, and the bundled one bundled/bundled-owner.ts.
  */
+import type { BatchTask } from '../../client/system/launch-host.ts';
 import type { PlacedLoan } from '../scheduling/lending/lending-pass.ts';
 import type { Placement } from '../scheduling/placement/request.ts';
 import type { Launch, TransitionDetails } from './launch.ts';
@@ -25,6 +26,8 @@ export interface LaunchOwner {
   onLent?(placed: PlacedLoan): void;
   /** A revocable launch with a `requestOrder` has become an ordinary one. */
   onPromoted?(launch: Launch): void;
+  /** Only a batch task waits for its agent longer than the removal timeout. */
+  findBatchTask?(launch: Launch): BatchTask | undefined;
   /** Makes the change part of the next commit. */
   persist(launch: Launch, change: LaunchChange): void;
 }

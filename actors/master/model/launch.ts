@@ -131,6 +131,8 @@ export interface Launch {
   confirmedRevision?: number;
   /** The framework will run the task again after the kill. */
   isRequeued?: boolean | undefined;
+  /** It was killed or requeued on request while it was unreachable, which ends a batch task's wait. */
+  isGivenUp?: true | undefined;
   /** A successor would not know of the kill yet, and would take the attempt's end for a failure. */
   isKillUncommitted?: true | undefined;
   /** Monotonic time of the last launch, kill or amend message. */

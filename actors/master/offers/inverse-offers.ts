@@ -86,7 +86,7 @@ export class InverseOfferManager {
     this.nextCheckAtMs = nowMs + CHECK_INTERVAL_MS;
     for (const [key, { framework, stream, agentId, againAtMs = Infinity }] of this.sent)
       if (framework.stream !== stream || againAtMs <= nowMs) this.sent.delete(key);
-      else if (agents.get(agentId) === undefined) this.rescindOfAgent(agentId);
+      else if (agents.getUnlessOverdue(agentId) === undefined) this.rescindOfAgent(agentId);
     if (schedule.windows.length === 0) return;
     for (const { framework, agentId } of offers.all()) this.sendInverseOffer(framework, agentId);
     for (const { id, attempts } of agents.all())

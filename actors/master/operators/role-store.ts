@@ -83,6 +83,11 @@ export class RoleStore {
     for (const field of ['maximumPerUser', 'timeoutSecondsDefault', 'timeoutSecondsMax'] as const)
       if (!isFeatureEnabled('roleLimits', version) && requests.some((request) => request[field]))
         throw refuseFeature('roleLimits', version, field);
+    if (
+      !isFeatureEnabled('unreachableWait', version) &&
+      requests.some(({ unreachableSeconds }) => typeof unreachableSeconds === 'number')
+    )
+      throw refuseFeature('unreachableWait', version, 'unreachableSeconds');
     const getSettings = (role?: Role) => (role?.isConfigured ? role.settings : undefined);
     const before = new Map(requests.map(({ role }) => [role, getSettings(roles.find(role))]));
     this.enforceRoleLimit([...before.values()].filter((one) => one === undefined).length);

@@ -15,7 +15,7 @@ import type { Resources } from '#protocol/resources/resources.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
-import { type Agent, type AgentEventType, agentChart } from '../model/agent.ts';
+import { type Agent, type AgentEventType, agentChart, isOverdue } from '../model/agent.ts';
 import type { Launch } from '../model/launch.ts';
 import { MeasuredSum, NO_USAGE, toUsageQuantities } from '../model/measured-usage.ts';
 import type { OpenAgent } from '../scheduling/ledger/allocation.ts';
@@ -51,6 +51,12 @@ export class AgentRegistry {
     return this.agents.get(id);
   }
 
+  /** The view of services and external frameworks, to which an overdue agent is removed. */
+  getUnlessOverdue(id: AgentId): Agent | undefined {
+    const agent = this.agents.get(id);
+    return agent && isOverdue(agent) ? undefined : agent;
+  }
+
   get size(): number {
     return this.agents.size;
   }
@@ -81,6 +87,7 @@ export class AgentRegistry {
         lastSeenAtMs: 0,
         pingedAtMs: 0,
         pingLatenessMs: 0,
+        disconnectedAtMs: 0,
         removeAtMs: Number.POSITIVE_INFINITY,
         stopAnnouncedAtMs: 0,
         used: { cpus: 0, mem: 0 },

@@ -113,7 +113,7 @@ export class EventBus {
 
   onAgentLost(agent: Agent, cause: 'left' | 'unreachable' | 'removed'): void {
     if (agent.chart.state === 'awaited') this.counts.add('agents awaited in vain');
-    if (cause === 'removed' && agent.chart.state === 'unreachable')
+    if (cause === 'removed' && agent.chart.state === 'unreachable' && agent.info !== undefined)
       this.recentlyLost.set(agent.id, agent);
     if (this.recentlyLost.size > RECENTLY_LOST_MAX)
       this.recentlyLost.delete(this.recentlyLost.keys().next().value!);

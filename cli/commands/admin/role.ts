@@ -112,6 +112,12 @@ function addSet(role: Command, deps: CommandDeps): void {
     .option('--timeout-max <time>', 'longest time limit that a task may ask for', parseTimeLimit)
     .option('--revocable', 'let its tasks start on cpus that other tasks leave idle')
     .option('--no-revocable', 'let only tasks that ask for it start on such cpus')
+    .option(
+      '--unreachable-seconds <time>',
+      'how long its tasks wait for an unreachable agent (default: 5m)',
+      (text) =>
+        text === NONE ? NONE : validateSetting('unreachableSeconds', parseSecondsOption(text)),
+    )
     .option('--force', 'accept a guarantee that the current agents cannot satisfy')
     .addHelpText(
       'after',
@@ -199,6 +205,7 @@ function formatSettings({ settings }: RoleReplies['set']): string {
 }
 
 const settingLabels: Readonly<Record<string, string>> = {
+  unreachableSeconds: 'unreachable seconds',
   tasksMax: 'max tasks',
   tasksPerUserMax: 'max tasks per user',
   maximumPerUser: 'maximum per user',
@@ -224,6 +231,10 @@ const limitColumns = [
   {
     title: 'MAX TIME',
     value: ({ settings }: RoleView) => formatTimeLimit(settings.timeoutSecondsMax),
+  },
+  {
+    title: 'UNREACHABLE',
+    value: ({ settings }: RoleView) => formatTimeLimit(settings.unreachableSeconds),
   },
 ];
 

@@ -96,6 +96,7 @@ export interface SubmitOptions
   readonly resource?: Readonly<Record<string, number>>;
   readonly exclusive?: boolean;
   readonly requeue?: boolean;
+  readonly unreachableSeconds?: number;
   readonly revocable?: boolean;
   readonly place?: 'pack' | 'spread';
   readonly nodes?: number;
@@ -202,6 +203,11 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
     );
   addRetryOptions(command)
     .option('--no-requeue', 'count an attempt that is lost, drained or preempted against --retry')
+    .option(
+      '--unreachable-seconds <time>',
+      'wait for an unreachable agent (default: 5m)',
+      parseSecondsOption,
+    )
     .option(
       '--revocable',
       'may start on cpus that other tasks leave idle; requeued if it is evicted',
@@ -356,6 +362,7 @@ export async function buildRequest(
     ...(await buildWaitFields(connection, options, array)),
     ...optional('exclusive', options.exclusive),
     ...(options.requeue === false && { requeue: false }),
+    ...optional('unreachableSeconds', options.unreachableSeconds),
     ...optional('revocable', options.revocable),
     ...optional('singleton', options.singleton),
     ...optional('queue', options.queue),

@@ -130,6 +130,8 @@ export class NodeTaskClient {
       placement: 'spread',
       lease: { taskId: holder.taskId },
       requeue: false,
+      // YARN runs the lost work again, and the replacement may need this task's share of a quota.
+      unreachableSeconds: 30,
       // Only the NodeManager gets the signal. It reports its end, and stops its containers.
       killSignal: 'SIGTERM',
       killGraceSeconds: 20,

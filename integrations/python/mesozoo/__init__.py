@@ -106,6 +106,7 @@ class Request(TypedDict, total=False):
     limits: Mapping[str, int]
     retry: Retry
     requeue: bool
+    unreachableSeconds: float
     timeoutSeconds: float
     timeoutWarning: Mapping[str, object]
     killGraceSeconds: float

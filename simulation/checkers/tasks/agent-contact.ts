@@ -6,7 +6,7 @@ import type { World } from '../../world/world.ts';
 const TOLERANCE_MS = 100;
 
 export class AgentContact {
-  /** Whether a master has removed any agent. */
+  /** Whether a master has removed any agent, or ended an attempt's wait for one. */
   hasRemoved = false;
   /** When a master last finished its recovery as the leader. */
   takeoverMs = 0;
@@ -17,7 +17,8 @@ export class AgentContact {
   constructor(world: World) {
     this.world = world;
     world.events.listen((node, event) => {
-      if (event === 'log agent is removed') this.hasRemoved = true;
+      if (event === 'log agent is removed' || event === 'log attempts are given up')
+        this.hasRemoved = true;
       if (event === 'log recovered' && node.startsWith('master')) this.takeoverMs = world.nowMs;
       const isHeard = event.startsWith('received agent.') && !this.mustRegister(node);
       if (isHeard || event === 'received agent.registered' || event === 'log registered')

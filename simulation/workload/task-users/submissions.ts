@@ -86,6 +86,7 @@ const features = {
       nonRetryableExitCodes: [3, 4],
     },
   }),
+  unreachableWait: ({ random }) => ({ unreachableSeconds: random.pick([0, 2, 10]) }),
   array: ({ random }, request) => ({
     ...(!request.command!.endsWith(ENDLESS_COMMAND) &&
       withDuration(request, random.pick([0.005, 0.1, 0.5]))),

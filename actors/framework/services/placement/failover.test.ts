@@ -152,3 +152,28 @@ test.each(['cpus=4', 'mem=4096'])(
     expect([world.status.ready, batch.running.length]).toEqual([1, 3]);
   },
 );
+
+test.each([3, 'per-agent'] as const)(
+  'with count %s, a service does not share the wait of a batch task',
+  (count) => {
+    const world = new ServiceCluster();
+    const { cluster } = world;
+    world.deploy({ count });
+    const { agent, launch } = world.running[0]!;
+    const { onLaunch } = agent;
+    agent.onLaunch = ({ attemptId }) => agent.run(attemptId);
+    const constraints = [{ attribute: 'agentId', in: [agent.agentId] }];
+    const taskId = cluster.submit({ name: 'train', constraints });
+    world.run(1_000);
+    Object.assign(agent, { onLaunch, silent: true });
+    world.failOver();
+    world.run(25_000);
+    expect(world.status.instances).toHaveLength(count === 3 ? 3 : 2);
+    world.deploy({ count, command: 'v2' });
+    expect(cluster.get(taskId).state).toBe('TASK_UNREACHABLE');
+    agent.silent = false;
+    world.run(5_000);
+    expect(agent.abandoned).toContain(launch.attemptId);
+    expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_RUNNING', attempts: 1 });
+  },
+);

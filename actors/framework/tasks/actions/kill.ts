@@ -44,15 +44,18 @@ export function requeueTask(
     throw new MesozooError('BAD_REQUEST', `task ${id} is an array: specify one of its elements`);
   refuseForService(task, 'requeued');
   requireRequeueable(task);
-  if (!chart.isActive || chart.value === 'requeueing') return task;
-  if (!lifecycle.accepts(task, 'REQUEUE_REQUESTED'))
+  if (!chart.isActive) return task;
+  if (chart.context.killRequested)
     throw new MesozooError(
       'BAD_REQUEST',
-      `task ${id} is ${chart.state}: only running tasks can be requeued`,
+      `task ${id} is being killed: only running tasks can be requeued`,
     );
-  // Otherwise a task that is older than its role's limits could avoid them for ever.
-  recordTimeLimit(task, resolveTimeLimit({ getTimeLimits }, task.request));
-  lifecycle.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
+  if (chart.value !== 'requeueing') {
+    // Otherwise a task that is older than its role's limits could avoid them for ever.
+    recordTimeLimit(task, resolveTimeLimit({ getTimeLimits }, task.request));
+    lifecycle.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
+  }
+  lifecycle.endUnreachableWait(task);
   return task;
 }
 

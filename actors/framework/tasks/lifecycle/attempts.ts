@@ -4,6 +4,7 @@
  */
 
 import type {
+  BatchTask,
   LaunchHost,
   LaunchListener,
   TaskPlacement,
@@ -14,6 +15,7 @@ import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
 import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { addResources, NOTHING } from '#protocol/resources/resources.ts';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { findProducers } from '../files/files.ts';
 import { recordChecks } from '../model/checks.ts';
@@ -93,6 +95,16 @@ export class AttemptController implements LaunchListener {
 
   listRanks(attemptId: AttemptId): readonly AttemptId[] {
     return this.findTask(attemptId)?.attempt?.ranks?.map((rank) => rank.attemptId) ?? [];
+  }
+
+  findBatchTask(attemptId: AttemptId): BatchTask | undefined {
+    const task = this.findTask(attemptId);
+    if (task === undefined || findServiceName(task.request) !== undefined) return undefined;
+    const { request, chart } = task;
+    return {
+      unreachableSeconds: request.unreachableSeconds,
+      isBeingKilled: chart.context.killRequested || chart.value === 'requeueing',
+    };
   }
 
   persist(attemptId: AttemptId): void {

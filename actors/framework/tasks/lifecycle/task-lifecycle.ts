@@ -19,6 +19,7 @@ import {
   getKillGraceMs,
   getOutcome,
   getRetryDelayMs,
+  getSubmittedTask,
   type Task,
   type TransitionDetails,
 } from '../model/task.ts';
@@ -27,7 +28,7 @@ import type { TaskStore } from '../store/task-store.ts';
 import { ArrayController } from './arrays.ts';
 import { DependencyTracker } from './dependency-tracker.ts';
 import type { TaskEventPublisher } from './events.ts';
-import { amendLaunches, killLaunches } from './launches.ts';
+import { amendLaunches, killLaunches, listLaunched } from './launches.ts';
 import { LeaseTracker } from './lease-tracker.ts';
 import type { MetricsCollector } from './metrics.ts';
 import type { ResourceRequests } from './resource-requests.ts';
@@ -244,6 +245,13 @@ export class TaskLifecycle implements TaskTransitions {
         atMs: this.deps.clock.wallMs(),
         reason: 'REASON_TASK_KILLED',
       });
+    // The same network failure may have ended the lease, so that is no decision of a user.
+    if (getSubmittedTask(task).leaseEnd === undefined) this.endUnreachableWait(task);
+  }
+
+  /** Gives up those launches of a killed or requeued batch task that are unreachable now. */
+  endUnreachableWait(task: Task): void {
+    for (const { attemptId } of listLaunched(task)) this.deps.launches.giveUp(attemptId);
   }
 
   /** Fires the deadlines, begin times, retries and lease checks that are due. */

@@ -158,6 +158,7 @@ export function redactRequest(request: TaskRequest): TaskRequest {
     retry,
     requeue,
     revocable,
+    unreachableSeconds: request.unreachableSeconds,
     timeoutSeconds,
     killGraceSeconds,
     volumes: volumes?.map((volume) => ({ name: volume.name })),

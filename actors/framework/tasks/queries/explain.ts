@@ -51,11 +51,12 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
     state: chart.state,
     ...(mayControl && directory && { directory }),
   };
+  const unreachableRank = task.attempt?.ranks?.find(({ state }) => state === 'TASK_UNREACHABLE');
   const target =
     task.chart.value === 'queued'
       ? { requestId: task.id, skipQueuePosition: deps.skipQueuePosition }
       : task.chart.isActive
-        ? { taskId: { value: task.attempt!.attemptId } }
+        ? { taskId: { value: (unreachableRank ?? task.attempt!).attemptId } }
         : undefined;
   const reply = target && askMaster(deps.scheduler, target);
   if (reply === undefined) return { ...common, ...known };

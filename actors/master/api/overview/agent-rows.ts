@@ -22,10 +22,11 @@ import {
   toAmounts,
   toQuantities,
 } from '#protocol/resources/quantities.ts';
+import { getLastWaitEndMs } from '../../agents/unreachable-wait.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 
 type Search = z.output<typeof overviewRequests.search>;
-type Deps = Pick<Kernel, 'agents' | 'agentController' | 'clock'>;
+type Deps = Pick<Kernel, 'agents' | 'agentController' | 'clock' | 'timing' | 'ledger'>;
 
 /**
  * Rows are cached this long per agent, which keeps their cost to a few percent of the master's time
@@ -99,7 +100,10 @@ export class AgentRowCache {
       used: isUnreachable || agent === undefined ? {} : agent.used,
       registeredAtMs: agent?.registeredAtMs || undefined,
       unreachable: isUnreachable
-        ? { sinceMs: toWallMs(agent?.lastSeenAtMs), untilMs: toWallMs(agent?.removeAtMs) }
+        ? {
+            sinceMs: toWallMs(agent?.lastSeenAtMs),
+            untilMs: toWallMs(agent && getLastWaitEndMs(this.deps, agent)),
+          }
         : undefined,
     });
   }

@@ -1,5 +1,6 @@
 /** Handles EXPLAIN: reports why a request is pending, or why a launched task makes no progress. */
 
+import type { Clock } from '#actors/ports/actor.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
@@ -7,6 +8,8 @@ import type { RequestId } from '#protocol/core/ids.ts';
 import type { CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
+import { getWaitEndMs } from '../../agents/unreachable-wait.ts';
+import type { MasterTiming } from '../../config/options.ts';
 import type { Agent } from '../../model/agent.ts';
 import type { Framework } from '../../model/framework.ts';
 import { qualifyRequestId } from '../../model/framework.ts';
@@ -34,6 +37,8 @@ type ExplainCall = Extract<FrameworkCall, { type: 'EXPLAIN' }>['explain'];
 type Explanation = CallReplies['EXPLAIN'];
 
 export interface ExplainerDeps extends DrainBackfillDeps {
+  readonly clock: Clock;
+  readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
   readonly allocator: Allocator;
   readonly forecast: StartForecast;
@@ -112,7 +117,23 @@ export class Explainer {
     const launch = framework.launches.get(taskId);
     if (launch === undefined) throw new MesozooError('NO_TASK', `there is no task ${taskId}`);
     const { agentId, chart } = launch;
-    if (chart.outerState === 'active' && this.deps.agents.get(agentId)?.chart.state === 'awaited')
+    const { agents, clock } = this.deps;
+    const agent = chart.isActive ? agents.get(agentId) : undefined;
+    if (agent !== undefined && chart.value === 'unreachable') {
+      const endMs = getWaitEndMs(this.deps, agent, launch);
+      const leftMs = Math.max(0, endMs - clock.monotonicMs());
+      const total = Math.round((endMs - agent.disconnectedAtMs) / 1000);
+      const note = agent.chart.context.isInMassFailure
+        ? ', perhaps later because many agents are unreachable'
+        : '';
+      return {
+        summary: `agent ${agentId} is unreachable; the attempt may still run, and is lost when its wait of ${total} s ends, in ${Math.ceil(leftMs / 1000)} s${note}`,
+        waitingFor: 'agent',
+        waitEndsAtMs: Math.round(clock.wallMs() + leftMs),
+        remedy: `reconnect the agent; to end the wait now, kill or requeue the task, or run "mesozoo agent gone ${agentId}" if the agent will never return`,
+      };
+    }
+    if (agent?.chart.state === 'awaited')
       return {
         summary: `the leader has changed, and agent ${agentId} has not registered again yet`,
         waitingFor: 'agent',

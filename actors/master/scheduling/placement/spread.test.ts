@@ -83,7 +83,7 @@ describe('a second instance does not come into the same rack', () => {
     agent.silent = true;
     cluster.failOver(master);
     const second = cluster.submit(web);
-    cluster.run(30_000);
+    cluster.run(305_000);
     // The first instance starts again, at its old queue position.
     expect(cluster.get(first).attempt).toMatchObject({ agentId: 'a2' });
     expect(cluster.get(second).state).toBe('TASK_QUEUED');

@@ -30,6 +30,8 @@ export interface RoleSettings {
   readonly userLimit?: UserLimit;
   /** Its tasks may run on lent cpus unless they opt out. The default is the parent's setting. */
   readonly revocable?: boolean;
+  /** How long its batch tasks wait for an unreachable agent. The default is the parent's setting. */
+  readonly unreachableSeconds?: number;
 }
 
 export const DEFAULT_SETTINGS: RoleSettings = { weight: 1, priority: 0 };
@@ -128,6 +130,10 @@ export class Role {
 
   get isRevocable(): boolean {
     return this.settings.revocable ?? this.parent?.isRevocable ?? false;
+  }
+
+  get unreachableSeconds(): number | undefined {
+    return this.settings.unreachableSeconds ?? this.parent?.unreachableSeconds;
   }
 
   get isUsed(): boolean {

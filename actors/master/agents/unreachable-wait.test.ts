@@ -1,0 +1,115 @@
+import { expect, test } from 'vitest';
+import type { AgentRow } from '#protocol/cluster/overview-api.ts';
+import type { MasterTiming } from '../config/options.ts';
+import { SmallCluster } from '../testing/small-cluster.ts';
+
+/** Runs the tasks on one agent, or a gang on two, and cuts off the last agent for 12 s. */
+function cutOff(requests: readonly object[], timing: Partial<MasterTiming> = {}) {
+  const cluster = new SmallCluster();
+  const master = cluster.master('m1', { timing });
+  cluster.lead(master);
+  const isGang = 'gang' in requests[0]!;
+  const agents = (isGang ? ['a1', 'a2'] : ['a1']).map((name) => cluster.agent(name, master));
+  cluster.run(600);
+  cluster.ask('role.set', { role: 'lab', unreachableSeconds: 60 });
+  const ids = requests.map((request) => cluster.submit({ name: 'train', ...request }));
+  cluster.run(100);
+  for (const agent of agents) for (const attemptId of agent.started) agent.run(attemptId);
+  cluster.run(100);
+  const agent = agents.at(-1)!;
+  agent.silent = true;
+  const getStatesAfter = (seconds: number) => {
+    cluster.run(seconds * 1000);
+    return ids.map((id) => cluster.get(id).state.replace('TASK_', '')).join(' ');
+  };
+  getStatesAfter(12);
+  return { cluster, master, agents, agent, ids, taskId: ids[0]!, getStatesAfter };
+}
+
+test("a task's wait comes before its role's, and that before five minutes", () => {
+  const { cluster, getStatesAfter } = cutOff([
+    { queue: 'lab/a', unreachableSeconds: 5 },
+    { queue: 'lab/a' },
+    {},
+    { queue: 'lab', unreachableSeconds: 320 },
+  ]);
+  expect(getStatesAfter(6)).toBe('QUEUED UNREACHABLE UNREACHABLE UNREACHABLE');
+  expect(getStatesAfter(48)).toBe('QUEUED UNREACHABLE UNREACHABLE UNREACHABLE');
+  expect(getStatesAfter(8)).toBe('QUEUED QUEUED UNREACHABLE UNREACHABLE');
+  expect(getStatesAfter(232)).toBe('QUEUED QUEUED UNREACHABLE UNREACHABLE');
+  expect(getStatesAfter(8)).toBe('QUEUED QUEUED QUEUED UNREACHABLE');
+  expect(getStatesAfter(20)).toBe('QUEUED QUEUED QUEUED QUEUED');
+  expect(cluster.ask('cluster.state', {}).agents).toEqual([]);
+});
+
+test("the masters' option replaces only the default", () => {
+  const timing = { agentRemoveTimeoutMs: 5_000, batchUnreachableTimeoutMs: 5_000 };
+  expect(cutOff([{}, { queue: 'lab' }], timing).getStatesAfter(6)).toBe('QUEUED UNREACHABLE');
+});
+
+test.each([false, true])('tasks go on, and results count (failover: %s)', (failsOver) => {
+  const { cluster, master, agent, ids, getStatesAfter } = cutOff([
+    {},
+    {},
+    { unreachableSeconds: 30 },
+  ]);
+  const leader = failsOver ? cluster.failOver(master) : master;
+  agent.finish(cluster.attempt(ids[1]!));
+  expect(getStatesAfter(75)).toBe('UNREACHABLE UNREACHABLE QUEUED');
+  agent.silent = false;
+  expect(getStatesAfter(5)).toBe('RUNNING FINISHED STAGING');
+  expect(new Set(agent.abandoned)).toEqual(new Set([cluster.attempt(ids[2]!)]));
+  expect(cluster.get(ids[0]!).attempts).toBe(1);
+  leader.actor.invariants();
+});
+
+test.each([
+  ['task.kill', {}, 'LOST'],
+  ['task.requeue', {}, 'QUEUED'],
+  ['task.requeue', { held: true }, 'BLOCKED'],
+])('%s %j ends the wait of that task', (endpoint, fields, state) => {
+  const { cluster, agent, taskId, getStatesAfter } = cutOff([{}, {}]);
+  cluster.ask(endpoint, { taskId, ...fields });
+  expect(getStatesAfter(1.5)).toBe(`${state} UNREACHABLE`);
+  agent.silent = false;
+  getStatesAfter(3);
+  expect(agent.abandoned).toContain(cluster.attempt(taskId));
+});
+
+test('marking an overdue agent as gone ends the wait', () => {
+  const { cluster, getStatesAfter } = cutOff([{}]);
+  expect(getStatesAfter(40)).toBe('UNREACHABLE');
+  const [row] = cluster.ask('cluster.search', {}).agents as AgentRow[];
+  expect(row!.unreachable!.untilMs! - row!.unreachable!.sinceMs!).toBeGreaterThan(300_000);
+  cluster.ask('cluster.gone', { agentId: 'a1' });
+  expect(getStatesAfter(0.1)).toBe('QUEUED');
+});
+
+test('a gang waits for its silent rank, also if the other fails, and explain shows until when', () => {
+  const { cluster, agents, taskId, getStatesAfter } = cutOff([{ gang: { ranks: 2 } }]);
+  const peer = agents[0]!;
+  let isPeerNotified = false;
+  cluster.world.intercept = ({ payload }) => {
+    const text = new TextDecoder().decode(payload);
+    isPeerNotified ||= text.includes('partitioned') && text.includes(peer.started[0]!);
+    return 'deliver';
+  };
+  getStatesAfter(2);
+  expect(isPeerNotified).toBe(true);
+  peer.status(peer.started[0]!, 'TASK_FAILED', { exitCode: 1, reason: 'REASON_COMMAND_EXITED' });
+  expect(getStatesAfter(61)).toBe('UNREACHABLE');
+  const { summary, remedy, waitEndsAtMs } = cluster.ask('task.explain', { taskId });
+  expect(summary).toMatch(/^agent a2 is unreachable.* 300 s ends, in 23\d s$/);
+  expect(remedy).toContain('mesozoo agent gone a2');
+  const leftSeconds = (Number(waitEndsAtMs) - cluster.world.clock.wallMs()) / 1000;
+  expect(getStatesAfter(leftSeconds - 1)).toBe('UNREACHABLE');
+  expect(getStatesAfter(3)).toBe('QUEUED');
+});
+
+test('the setting is refused while release 1.1 would ignore it', () => {
+  const cluster = new SmallCluster('1.1');
+  cluster.lead(cluster.master('m1'));
+  const setting = { unreachableSeconds: 0 };
+  expect(() => cluster.submit({ name: 'a', ...setting })).toThrow('NOT_FINALIZED');
+  expect(cluster.refusal('role.set', { role: 'a', ...setting }).code).toBe('NOT_FINALIZED');
+});

@@ -1,0 +1,14 @@
+/** The setting of tasks and roles for the wait for an unreachable agent (decision 120). */
+import { z } from 'zod';
+
+const SECONDS_MAX = 365 * 24 * 3600;
+const expected = 'expected a time from 0 seconds to 365 days';
+
+export const unreachableSeconds = z
+  .number(expected)
+  .min(0, expected)
+  .max(SECONDS_MAX, expected)
+  .optional()
+  .describe(
+    "How long an attempt waits for its unreachable agent before it is lost. Default: its role's setting, or else the masters' `--agent-remove-seconds`, or else 300",
+  );
