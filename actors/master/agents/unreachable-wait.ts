@@ -1,10 +1,13 @@
 /** Decides how long each launch waits for its disconnected agent (decision 120). */
+import type { CallReplies } from '#protocol/frameworks/framework-api.ts';
+import type { Clock } from '../../ports/actor.ts';
 import type { MasterTiming } from '../config/options.ts';
 import { type Agent, isOverdue } from '../model/agent.ts';
 import type { Launch } from '../model/launch.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 
 export interface UnreachableWaitDeps {
+  readonly clock: Clock;
   readonly timing: MasterTiming;
   readonly ledger: Ledger;
 }
@@ -46,7 +49,7 @@ export function listExpired(deps: UnreachableWaitDeps, agent: Agent, nowMs: numb
 }
 
 /** Returns the monotonic time at which the wait ends, unless a mass failure postpones it. */
-export function getWaitEndMs(deps: UnreachableWaitDeps, agent: Agent, launch: Launch): number {
+function getWaitEndMs(deps: UnreachableWaitDeps, agent: Agent, launch: Launch): number {
   const { durationMs, includesRemovalTimeout } = chooseWait(deps, agent, launch);
   const endMs = agent.disconnectedAtMs + durationMs;
   return includesRemovalTimeout ? Math.max(endMs, agent.removeAtMs) : endMs;
@@ -57,4 +60,24 @@ export function getLastWaitEndMs(deps: UnreachableWaitDeps, agent: Agent): numbe
   return agent.attempts
     .values()
     .reduce((lastMs, one) => Math.max(lastMs, getWaitEndMs(deps, agent, one)), agent.removeAtMs);
+}
+
+export function explainWait(
+  deps: UnreachableWaitDeps,
+  agent: Agent,
+  launch: Launch,
+): CallReplies['EXPLAIN'] {
+  const { clock } = deps;
+  const endMs = getWaitEndMs(deps, agent, launch);
+  const leftMs = Math.max(0, endMs - clock.monotonicMs());
+  const total = Math.round((endMs - agent.disconnectedAtMs) / 1000);
+  const note = agent.chart.context.isInMassFailure
+    ? ', perhaps later because many agents are unreachable'
+    : '';
+  return {
+    summary: `agent ${agent.id} is unreachable; the attempt may still run, and is lost when its wait of ${total} s ends, in ${Math.ceil(leftMs / 1000)} s${note}`,
+    waitingFor: 'agent',
+    waitEndsAtMs: Math.round(clock.wallMs() + leftMs),
+    remedy: `reconnect the agent; to end the wait now, kill or requeue the task, or run "mesozoo agent gone ${agent.id}" if the agent will never return`,
+  };
 }

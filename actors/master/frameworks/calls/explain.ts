@@ -8,7 +8,7 @@ import type { RequestId } from '#protocol/core/ids.ts';
 import type { CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
-import { getWaitEndMs } from '../../agents/unreachable-wait.ts';
+import { explainWait } from '../../agents/unreachable-wait.ts';
 import type { MasterTiming } from '../../config/options.ts';
 import type { Agent } from '../../model/agent.ts';
 import type { Framework } from '../../model/framework.ts';
@@ -117,22 +117,9 @@ export class Explainer {
     const launch = framework.launches.get(taskId);
     if (launch === undefined) throw new MesozooError('NO_TASK', `there is no task ${taskId}`);
     const { agentId, chart } = launch;
-    const { agents, clock } = this.deps;
-    const agent = chart.isActive ? agents.get(agentId) : undefined;
-    if (agent !== undefined && chart.value === 'unreachable') {
-      const endMs = getWaitEndMs(this.deps, agent, launch);
-      const leftMs = Math.max(0, endMs - clock.monotonicMs());
-      const total = Math.round((endMs - agent.disconnectedAtMs) / 1000);
-      const note = agent.chart.context.isInMassFailure
-        ? ', perhaps later because many agents are unreachable'
-        : '';
-      return {
-        summary: `agent ${agentId} is unreachable; the attempt may still run, and is lost when its wait of ${total} s ends, in ${Math.ceil(leftMs / 1000)} s${note}`,
-        waitingFor: 'agent',
-        waitEndsAtMs: Math.round(clock.wallMs() + leftMs),
-        remedy: `reconnect the agent; to end the wait now, kill or requeue the task, or run "mesozoo agent gone ${agentId}" if the agent will never return`,
-      };
-    }
+    const agent = chart.isActive ? this.deps.agents.get(agentId) : undefined;
+    if (agent !== undefined && chart.value === 'unreachable')
+      return explainWait(this.deps, agent, launch);
     if (agent?.chart.state === 'awaited')
       return {
         summary: `the leader has changed, and agent ${agentId} has not registered again yet`,
