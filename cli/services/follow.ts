@@ -51,12 +51,14 @@ export async function followChange(
   const hint = `see: mesozoo service status ${name}`;
   if (warning)
     context.report(`${name}: warning: the deployment waits, since ${formatMessage(warning)}`);
-  if (detach && deployment.endedAtMs === undefined)
+  if (detach && deployment.endedAtMs === undefined) {
+    new ProgressReporter(context).reportNotes(reply);
     return printResult(
       context,
       reply,
       `${name}: deployment ${number} of version ${version} is in progress; ${hint}\n`,
     );
+  }
   return runUntilInterrupt(context, `the deployment continues; ${hint}`, async (signal) => {
     const isUnchanged = !changed && state === 'succeeded';
     const result = await followDeployment(context, { name, number, isUnchanged }, signal);
@@ -85,6 +87,7 @@ export async function followDeployment(
       for (const change of deployment.changes) context.report(`  ${formatChange(change)}`);
     }
     needsHeading = false;
+    progress.reportNotes(status);
     progress.update(status);
     if (deployment.endedAtMs === undefined) continue;
     if (deployment.state !== 'succeeded')

@@ -139,6 +139,7 @@ export function formatStatus(status: ServiceStatus, nowMs: number, coloured: boo
       explained,
       ([text, group]) => `${name}[${formatIndexes(group.map(({ index }) => index))}]: ${text}`,
     ),
+    ...(status.notes ?? []).map((note) => `note: ${note}`),
     ...status.warnings.map((warning) => `warning: ${warning}`),
   ].map(formatMessage);
   if (status.state === 'crashLoop')

@@ -33,6 +33,7 @@ export class ProgressReporter {
   private readonly context: Context;
   private readonly startedAtMs: number;
   private readonly warnings = new Set<string>();
+  private readonly notes = new Set<string>();
   private observations: ReadonlyMap<string, Observation> | undefined;
   private endedTasks: ReadonlySet<string> | undefined;
   private waitingFor: string | undefined;
@@ -72,6 +73,14 @@ export class ProgressReporter {
       const key = omitAmounts(warning);
       if (!this.warnings.has(key)) report(`${name}: warning: ${formatMessage(warning)}`);
       this.warnings.add(key);
+    }
+  }
+
+  /** Reports each note once. */
+  reportNotes({ name, notes = [] }: Pick<ServiceStatus, 'name' | 'notes'>): void {
+    for (const note of notes) {
+      if (!this.notes.has(note)) this.context.report(`${name}: note: ${formatMessage(note)}`);
+      this.notes.add(note);
     }
   }
 

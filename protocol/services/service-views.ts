@@ -100,6 +100,13 @@ export interface InstanceEnd {
   readonly message?: string;
 }
 
+export interface ImageView {
+  /** As the file has it, for example `postgres:17`. */
+  readonly name: string;
+  /** `repository@sha256:…`, or the id `sha256:…` of a local image. */
+  readonly reference: string;
+}
+
 export interface DeploymentView {
   /** From 1, for each service. */
   readonly number: number;
@@ -107,6 +114,8 @@ export interface DeploymentView {
   readonly state: DeploymentState;
   readonly cause: 'apply' | 'scale' | 'restart' | 'rollback' | 'config';
   readonly author: string;
+  /** The version's image, once an agent has found it. Only for the service's managers. */
+  readonly image?: ImageView;
   readonly changes: readonly FieldChange[];
   readonly startedAtMs: number;
   /** Set once the state is final. */
@@ -163,6 +172,8 @@ export interface ServiceSummary
 
 export interface ServiceStatus extends ServiceSummary, Pick<ResolvedSettings, 'update'> {
   readonly deployment: DeploymentView;
+  /** The image of `version`, as in a deployment. */
+  readonly image?: ImageView;
   /** What the service waits for before it starts, replaces or stops instances. */
   readonly waitingFor?: string;
   /** By index, then by age. */
@@ -173,6 +184,8 @@ export interface ServiceStatus extends ServiceSummary, Pick<ResolvedSettings, 'u
   readonly canary?: { readonly requests: number; readonly totalRequests: number };
   /** The existing and the lost volumes of the wanted indexes; at most 1,000. */
   readonly volumes?: readonly VolumeView[];
+  /** What its managers should know about the version of `deployment`. Since 1.2. */
+  readonly notes?: readonly string[];
   /** For example, that an agent's proxy cannot bind the port. */
   readonly warnings: readonly string[];
 }
@@ -185,6 +198,8 @@ export interface ServiceChangeReply {
   readonly deployment: DeploymentView;
   /** Why the deployment cannot finish with the present agents and quotas, and the remedy. */
   readonly warning?: string;
+  /** As in the status, which has more once the image is known. */
+  readonly notes?: readonly string[];
 }
 
 export interface ServicePlan {

@@ -20,6 +20,7 @@ import {
   type Definition,
   getDeployment,
   getTargetVersion,
+  getVersion,
   isRetired,
   listInstances,
   listLiveVersions,
@@ -37,6 +38,7 @@ import {
 } from './admission.ts';
 import { Application, forService, type Payloads } from './application.ts';
 import { explainShortage } from './capacity.ts';
+import { listNotes } from './notes.ts';
 import { planService } from './plan.ts';
 import { toDeploymentView, toStatus, toSummary } from './views.ts';
 import { checkVolumeAgents, listResized } from './volume-checks.ts';
@@ -315,7 +317,14 @@ function toReply(
     deployment.chart.isActive && deps.serviceHost.isSettled()
       ? explainShortage(deps, { definition: getTargetVersion(service), owner, count })
       : undefined;
-  return { name, changed, deployment: toDeploymentView(service, deployment, caller), warning };
+  const notes = listNotes(deps, service, getVersion(service, deployment.version));
+  return {
+    name,
+    changed,
+    deployment: toDeploymentView(service, deployment, caller),
+    warning,
+    notes,
+  };
 }
 
 function createNoVersionError(name: string, missing: string): MesozooError {

@@ -1,6 +1,7 @@
 /** Builds the public views of a service, as one caller may see them. */
 
 import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
+import { getImageReference } from '#protocol/agents/images.ts';
 import { warnIfFilling } from '#protocol/cluster/volume-usage.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
@@ -8,6 +9,7 @@ import { listProxiedPorts } from '#protocol/services/ports.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type {
   DeploymentView,
+  ImageView,
   InstanceView,
   ServiceStatus,
   ServiceSummary,
@@ -21,6 +23,7 @@ import {
   getDeployment,
   getPlaceId,
   getTargetVersion,
+  getVersion,
   hasCanaries,
   type Instance,
   isReady,
@@ -34,6 +37,7 @@ import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../rol
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { listPlacementWarnings } from '../rollout/spreading.ts';
 import { listVolumeViews } from '../volumes/status.ts';
+import { listNotes } from './notes.ts';
 
 const WARNINGS_MAX = 10;
 /** Explaining a queued task examines every agent. */
@@ -73,7 +77,7 @@ export function toDeploymentView(
     state: chart.value,
     endedAtMs: chart.isFinal ? sinceMs : undefined,
     ...(mayInspect(service, caller)
-      ? { changes, failure }
+      ? { changes, failure, image: toImageView(getVersion(service, view.version)) }
       : { changes: changes.map(({ field }) => ({ field: field.split('.')[0]! })) }),
   };
 }
@@ -109,6 +113,8 @@ export function toStatus(
     ...toSummary(service),
     update: resolveAuto(target).update,
     deployment: toDeploymentView(service, deployment, caller),
+    image: isInspected ? toImageView(target) : undefined,
+    notes: isInspected ? listNotes(deps, service, getVersion(service, deployment.version)) : [],
     waitingFor: isInspected ? explainServiceWait(deps, service) : undefined,
     instances: instances.map((one) => ({
       ...toInstanceView(one),
@@ -123,6 +129,10 @@ export function toStatus(
     volumes,
     warnings: [...new Set(warnings)].slice(0, WARNINGS_MAX),
   };
+}
+
+function toImageView({ image, request }: Version): ImageView | undefined {
+  return image && { name: request.image!, reference: getImageReference(image) };
 }
 
 function explainServiceWait(deps: RolloutDeps, service: Service): string | undefined {

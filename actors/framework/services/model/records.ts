@@ -5,6 +5,7 @@
 
 import type { KeptAllocation } from '#actors/client/system/service-host.ts';
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
+import type { ResolvedImage } from '#protocol/agents/images.ts';
 import type { OrAuto } from '#protocol/core/auto.ts';
 import type { InstanceCount, ServiceSettings } from '#protocol/services/service-spec.ts';
 import type {
@@ -24,6 +25,8 @@ export interface Definition extends TaskTemplate {
   readonly digests: Readonly<Record<string, string>>;
   /** The values of the keys with `onChange: rollout`, which are part of the version. */
   readonly pins: readonly ConfigPin[];
+  /** What `request.image` named when it was deployed. Absent until then, and before release 1.2. */
+  readonly image?: ResolvedImage;
   /** The number of the last `restart` deployment, which replaces instances that are otherwise equal. */
   readonly restartedBy?: number;
   /** The other value that the file may have, where a record of release 1.0 or 1.1 does not tell. */

@@ -1,0 +1,50 @@
+/** An image as an agent has found it. A version of a service stores this (decision 125). */
+import {
+  anyText,
+  type Checked,
+  integer,
+  list,
+  matching,
+  optional,
+  record,
+} from '../core/checks.ts';
+
+/** What the master needs of an image's configuration. A field that the image leaves empty is absent. */
+const imageDeclarations = record({
+  user: optional(anyText),
+  workingDirectory: optional(anyText),
+  /** Sorted, and as the image spells them. */
+  volumes: optional(list(anyText)),
+  /** Sorted, in the form `5432/tcp`. */
+  exposedPorts: optional(list(anyText)),
+  stopSignal: optional(anyText),
+  stopTimeoutSeconds: optional(integer(-1)),
+  /** The words that precede the command of a `CMD-SHELL` check. */
+  shell: optional(list(anyText)),
+  healthCheck: optional(
+    record({
+      /** Begins with `NONE`, `CMD` or `CMD-SHELL`. */
+      test: list(anyText),
+      intervalMs: optional(integer()),
+      timeoutMs: optional(integer()),
+      startPeriodMs: optional(integer()),
+      startIntervalMs: optional(integer()),
+      retries: optional(integer()),
+    }),
+  ),
+});
+export type ImageDeclarations = Checked<typeof imageDeclarations>;
+
+export const resolvedImage = record({
+  /** The engine's id of the image. */
+  id: matching(/^sha256:[0-9a-f]{64}$/),
+  /** `repository@sha256:…`, by which any agent can pull it. Absent for a local image. */
+  digest: optional(matching(/^\w[\w.:/-]{0,400}@sha256:[0-9a-f]{64}$/)),
+  declarations: imageDeclarations,
+});
+export type ResolvedImage = Checked<typeof resolvedImage>;
+
+/** Returns the name that denotes this image and no other. */
+export function getImageReference({ id, digest }: ResolvedImage): string {
+  return digest ?? id;
+}
