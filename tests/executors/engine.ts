@@ -40,19 +40,22 @@ cd image/bin && perl -e 'symlink "busybox", $_ for @ARGV' $(./busybox --list) &&
 export class TestEngine extends Engine {
   readonly directory: string;
   private readonly keeper: ChildProcess;
+  private readonly settings: object;
   private daemon: ChildProcess | undefined;
 
-  private constructor(directory: string) {
+  private constructor(directory: string, settings: object) {
     super(join(directory, 'docker.sock'));
     this.directory = directory;
+    this.settings = settings;
     this.keeper = spawn('unshare', ['--net', '--mount', 'sh', '-c', NAMESPACE_HOLDER, directory], {
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,
     });
   }
 
-  static async open(): Promise<TestEngine> {
-    const engine = new TestEngine(mkdtempSync(join(tmpdir(), 'mesozoo-engine-')));
+  /** `settings` are entries of daemon.json for every start. */
+  static async open(settings: object = {}): Promise<TestEngine> {
+    const engine = new TestEngine(mkdtempSync(join(tmpdir(), 'mesozoo-engine-')), settings);
     await once(engine.keeper.stdout!, 'data');
     // Started separately, as under systemd, so that it outlives dockerd.
     const config = join(engine.directory, 'containerd.toml');
@@ -67,6 +70,11 @@ export class TestEngine extends Engine {
     return engine;
   }
 
+  /** A process in the engine's namespaces, for `nsenter`. */
+  get namespacePid(): number {
+    return this.keeper.pid!;
+  }
+
   async start(settings: object = {}): Promise<void> {
     const { directory } = this;
     const config = {
@@ -79,7 +87,7 @@ export class TestEngine extends Engine {
       'exec-opts': ['native.cgroupdriver=cgroupfs'],
     };
     const file = join(directory, 'daemon.json');
-    writeFileSync(file, JSON.stringify({ ...config, ...settings }));
+    writeFileSync(file, JSON.stringify({ ...config, ...this.settings, ...settings }));
     const daemon = this.spawn(which('dockerd')!, '--config-file', file);
     this.daemon = daemon;
     while ((await this.request('HEAD /_ping').catch(() => 'away')) === 'away') {

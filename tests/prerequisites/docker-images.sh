@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Provides `docker compose`, buildx, and the base images of infra/Dockerfile and docker-compose.yml, for a running
-# engine. Prints the variables that select them, as NAME=VALUE lines.
+# engine. Prints the variables that select them, as NAME=VALUE lines. With the argument `plugins`, it provides only
+# those, and needs no engine.
 #
 # A missing plug-in is unpacked into node_modules/.cache. A missing image is pulled. If no registry is reachable, the
 # script builds a substitute from Debian's packages and the Node in node_modules/, which needs root:
@@ -173,6 +174,8 @@ make_nats() {
     -c 'CMD ["nats-server", "--config", "/etc/nats/nats-server.conf"]' - "$nats_image" >/dev/null
 }
 
-provide_plugins
+# Two prerequisites may ask for the plug-ins at once.
+{ flock 9; provide_plugins; } 9<"$0"
+[ "${1:-}" != plugins ] || exit 0
 provide_image MESOZOO_NODE_IMAGE node:24-$suite-slim $node_image make_node
 provide_image MESOZOO_NATS_IMAGE nats:2.10-alpine $nats_image make_nats

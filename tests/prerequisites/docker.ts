@@ -33,6 +33,12 @@ export async function openDocker(): Promise<() => Promise<void>> {
   }
 }
 
+/** Provides `docker compose` without an engine, and sets this process' variables that select it. */
+export async function providePlugins(): Promise<void> {
+  const { stdout } = await run(join(import.meta.dirname, 'docker-images.sh'), ['plugins']);
+  Object.assign(process.env, parseEnv(stdout));
+}
+
 /** Also fills the build cache with the npm packages of infra/Dockerfile. */
 export async function prepareImages(): Promise<void> {
   const close = await openDocker();

@@ -21,7 +21,7 @@ import { ensureAdapter, ensureSwarmClient } from '../workloads/kubernetes/progra
 import { ensureExamplesPython } from '../workloads/spark/differential/examples.ts';
 import { ensureSpark } from '../workloads/spark/distribution.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
-import { hasStaticBusybox, prepareImages } from './docker.ts';
+import { hasStaticBusybox, prepareImages, providePlugins } from './docker.ts';
 
 /** Shows that a package is present: a program on the PATH, an absolute path pattern, or a check. */
 export type Evidence = string | (() => boolean);
@@ -72,6 +72,7 @@ const table = {
       'tests/operations/unusual-hosts.',
       'tests/guest/',
       'tests/services/etcd/',
+      'tests/services/images/',
       'tests/cluster/slurm/login.',
       'tests/cluster/lending.',
     ],
@@ -113,7 +114,7 @@ const table = {
   certutil: { suites: ['tests/hosts/tls.'], packages: { ...jdk, 'libnss3-tools': 'certutil' } },
   bubblewrap: { suites: ['tests/workloads/training/own-job.'], packages: { bubblewrap: 'bwrap' } },
   Docker: {
-    suites: [...COMPOSE_SUITES, 'tests/executors/'],
+    suites: [...COMPOSE_SUITES, 'tests/executors/', 'tests/services/images/'],
     packages: {
       'busybox-static': hasStaticBusybox,
       bubblewrap: 'bwrap',
@@ -127,6 +128,12 @@ const table = {
     suites: COMPOSE_SUITES,
     packages: { mmdebstrap: 'mmdebstrap' },
     download: ["Docker's plug-ins and the base images", prepareImages],
+  },
+  'image registry': {
+    suites: ['tests/services/images/'],
+    packages: { iproute2: 'ip' },
+    unpacked: { 'docker-registry': 'docker-registry' },
+    download: ["Docker's plug-ins", providePlugins],
   },
   'latest nats-server': {
     suites: [
