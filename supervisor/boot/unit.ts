@@ -44,6 +44,8 @@ export function renderUnit({ name, scope, data, environmentFile, command }: Unit
     `CPUWeight=${SERVER_CPU_WEIGHT}`,
     // Only the system manager may lower it. The agent raises it again for tasks.
     ...(isSystem ? ['OOMScoreAdjust=-900'] : []),
+    // Tasks inherit this limit, and InfiniBand locks its buffers. A user's manager cannot raise it.
+    ...(isSystem ? ['LimitMEMLOCK=infinity'] : []),
     '# With cgroup v1, the agent creates the cgroups of tasks inside this unit.',
     'Delegate=yes',
     'TasksMax=infinity',
