@@ -258,7 +258,7 @@ export const submitRequest = z
       .enum(['pack', 'spread'])
       .optional()
       .describe(
-        'Prefers the fullest agent that fits (pack) or the emptiest (spread); default: round robin',
+        'Prefers the fullest agent that fits (pack) or the emptiest (spread); default: with GPUs the agent with the fewest free ones, otherwise round robin, with agents that have GPUs last',
       ),
     array: array
       .optional()

@@ -39,11 +39,15 @@ export function createServiceHost(
     servingForMs: () => kernel.leader.servingForMs,
     listAgents(constraints) {
       const rules = new Constraints(constraints);
-      return [...ledger.openAgents()].flatMap(({ agent, free }) =>
-        rules.allow(agent!)
-          ? { ...agent!, free, getAttribute: (name: string) => getAttribute(agent!, name) }
-          : [],
-      );
+      return [...ledger.openAgents()].flatMap(({ agent, free }) => {
+        if (!rules.allow(agent!)) return [];
+        const gpus = rules.countGpus(agent!, free);
+        return {
+          ...agent!,
+          free: gpus < free.gpus ? { ...free, gpus } : free,
+          getAttribute: (name: string) => getAttribute(agent!, name),
+        };
+      });
     },
     isDrainingWithWork(agentId, constraints = []) {
       const drain = kernel.maintenance.getDrain(agentId as AgentId);

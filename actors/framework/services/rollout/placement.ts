@@ -60,6 +60,8 @@ export function chooseSpreadAgent(
         onHost.get(a.hostname)! - onHost.get(b.hostname)! ||
         a.peers - b.peers ||
         Number(b.agentId === kept?.agentId) - Number(a.agentId === kept?.agentId) ||
+        Number(a.total.gpus > 0) - Number(b.total.gpus > 0) ||
+        (demand.resources.gpus > 0 ? a.free.gpus - b.free.gpus : 0) ||
         b.free.cpus - a.free.cpus,
     );
   return best?.agentId;

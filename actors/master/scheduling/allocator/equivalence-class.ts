@@ -21,12 +21,14 @@ import {
   subtractResources,
 } from '#protocol/resources/resources.ts';
 import type { Gang } from '#protocol/tasks/task-request.ts';
-import { type Demand, getFreeFraction } from '../backfill/plan.ts';
+import type { Demand } from '../backfill/plan.ts';
 import type { QuotaUse } from '../ledger/instance-allocations.ts';
 import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
 import type { Spread } from '../ledger/totals.ts';
 import { Constraints } from '../placement/constraints.ts';
 import { placeGang, SINGLE_RANK } from '../placement/gang.ts';
+import { pickGpuModels, requireGpuModels } from '../placement/gpu-models.ts';
+import { getPreference, type Preference } from '../placement/preference.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Candidates, PlacementPredicate, Search } from '../placement/search.ts';
 import type { Role } from '../roles/role.ts';
@@ -72,7 +74,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   readonly groups = new Set<RequestGroup>();
   /** No agent fits at the moment. */
   isExhausted = false;
-  readonly score: PlacementPredicate['score'];
+  readonly preference: Preference;
   private readonly demands: Demands;
   protected readonly candidates: Candidates;
   private readonly requested: Quantities;
@@ -114,7 +116,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     this.requested = times(this.rankResources.quantities, this.gang.ranks);
     this.constraints = new Constraints(demands.constraints, demands.kind);
     this.getAvailable = getAvailable;
-    this.score = createScorer(demands.placement);
+    this.preference = getPreference(demands);
     this.search = candidates.search(this);
   }
 
@@ -269,7 +271,20 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     return false;
   }
 
-  protected getFullResources({ agent }: ResourcePool): RankResources {
+  protected getFullResources(pool: ResourcePool): RankResources {
+    const rank = this.getResourcesForSize(pool);
+    if (rank.resources.gpus === 0 || pool.agent === undefined) return rank;
+    const sources = this.listGpuSources(pool);
+    const resources = requireGpuModels(rank.resources, pool.agent, this.constraints, sources);
+    return resources === rank.resources ? rank : toRankResources(resources);
+  }
+
+  /** Where GPU models are taken from, by preference. Each entry contains the one before it. */
+  protected listGpuSources(pool: ResourcePool): readonly Resources[] {
+    return [this.getAvailable(pool), pool.free];
+  }
+
+  private getResourcesForSize({ agent }: ResourcePool): RankResources {
     if (this.demands.unnamed === undefined || agent === undefined) return this.rankResources;
     const { cpus, mem } = agent.total;
     const byCpus = this.rankResourcesBySize.get(mem) ?? new Map<number, RankResources>();
@@ -285,7 +300,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     const rank = this.getFullResources(pool);
     const taken = rank.taken ?? this.ledger.stablePorts.take(pool, rank.resources);
     if (rank.resources.ports === 0) rank.taken = taken;
-    return taken;
+    return taken.gpus === 0 ? taken : pickGpuModels(taken, this.listGpuSources(pool));
   }
 
   /**
@@ -305,9 +320,15 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   }
 
   private countFitting(pool: ResourcePool, capacity: Resources): number {
-    return this.gang === SINGLE_RANK
-      ? 1
-      : countFitting(toQuantities(capacity), this.getRankResources(pool).quantities);
+    if (this.gang === SINGLE_RANK) return 1;
+    if (this.demands.resources.gpus === 0)
+      return countFitting(toQuantities(capacity), this.getRankResources(pool).quantities);
+    // The ranks may get different models of their type.
+    const gpus = this.constraints.countGpus(pool.agent!, capacity);
+    return countFitting(
+      toQuantities({ ...capacity, gpus }),
+      this.getResourcesForSize(pool).quantities,
+    );
   }
 
   accepts(pool: ResourcePool): boolean {
@@ -377,9 +398,4 @@ function toRankResources(resources: ResourceRequest): RankResources {
 function* unite<Item>(first: ReadonlySet<Item>, then: Iterable<Item>): Generator<Item> {
   yield* first;
   for (const item of then) if (!first.has(item)) yield item;
-}
-
-function createScorer(placement: Demands['placement']): PlacementPredicate['score'] {
-  if (placement === undefined) return undefined;
-  return placement === 'spread' ? getFreeFraction : (pool) => -getFreeFraction(pool);
 }

@@ -10,7 +10,14 @@ import {
   subtract,
   toQuantities,
 } from '#protocol/resources/quantities.ts';
-import { fits, NOTHING, type Resources, subtractResources } from '#protocol/resources/resources.ts';
+import {
+  addResources,
+  fits,
+  intersectResources,
+  NOTHING,
+  type Resources,
+  subtractResources,
+} from '#protocol/resources/resources.ts';
 import { subtractOrNothing } from '../ledger/allocation.ts';
 import { type QuotaUse, sumQuotaUse, sumResources } from '../ledger/instance-allocations.ts';
 import type { Allocation, Ledger, ResourcePool } from '../ledger/ledger.ts';
@@ -188,6 +195,14 @@ export class InstanceClass extends EquivalenceClass {
     if (this.nearCache?.all !== all || this.nearCache.others.changes !== all.changes)
       this.nearCache = { all, others: omitFromSpread(all, this.owned) };
     return this.nearCache.others;
+  }
+
+  /** An instance keeps its models. Its place releases them just before its task is allocated. */
+  protected override listGpuSources(pool: ResourcePool): readonly Resources[] {
+    const owned = this.listOwned(pool);
+    const held = sumResources(owned.filter((one) => pool.allocations.has(one)));
+    const room = addResources(pool.free, held);
+    return [intersectResources(room, sumResources(owned)), room];
   }
 
   listOwned(pool: ResourcePool): readonly Allocation[] {

@@ -253,9 +253,10 @@ export class Rounds {
             agents.slice(rank + 1).filter((one) => one === pool).length,
           )
         : requestClass.pickResources(pool);
-      const quantities = requestClass.isExclusive
-        ? undefined
-        : requestClass.getRankResources(pool).quantities;
+      const quantities =
+        requestClass.isExclusive || resources.gpus > 0
+          ? undefined
+          : requestClass.getRankResources(pool).quantities;
       // Allocate before dequeuing: removing the last request of a queue releases its account.
       const allocation = this.deps.ledger.allocateTo(
         account,

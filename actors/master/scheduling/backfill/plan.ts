@@ -14,6 +14,7 @@ import {
 } from '#protocol/resources/quantities.ts';
 import type { Gang } from '#protocol/tasks/task-request.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
+import { getFreeFraction } from '../placement/preference.ts';
 
 /** What backfill needs to know about a request. Its equivalence class implements this. */
 export interface Demand {
@@ -190,11 +191,4 @@ function computeCertainRelease(
 /** Subtraction would give NaN for two unknown times. */
 export function compareTimes(a: number, b: number): number {
   return a === b ? 0 : a < b ? -1 : 1;
-}
-
-/** Returns the free fraction of the pool's cpus or memory, whichever is smaller. */
-export function getFreeFraction({ agent, free }: ResourcePool): number {
-  const divide = (left: number, total: number) => (total === 0 ? 1 : left / total);
-  if (agent === undefined) return 0;
-  return Math.min(divide(free.cpus, agent.total.cpus), divide(free.mem, agent.total.mem));
 }

@@ -11,6 +11,7 @@
  */
 
 import type { AgentId } from '#protocol/core/ids.ts';
+import { listGpuModelResources } from '#protocol/resources/gpu-models.ts';
 import { inUnits, type Quantities } from '#protocol/resources/quantities.ts';
 import {
   countPorts,
@@ -116,8 +117,8 @@ export class BackfillReservations {
       }
     }
     // GPUs and ports are released whole, so the fraction that a plan does not count on comes too.
-    taken.gpus = Math.floor(taken.gpus);
-    taken.ports = Math.floor(taken.ports);
+    for (const name of ['gpus', 'ports', ...listGpuModelResources(taken)])
+      taken[name] = Math.floor(taken[name]!);
     return subtractResources(pool.free, takeRequested(pool.free, taken)!);
   }
 

@@ -22,6 +22,7 @@ import type { QueueEntry, RequestGroup } from '../allocator/request-queue.ts';
 import { subtractOrNothing } from '../ledger/allocation.ts';
 import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
 import type { Loan } from '../ledger/loans.ts';
+import { pickGpuModels } from '../placement/gpu-models.ts';
 import type { PendingRequest } from '../placement/request.ts';
 import type { Role } from '../roles/role.ts';
 import { findLimitingRole } from './limits.ts';
@@ -232,7 +233,8 @@ export class LendingPass {
     }
     if (best === undefined) return undefined;
     const { resources } = group.requestClass.getRankResources(best);
-    const taken = takeHighestPorts(this.getAvailable(best, request), resources);
+    const available = this.getAvailable(best, request);
+    const taken = pickGpuModels(takeHighestPorts(available, resources), [available]);
     const loan = ledger.lend(best.agentId, request, taken);
     allocator.dequeue(request.requestId);
     return loan;

@@ -1,5 +1,12 @@
 /** Evaluates a request's placement constraints against an agent, regardless of free resources. */
 import { type Constraint, compileMatcher, EVERYWHERE } from '#protocol/resources/constraints.ts';
+import {
+  countGpusOfModels,
+  GPU_ATTRIBUTE,
+  listGpuModels,
+  matchesGpuType,
+} from '#protocol/resources/gpu-models.ts';
+import type { Resources } from '#protocol/resources/resources.ts';
 import type { OpenAgent, ResourcePool } from '../ledger/ledger.ts';
 import type { Spread } from '../ledger/totals.ts';
 
@@ -13,19 +20,24 @@ export interface SpreadRule {
 
 interface Rule {
   readonly constraint: Constraint;
-  readonly holds: (agent: OpenAgent) => boolean;
+  /** `model` is one of the agent's detected GPU models, and stands for its attribute `gpu`. */
+  readonly holds: (agent: OpenAgent, model?: string) => boolean;
 }
 
 export class Constraints {
   /** The rules that depend on where other tasks of the kind run. */
   readonly spread: readonly SpreadRule[];
   private readonly rules: readonly Rule[];
+  private readonly namesGpu: boolean;
 
   constructor(constraints: readonly Constraint[], kind?: string) {
     this.rules = constraints.map((constraint) => ({
       constraint,
       holds: compileConstraint(constraint),
     }));
+    this.namesGpu = constraints.some((one) =>
+      [one, ...(one.or ?? [])].some(({ attribute }) => attribute === GPU_ATTRIBUTE),
+    );
     this.spread = constraints.flatMap(({ attribute, unique, atMost }) => {
       const most = unique ? 1 : atMost;
       if (most === undefined) return [];
@@ -34,8 +46,19 @@ export class Constraints {
   }
 
   allow(agent: OpenAgent): boolean {
-    for (const { holds } of this.rules) if (!holds(agent)) return false;
+    return this.allowModel(agent, this.findModel(agent));
+  }
+
+  /** Whether the request may run on the agent with a GPU of this model. */
+  allowModel(agent: OpenAgent, model: string | undefined): boolean {
+    for (const { holds } of this.rules) if (!holds(agent, model)) return false;
     return true;
+  }
+
+  /** Counts the GPUs that the request may use among some of the agent's resources. */
+  countGpus(agent: OpenAgent, resources: Resources): number {
+    const models = listGpuModels(agent.attributes);
+    return countGpusOfModels(resources, models, (model) => this.allowModel(agent, model));
   }
 
   /**
@@ -52,7 +75,16 @@ export class Constraints {
 
   /** Returns the first constraint that the agent violates. */
   findViolated(agent: OpenAgent): Constraint | undefined {
-    return this.rules.find(({ holds }) => !holds(agent))?.constraint;
+    const model = this.findModel(agent);
+    return this.rules.find(({ holds }) => !holds(agent, model))?.constraint;
+  }
+
+  /** Returns the agent's GPU model that violates the fewest constraints, if that matters. */
+  private findModel(agent: OpenAgent): string | undefined {
+    if (!this.namesGpu) return undefined;
+    const countViolated = (model: string) =>
+      this.rules.filter(({ holds }) => !holds(agent, model)).length;
+    return listGpuModels(agent.attributes).sort((a, b) => countViolated(a) - countViolated(b))[0];
   }
 }
 
@@ -88,11 +120,20 @@ function compileConstraint(constraint: Constraint): Rule['holds'] {
     (values === undefined || (value !== undefined && values.has(value))) &&
     (isLike === undefined || (value !== undefined && isLike(value))) &&
     (!needsValue || value !== undefined);
+  const acceptsModel = (model: string) =>
+    exists !== false &&
+    (equals === undefined || matchesGpuType(model, equals)) &&
+    (not === undefined || !matchesGpuType(model, not)) &&
+    (among === undefined || among.some((type) => matchesGpuType(model, type))) &&
+    (isLike === undefined || isLike(model));
   const { attribute, or = [] } = constraint;
-  if (or.length === 0) return (agent) => accepts(getAttribute(agent, attribute));
-  const alternatives = or.map((one) => compileConstraint({ ...one, exists: true }));
-  return (agent) =>
-    accepts(getAttribute(agent, attribute)) || alternatives.some((holds) => holds(agent));
+  const holds: Rule['holds'] = (agent, model) =>
+    model !== undefined && attribute === GPU_ATTRIBUTE
+      ? acceptsModel(model)
+      : accepts(getAttribute(agent, attribute));
+  if (or.length === 0) return holds;
+  const alternatives = [holds, ...or.map((one) => compileConstraint({ ...one, exists: true }))];
+  return (agent, model) => alternatives.some((one) => one(agent, model));
 }
 
 /** Explains why the agent violates the constraint. */

@@ -15,6 +15,7 @@ import { sumResources } from '../ledger/instance-allocations.ts';
 import { attemptsPerAgentMax, type Ledger, type ResourcePool } from '../ledger/ledger.ts';
 import { omitFromSpread } from '../ledger/totals.ts';
 import { Constraints, explainViolation } from './constraints.ts';
+import { requireGpuModels } from './gpu-models.ts';
 import type { Places } from './places.ts';
 import type { PendingRequest } from './request.ts';
 
@@ -43,7 +44,6 @@ export function createShortfallFinder(
   const owned = (demands.instance && places?.listOwned(demands.instance)) ?? [];
   const all = demands.kind === undefined ? undefined : ledger.getSpread(demands.kind);
   const near = all && omitFromSpread(all, owned);
-  const names = [...scalarNames, 'ports', ...listCustomNames(demands.resources)];
   return (pool) => {
     const { agent, attempts, allocations } = pool;
     if (agent === undefined) return [];
@@ -74,8 +74,9 @@ export function createShortfallFinder(
       const description = `spread constraint: ${crowded.atMost} of its name may run ${where}`;
       shortfalls.push({ kind: 'spread', reason: description, description, missing: 1 });
     }
-    const effective = resolveDefaults(agent.total, demands);
-    for (const name of names) {
+    const resolved = resolveDefaults(agent.total, demands);
+    const effective = requireGpuModels(resolved, agent, constraints, [free]);
+    for (const name of [...scalarNames, 'ports', ...listCustomNames(effective)]) {
       const requested = getAmount(effective, name);
       const [total, left] = [getAmountOrPorts(agent.total, name), getAmountOrPorts(free, name)];
       if (left >= requested) continue;

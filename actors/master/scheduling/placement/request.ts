@@ -24,7 +24,7 @@ export interface PendingRequest extends RequestedResources {
   readonly account?: string | undefined;
   /** Requests of the same kind count against each other in `unique` and `atMost` constraints. */
   readonly kind?: string | undefined;
-  /** Prefers the fullest or the emptiest agent. The default is round robin. */
+  /** Prefers the fullest or the emptiest agent. preference.ts has the default. */
   readonly placement?: 'pack' | 'spread' | undefined;
   /** Needs an empty agent, and gets all its cpus and memory. */
   readonly exclusive?: boolean | undefined;

@@ -4,6 +4,7 @@
  * changes.
  */
 import type { ResourcePool } from '../ledger/ledger.ts';
+import type { Preference } from './preference.ts';
 import { Rotation } from './rotation.ts';
 
 /**
@@ -12,12 +13,8 @@ import { Rotation } from './rotation.ts';
  */
 export interface PlacementPredicate {
   accepts(pool: ResourcePool): boolean;
-  /** A higher score is better. Without it, agents are used round robin. */
-  readonly score?: ((pool: ResourcePool) => number) | undefined;
+  readonly preference: Preference;
 }
-
-/** Maximum number of fitting agents that are scored. */
-const COMPARED_MAX = 64;
 
 export class Search {
   private readonly predicate: PlacementPredicate;
@@ -26,6 +23,8 @@ export class Search {
   private scanned = 0;
   /** The examined candidates that fitted at the time, in round-robin order. */
   private readonly found = new Rotation<ResourcePool>();
+  /** The same for the agents of last resort, which are not in `found`. */
+  private readonly lastResorts = new Rotation<ResourcePool>();
 
   constructor(candidates: Candidates, predicate: PlacementPredicate) {
     this.candidates = candidates;
@@ -34,14 +33,14 @@ export class Search {
 
   /** Returns an agent that fits now; undefined until some agent gains free resources. */
   next(): ResourcePool | undefined {
-    return this.predicate.score === undefined
-      ? this.nextRoundRobin()
-      : this.best(this.predicate.score);
+    const { score, comparedMax = Number.POSITIVE_INFINITY } = this.predicate.preference;
+    if (score !== undefined) return this.best(score, comparedMax);
+    return this.scanNext() ?? this.findFirst(this.found) ?? this.findFirst(this.lastResorts);
   }
 
   /** Lazily yields all agents that fit now, in round-robin order or by descending score. */
   *each(): Generator<ResourcePool> {
-    const { score } = this.predicate;
+    const { score } = this.predicate.preference;
     if (score !== undefined) {
       while (this.scanNext() !== undefined);
       const ranked = [...this.found].map((pool) => ({ pool, poolScore: score(pool) }));
@@ -56,42 +55,52 @@ export class Search {
       else this.found.delete(pool);
     for (let pool = this.scanNext(); pool !== undefined; pool = this.scanNext())
       if (!known.has(pool)) yield pool;
+    for (const pool of this.lastResorts)
+      if (this.predicate.accepts(pool)) yield pool;
+      else this.lastResorts.delete(pool);
   }
 
   /** Moves the agent to the end of the round robin. */
   markUsed(pool: ResourcePool): void {
-    this.found.moveToEnd(pool);
+    this.getRotation(pool).moveToEnd(pool);
   }
 
   /** Returns whether the pool fits now. */
   onCapacityIncreased(pool: ResourcePool): boolean {
     if (!this.predicate.accepts(pool)) return false;
-    this.found.add(pool);
+    this.getRotation(pool).add(pool);
     return true;
   }
 
   forget(pool: ResourcePool): void {
     this.found.delete(pool);
+    this.lastResorts.delete(pool);
   }
 
   /** Restarts the search, so that all agents are examined again. */
   reset(): void {
     this.scanned = 0;
     this.found.clear();
+    this.lastResorts.clear();
   }
 
-  private nextRoundRobin(): ResourcePool | undefined {
-    const fresh = this.scanNext();
-    if (fresh !== undefined) return fresh;
-    for (let pool = this.found.first; pool !== undefined; pool = this.found.first) {
+  private getRotation(pool: ResourcePool): Rotation<ResourcePool> {
+    return this.predicate.preference.isLastResort?.(pool) ? this.lastResorts : this.found;
+  }
+
+  private findFirst(rotation: Rotation<ResourcePool>): ResourcePool | undefined {
+    for (let pool = rotation.first; pool !== undefined; pool = rotation.first) {
       if (this.predicate.accepts(pool)) return pool;
-      this.found.delete(pool);
+      rotation.delete(pool);
     }
     return undefined;
   }
 
-  private best(getScore: (pool: ResourcePool) => number): ResourcePool | undefined {
-    while (this.found.size < COMPARED_MAX && this.scanNext() !== undefined);
+  private best(
+    getScore: (pool: ResourcePool) => number,
+    comparedMax: number,
+  ): ResourcePool | undefined {
+    while (this.found.size < comparedMax && this.scanNext() !== undefined);
     let best: ResourcePool | undefined;
     let bestScore = 0;
     let compared = 0;
@@ -102,20 +111,23 @@ export class Search {
       }
       const score = getScore(pool);
       if (best === undefined || score > bestScore) [best, bestScore] = [pool, score];
-      if (++compared === COMPARED_MAX) break;
+      if (++compared === comparedMax) break;
     }
-    return best;
+    // Other requests may have filled all the agents that were found.
+    return best ?? this.scanNext();
   }
 
-  /** Continues the scan, and returns the next agent that fits. */
+  /** Continues the scan, and returns the next agent that fits and is no last resort. */
   private scanNext(): ResourcePool | undefined {
     const { all } = this.candidates;
     const { predicate } = this;
     for (let index = this.scanned; index < all.length; index++) {
       const pool = all[index];
       if (pool === undefined || !predicate.accepts(pool)) continue;
+      const rotation = this.getRotation(pool);
+      rotation.add(pool);
+      if (rotation === this.lastResorts) continue;
       this.scanned = index + 1;
-      this.found.add(pool);
       return pool;
     }
     this.scanned = all.length;
