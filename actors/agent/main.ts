@@ -6,6 +6,7 @@
 import { join, resolve } from 'node:path';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
+import { addResources } from '#protocol/resources/resources.ts';
 import { PROXY_ATTRIBUTE } from '#protocol/services/catalog.ts';
 import { DAY_MS } from '#protocol/tasks/history-api.ts';
 import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
@@ -55,7 +56,7 @@ import {
   requireIsolation,
   toAttributes,
 } from './model/capabilities.ts';
-import { requireDeviceNodes } from './model/gpus.ts';
+import { requireDeviceNodes, toGpuAttributes, toGpuResources } from './model/gpus.ts';
 import type { AgentPorts } from './model/ports.ts';
 
 void runProcess({
@@ -88,7 +89,8 @@ void runProcess({
     const lending = await processes.probeLending(
       config.lendableCpus === 0 ? '--lendable-cpus 0' : undefined,
     );
-    const nvidia = new Nvidia(config);
+    const closesNodes = toAttributes(cgroups.getCapabilities())['limits.devices'] === 'yes';
+    const nvidia = new Nvidia({ ...config, closesNodes });
     const detection = { current: await nvidia.find(process.env.CUDA_VISIBLE_DEVICES) };
     const { gpus, capability } = detection.current;
     const capabilities = [
@@ -169,14 +171,16 @@ void runProcess({
         );
         cgroups.limitAllTasks(total.mem, config.agentsPerHost);
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
+        const listOwnGpus = () => detection.current.gpus?.own ?? [];
         const describeGpus = () => ({
           gpus: detection.current.gpus,
-          total: { ...total, gpus: detection.current.gpus?.own.length ?? 0 },
+          total: addResources({ ...total, gpus: 0 }, toGpuResources(listOwnGpus(), listOwnGpus())),
           attributes: {
             ...toAttributes([
               ...capabilities.map((each) => requireDeviceNodes(each, detection.current.gpus)),
               detection.current.capability,
             ]),
+            ...toGpuAttributes(listOwnGpus(), config.attributes),
             ...(nodeName && { nodeName }),
             ...((bridgeAddress || !isLoopback(proxyHost)) && { [PROXY_ATTRIBUTE]: 'yes' }),
             ...config.attributes,

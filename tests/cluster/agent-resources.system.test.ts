@@ -125,14 +125,14 @@ it('two short trial runs do not let a long task overtake a reservation', async (
 it('a task outlives a stop of its agent, keeps its GPU, and ends with its own exit code', async () => {
   const command = 'echo $CUDA_VISIBLE_DEVICES > first; until [ -e go ]; do sleep 0.1; done; exit 7';
   const { view } = await submit('first', command, { gpus: 1 });
-  await eventually(fileReader('first')).toBe('GPU-a\n');
+  await eventually(fileReader('first')).toBe('0\n');
   cluster.signal('agent-1', 'SIGTERM');
   await eventually(() => cluster.exits).toContainEqual(
     expect.objectContaining({ name: 'agent-1' }),
   );
   const second = await submit('second', 'echo $CUDA_VISIBLE_DEVICES > second', { gpus: 1 });
   await eventually(second.view).toMatchObject({ state: 'TASK_FINISHED' });
-  expect(fileReader('second')()).toBe('GPU-b\n');
+  expect(fileReader('second')()).toBe('1\n');
   writeFileSync(file('go'), '');
   await eventually(view).toMatchObject({ state: 'TASK_FAILED', exitCode: 7, attempts: 1 });
 });

@@ -348,7 +348,7 @@ export function testIsolation(at: ExecutorFixture): void {
     };
     const task = at.task('echo /dev/nvidia* $CUDA_VISIBLE_DEVICES; head -c 3 /dev/nvidia0 | wc -c');
     expect(await at.agent.run({ ...task, gpus })).toMatchObject({
-      stdout: '/dev/nvidia0 GPU-0\n3\n',
+      stdout: '/dev/nvidia0 0\n3\n',
     });
   });
 }

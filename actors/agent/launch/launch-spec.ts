@@ -99,7 +99,7 @@ export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal
     ...(rlimits !== undefined && { limits: rlimits }),
     ...(input !== undefined && { input }),
   };
-  return withContainer(withGpus(spec, gpus), info);
+  return withGpus(withContainer(spec, info), gpus);
 }
 
 /** Adds environment variables, overriding the task's own. */

@@ -1,13 +1,17 @@
 import { expect, it } from 'vitest';
-import { NOTHING } from '#protocol/resources/resources.ts';
+import { addResources, NOTHING } from '#protocol/resources/resources.ts';
+import { type Gpu, toGpuResources } from '../model/gpus.ts';
 import { AgentWorld, launchMessage, total } from '../testing/world.ts';
 
 const all = [0, 1].map((index) => ({ id: `GPU-${index}`, index, deviceNode: `nvidia${index}` }));
 const oneGpu = { resources: { ...NOTHING, gpus: 1 } };
 
-function started() {
-  const gpus = { all, own: all, sharedNodes: ['nvidiactl'] };
-  const world = AgentWorld.registered({ gpus, total: { ...total, gpus: 2 } });
+function started(own: readonly Gpu[] = all) {
+  const gpus = { all: own, own, sharedNodes: ['nvidiactl'] };
+  const world = AgentWorld.registered({
+    gpus,
+    total: addResources(total, toGpuResources(own, own)),
+  });
   const visible = () => world.processes.launches.map(({ env }) => env.CUDA_VISIBLE_DEVICES);
   const takenAfter = (ms: number) => {
     world.run(ms);
@@ -27,7 +31,7 @@ it('a GPU belongs to one attempt until it ends, even across a restart; other att
   world.processes.end('a.1', { kind: 'exited', exitCode: 0 });
   world.run(10);
   world.launch('c.1', oneGpu);
-  expect(visible()).toEqual(['GPU-0', 'GPU-1', '', 'GPU-0']);
+  expect(visible()).toEqual(['0', '1', '', '0']);
   expect(world.processes.launches.slice(1, 3).map(({ devices }) => devices)).toEqual([
     { given: ['nvidia1', 'nvidiactl'], closed: ['nvidia0'] },
     { given: [], closed: ['nvidia0', 'nvidia1'] },
@@ -40,12 +44,32 @@ it('an externally used GPU is skipped, named in the rejection with its process, 
   world.launch('a.1', oneGpu);
   world.hostUsage.busyGpus.set('GPU-1', 1);
   world.launch('b.1', oneGpu);
-  expect(visible()).toEqual(['GPU-1']);
+  expect(visible()).toEqual(['1']);
   expect(world.updates('b.1')).toMatchObject([
     { state: 'TASK_LOST', message: expect.stringContaining('(GPU-0 by process 4711)') },
   ]);
   expect(takenAfter(12_000)).toMatchObject({ gpus: 1 });
   world.hostUsage.busyGpus.delete('GPU-0');
+  expect(takenAfter(11_000)).toBeUndefined();
+});
+
+it('a GPU behind a lost one is named by its UUID', () => {
+  const { world, visible } = started();
+  world.hostUsage.samples.delete('GPU-0');
+  world.launch('a.1', oneGpu);
+  expect(visible()).toEqual(['GPU-1']);
+});
+
+it('a model that a launch has taken without naming it is withdrawn until that attempt ends', () => {
+  const own = all.map((gpu) => ({ ...gpu, model: ['T4', 'L4'][gpu.index] }));
+  const { world, visible, takenAfter } = started(own);
+  world.launch('any.1', oneGpu);
+  world.launch('t4.1', { resources: toGpuResources([own[0]!], own) });
+  world.launch('l4.1', { resources: toGpuResources([own[1]!], own) });
+  expect(world.states('t4.1')).toEqual(['TASK_LOST']);
+  expect(visible()).toEqual(['0', '1']);
+  expect(takenAfter(0)).toEqual({ ...NOTHING, 'gpu-model.t4': 1 });
+  world.processes.end('any.1', { kind: 'exited', exitCode: 0 });
   expect(takenAfter(11_000)).toBeUndefined();
 });
 

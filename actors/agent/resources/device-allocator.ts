@@ -10,15 +10,17 @@ import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import {
   addResources,
   contains,
+  intersectResources,
   isNothing,
   NOTHING,
   type Resources,
+  subtractResources,
 } from '#protocol/resources/resources.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { HostUsage } from '../../ports/host-usage.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import type { Registration } from '../master/registration.ts';
-import { assignGpus, type Gpu } from '../model/gpus.ts';
+import { assignGpus, chooseGpus, type Gpu, isSameGpu, toGpuResources } from '../model/gpus.ts';
 import { insufficientResources } from '../model/launch-rejections.ts';
 import type { AgentOptions, AgentTiming } from '../model/options.ts';
 import type { Status } from '../model/status.ts';
@@ -124,8 +126,12 @@ export class DeviceAllocator {
     if (gpus === undefined) return task;
     const count = Math.floor(requested.gpus);
     const free = count === 0 ? [] : this.getUnallocatedGpus().filter((gpu) => this.isUsable(gpu));
-    if (free.length >= count) return { ...task, gpus: assignGpus(gpus, free.slice(0, count)) };
+    const chosen = chooseGpus(free, requested);
+    const listedIds = this.monitor.reading?.gpus?.samples.keys();
+    if (chosen !== undefined)
+      return { ...task, gpus: assignGpus(gpus, chosen, listedIds && [...listedIds]) };
     if (this.monitor.fault !== undefined) return this.reject(this.monitor.fault.reason);
+    if (this.busyGpus.size === 0) return this.reject('other tasks have the GPUs of this model');
     const users = Array.from(this.busyGpus, ([id, pid]) => `${id} by process ${pid}`).join(', ');
     return this.reject(
       `GPUs are in use outside the cluster (${users}): end those programs, or start the agent with --busy-gpus give`,
@@ -147,6 +153,17 @@ export class DeviceAllocator {
     if (options.gpus === undefined) return [];
     const held = [...attempts.live()].flatMap(({ task }) => task?.gpus?.assigned ?? []);
     return options.gpus.own.filter((gpu) => !held.some((other) => isSameGpu(gpu, other)));
+  }
+
+  /** A framework may launch with `gpus` alone, and then the master counts their models as free. */
+  private listUncountedModels(own: readonly Gpu[]): Resources[] {
+    return [...this.deps.attempts.live()].flatMap(({ task, resources }) => {
+      if (!task?.gpus?.assigned.length) return [];
+      // A checkpoint of release 1.1 has no models.
+      const devices = own.filter((gpu) => task.gpus!.assigned.some((one) => isSameGpu(one, gpu)));
+      const held = { ...toGpuResources(devices, own), gpus: 0 };
+      return subtractResources(held, intersectResources(held, resources));
+    });
   }
 
   private probePorts(): void {
@@ -186,9 +203,11 @@ export class DeviceAllocator {
     const { clock, registration } = this.deps;
     const { fault } = this.monitor;
     const unusable = this.getUnallocatedGpus().filter((gpu) => !this.isUsable(gpu));
-    const externallyUsed = this.busyPorts
-      .map(toPortResource)
-      .reduce(addResources, { ...NOTHING, gpus: unusable.length });
+    const own = this.deps.options.gpus?.own ?? [];
+    const externallyUsed = [
+      ...this.busyPorts.map(toPortResource),
+      ...this.listUncountedModels(own),
+    ].reduce(addResources, toGpuResources(unusable, own));
     const before = this.withdrawal;
     this.withdrawal = {
       ...(!isNothing(externallyUsed) && { externallyUsed }),
@@ -202,12 +221,6 @@ export class DeviceAllocator {
       this.probePorts();
     });
   }
-}
-
-/** Indices shift when a GPU disappears, so they identify only a GPU without a UUID. */
-function isSameGpu(one: Gpu, other: Gpu): boolean {
-  const lacksUuid = [one, other].some(({ id, index }) => id === String(index));
-  return lacksUuid ? one.index === other.index : one.id === other.id;
 }
 
 /** `info` has not been validated yet. */

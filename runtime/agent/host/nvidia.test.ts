@@ -1,8 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { assignGpus, requireDeviceNodes } from '#actors/agent/model/gpus.ts';
+import { A100, StandInNvidiaSmi } from '#tests/support/nvidia/nvidia-smi.ts';
+import { expandMigInstances } from './mig.ts';
 import { Nvidia, type NvidiaOptions } from './nvidia.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'mesozoo-nvidia-'));
@@ -60,6 +63,58 @@ it.each([
   const { gpus } = await pretended(THREE, { nodes }).find();
   expect(requireDeviceNodes({ name: 'limits.devices' }, gpus).missing).toEqual(missing);
   expect(requireDeviceNodes({ name: 'limits.mem' }, gpus).missing).toBeUndefined();
+});
+
+it('MIG instances replace their GPU, and the nodes of unusable GPUs are closed', async () => {
+  const smi = new StandInNvidiaSmi(join(root, 'mixed'), {
+    gpus: [{}, { mig: ['1g.10gb', '3g.40gb'] }, { mig: [] }, { isLost: true }],
+  });
+  const nvidia = pretended('', {
+    nvidiaSmi: smi.path,
+    nodes: [0, 1, 2, 3].map((n) => `nvidia${n}`),
+  });
+  const gpus = (await nvidia.find()).gpus!;
+  expect(gpus.own).toMatchObject([
+    { id: smi.getUuid(0), model: A100 },
+    { id: smi.getUuid(1, 0), model: '1g.10gb', parentId: smi.getUuid(1) },
+    { id: smi.getUuid(1, 1), model: '3g.40gb' },
+  ]);
+  expect(gpus.hasMig).toBe(true);
+  expect(assignGpus(gpus, [gpus.own[1]!]).closedNodes.map((path) => basename(path))).toEqual([
+    'nvidia0',
+    'nvidia2',
+    'nvidia3',
+  ]);
+  expect(requireDeviceNodes({ name: 'limits.devices' }, gpus).missing).toContain('MIG-');
+  expect((await nvidia.find(smi.getUuid(1, 1))).gpus?.own).toEqual([gpus.own[2]]);
+});
+
+it("a MIG instance is denied the capability nodes of its GPU's other instances", async () => {
+  const smi = new StandInNvidiaSmi(join(root, 'mig'), { gpus: [{ mig: ['1g.10gb', '1g.10gb'] }] });
+  const nodes = [12, 13, 21, 22].map((minor) => join(root, `nvidia-caps/nvidia-cap${minor}`));
+  mkdirSync(join(root, 'nvidia-caps'));
+  for (const node of nodes) writeFileSync(node, '');
+  const minors = join(root, 'mig-minors');
+  writeFileSync(
+    minors,
+    'gpu0/gi1/access 12\ngpu0/gi1/ci0/access 13\ngpu0/gi2/access 21\ngpu0/gi2/ci0/access 22\n',
+  );
+  const card = { id: smi.getUuid(0), index: 0, deviceNode: join(root, 'nvidia0') };
+  const all = await expandMigInstances(
+    [card],
+    async (...args) => String(execFileSync(smi.path, args)),
+    minors,
+  );
+  expect(assignGpus({ all, own: all, sharedNodes: [] }, [all[0]!]).closedNodes).toEqual(
+    nodes.slice(2),
+  );
+});
+
+it('an old driver without MIG and without names still has GPUs', async () => {
+  const { gpus } = await pretended(
+    'case $1 in *name*) echo "0, GPU-a, [N/A]" ;; *) exit 2 ;; esac',
+  ).find();
+  expect(gpus?.own).toEqual([{ id: 'GPU-a', index: 0 }]);
 });
 
 it('GPUs that are declared but not detected are identified by index', async () => {

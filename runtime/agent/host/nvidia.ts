@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
 import type { Gpu, HostGpus } from '#actors/agent/model/gpus.ts';
 import type { GpuReading, GpuSample } from '#actors/ports/host-usage.ts';
+import { expandMigInstances } from './mig.ts';
 import { TimedProgram, toReasonLine } from './timed-program.ts';
 
 const DRIVER = '/proc/driver/nvidia/gpus';
@@ -25,6 +26,8 @@ export interface NvidiaOptions {
    * index.
    */
   readonly gpus?: number | undefined;
+  /** See `HostGpus`. */
+  readonly closesNodes?: boolean;
   readonly agentsPerHost: number;
   /** Selects this agent's share of the GPUs (from 1). Default: all GPUs. */
   readonly agentNumber?: number | undefined;
@@ -49,7 +52,7 @@ export class Nvidia {
    * CUDA_VISIBLE_DEVICES.
    */
   async find(visible?: string): Promise<{ gpus?: HostGpus; capability: Capability }> {
-    const { gpus: count, agentsPerHost, agentNumber } = this.options;
+    const { gpus: count, agentsPerHost, agentNumber, closesNodes = false } = this.options;
     const { output, error } = await this.runQuery('--query-gpu=index,uuid,name,memory.total');
     const rows = [...output.matchAll(/^ *(\d+), *(GPU-[\w-]+) *(?:, *([^,\r\n]*).*)?$/gm)];
     // Some of these nodes are created only when CUDA is first used.
@@ -68,26 +71,39 @@ export class Nvidia {
       return { gpus: { all, own: all, sharedNodes }, capability: { name: 'gpu' } };
     }
     const minors = readMinorNumbers();
-    const all = Array.from(
-      new Map(rows.map(([, index, id]) => [id!, Number(index)])),
-      ([id, index]) => ({
+    const cards = Array.from(
+      new Map(rows.map((row) => [row[2]!, row])),
+      ([id, [, index, , name = '']]): Gpu => ({
         id,
-        index,
+        index: Number(index),
         deviceNode: this.findDeviceNode(`nvidia${minors.get(id) ?? index}`),
+        // A missing value is in brackets: `[N/A]`.
+        model: /^\w/.test(name) ? name.trim() : undefined,
       }),
     );
+    const all = await expandMigInstances(cards, async (...args) => (await this.run(args)).output);
     const own = all
       .filter((gpu) => visible?.split(',').some((word) => matchesGpu(gpu, word.trim())) ?? true)
       .filter(
         (_, position) => agentNumber === undefined || position % agentsPerHost === agentNumber - 1,
       )
       .slice(0, count);
-    const value = rows.find(([, , id]) => id === own[0]?.id)?.[3]?.trim() || undefined;
-    const missing =
-      own.length === 0
-        ? `none of the host's ${all.length} GPUs is assigned to this agent`
-        : undefined;
-    return { gpus: { all, own, sharedNodes }, capability: { name: 'gpu', value, missing } };
+    const unusableNodes = this.listUnidentifiedGpus()
+      .map(({ deviceNode }) => deviceNode!)
+      .filter((node) => !all.some(({ deviceNode }) => deviceNode === node));
+    const hasMig = cards.some((card) => !all.includes(card));
+    const whyNone =
+      all.length === 0
+        ? 'the GPUs are in MIG mode, but have no instances'
+        : `none of the host's ${all.length} GPUs is assigned to this agent`;
+    return {
+      gpus: { all, own, sharedNodes, unusableNodes, hasMig, closesNodes },
+      capability: {
+        name: 'gpu',
+        value: own[0]?.model,
+        missing: own.length === 0 ? whyNone : undefined,
+      },
+    };
   }
 
   mayFindGpus(): boolean {
@@ -119,14 +135,14 @@ export class Nvidia {
     return new Map(Array.from(rows, ([, id, pid]) => [id!, Number(pid)]));
   }
 
-  private async runQuery(query: string): Promise<QueryResult> {
+  private runQuery(query: string): Promise<QueryResult> {
+    return this.run([query, '--format=csv,noheader,nounits']);
+  }
+
+  private async run(args: readonly string[]): Promise<QueryResult> {
     const path = this.findProgram();
     if (path === undefined) return { output: '', error: `${this.options.nvidiaSmi} was not found` };
-    const { output, failure } = await this.program.run([
-      path,
-      query,
-      '--format=csv,noheader,nounits',
-    ]);
+    const { output, failure } = await this.program.run([path, ...args]);
     if (failure === undefined) return { output };
     // If one GPU has failed, nvidia-smi exits with an error but still lists the others.
     const line = output.split('\n').find((text) => text.trim() !== '' && !/^ *\d+,/.test(text));
@@ -153,8 +169,9 @@ export class Nvidia {
   }
 }
 
-function matchesGpu({ id, index }: Gpu, word: string): boolean {
-  return word.startsWith('GPU-') ? id.startsWith(word) : word === String(index);
+function matchesGpu({ id, parentId = id, index }: Gpu, word: string): boolean {
+  if (word.startsWith('MIG-')) return id.startsWith(word);
+  return word.startsWith('GPU-') ? parentId.startsWith(word) : word === String(index);
 }
 
 /** Maps each UUID to the N of `/dev/nvidiaN`, which may differ from nvidia-smi's index. */

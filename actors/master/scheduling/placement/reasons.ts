@@ -3,6 +3,7 @@
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import { EVERYWHERE, type Requirement } from '#protocol/resources/constraints.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
+import { GPU_MODEL_PREFIX } from '#protocol/resources/gpu-models.ts';
 import {
   addResources,
   countPorts,
@@ -85,8 +86,9 @@ export function createShortfallFinder(
       if (name === 'mem' && demands.unnamed?.mem && free.cpus < effective.cpus) continue;
       const taken =
         agent.externallyUsed === undefined ? 0 : getAmountOrPorts(agent.externallyUsed, name);
-      const hasFailed = agent.hasFailedGpus && name !== 'ports';
-      const cause = hasFailed ? 'withdrawn' : 'taken by programs outside the cluster';
+      const isWithdrawn =
+        name.startsWith(GPU_MODEL_PREFIX) || (agent.hasFailedGpus && name !== 'ports');
+      const cause = isWithdrawn ? 'withdrawn' : 'taken by programs outside the cluster';
       const outside = taken === 0 ? '' : `, ${taken} ${cause}`;
       const keeper = kept.find(({ resources }) => getAmountOrPorts(resources, name) > 0);
       const reserved = keeper
