@@ -85,8 +85,10 @@ async function submitApplication(
   const directory = context.workingDirectory?.().directory() ?? process.cwd();
   const command = buildDriverCommand(submit, given, settings, directory);
   const { runSubmit } = await import('./tasks/submit.ts');
+  const resources = computeDriverResources(settings);
   return runSubmit({ ...context, env: buildDriverEnvironment(env), piped: undefined }, command, {
-    ...computeDriverResources(settings),
+    ...resources,
+    gpus: { count: resources.gpus },
     name: 'spark-driver',
     queue: settings.get('spark.mesozoo.queue') ?? 'default',
     detach: settings.get('spark.mesozoo.submit.waitAppCompletion') === 'false',

@@ -5,8 +5,9 @@
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
+import { countGpusOfModels, listGpuModels } from '#protocol/resources/gpu-models.ts';
 import { failUsage } from './command.ts';
-import { featureExpression, hasFeature, toConstraint } from './features.ts';
+import { type Features, featureExpression, hasFeature, toConstraint } from './features.ts';
 import { Options, type Reader } from './getopt.ts';
 import { readOptionFile } from './job-options.ts';
 import { count, countRange, hostList, mebibytes } from './values.ts';
@@ -78,8 +79,9 @@ function extendNodeList(
   { nodes, resources }: Allocation,
 ): Options | undefined {
   const rest = options.all.filter(({ name }) => name !== 'nodelist' && name !== 'nodefile');
+  const isListed = ({ agentId }: AgentEntry) => listed.some((one) => one.agentId === agentId);
   const others = selectNodes(new Options(rest), agents, () => undefined)
-    .eligible.filter((agent) => !listed.includes(agent) && fits(agent.total as Amounts, resources))
+    .eligible.filter((agent) => !isListed(agent) && fits(agent.total as Amounts, resources))
     .sort((a, b) => (b.available?.cpus ?? 0) - (a.available?.cpus ?? 0));
   const ids = [...listed, ...others].slice(0, nodes).map(({ agentId }) => agentId);
   if (listed.length === 0 || ids.length < nodes) return undefined;
@@ -88,7 +90,7 @@ function extendNodeList(
 
 /**
  * Applies `--nodelist`, `--exclude`, `--constraint` and the type of GPU. Throws BAD_ARGUMENT for a
- * node or a feature that does not exist.
+ * node or a feature that does not exist. The totals of `eligible` count only the matching GPUs.
  */
 export function selectNodes(
   options: Options,
@@ -105,7 +107,9 @@ export function selectNodes(
     total === undefined || hasFeature(attributes, feature);
   const unknown = clauses.flat().find((each) => !present.some((agent) => mayHave(agent, each)));
   if (unknown !== undefined && present.length > 0)
-    failUsage(`Invalid feature specification: no node has ${unknown}; sinfo -o %f lists them`);
+    failUsage(
+      `Invalid feature specification: no node has ${unknown}; sinfo -o ${unknown.startsWith('gpu=') ? '%G' : '%f'} lists them`,
+    );
   return {
     constraints: [
       ...clauses.map(toConstraint),
@@ -113,16 +117,27 @@ export function selectNodes(
       ...excluded.map((agentId) => ({ attribute: 'agentId', not: agentId })),
     ],
     matching: features?.matching ?? [],
-    eligible: present.filter(
-      (agent) =>
-        included?.includes(agent.agentId) !== false &&
-        !excluded.includes(agent.agentId) &&
-        clauses.every((clause) => clause.some((feature) => mayHave(agent, feature))),
-    ),
+    eligible: present
+      .filter(
+        (agent) =>
+          included?.includes(agent.agentId) !== false &&
+          !excluded.includes(agent.agentId) &&
+          clauses.every((clause) => clause.some((feature) => mayHave(agent, feature))),
+      )
+      .map((agent) => withMatchingGpus(agent, clauses)),
   };
 }
 
-/** The type in `gpu:a100:2` is the agents' attribute `gpu`, if the cluster uses that attribute. */
+function withMatchingGpus(agent: AgentEntry, clauses: Features['clauses']): AgentEntry {
+  const { attributes, total } = agent;
+  if (total === undefined) return agent;
+  const gpus = countGpusOfModels(total, listGpuModels(attributes), (model) =>
+    clauses.every((clause) => clause.some((feature) => hasFeature(attributes, feature, [model]))),
+  );
+  return { ...agent, total: { ...total, gpus } };
+}
+
+/** The type in `gpu:a100:2` is the feature `gpu=a100`, if the cluster uses that attribute. */
 function selectGpuTypes(
   options: Options,
   agents: readonly AgentEntry[],
@@ -132,6 +147,8 @@ function selectGpuTypes(
     const pattern = name === 'gres' ? /(?:^|,)gpu:(?![^:,a-z]*(?:,|$))([^:,]+)/i : /^([^:,]+):/;
     const type = pattern.exec(options.get(name) ?? '')?.[1];
     if (type === undefined) return [];
+    if (/(^|,)gpu:.*,gpu:/.test(options.get(name)!))
+      failUsage(`--${name}=${options.get(name)}: a job can name only one type of GPU`);
     if (agents.some(({ attributes }) => hasFeature(attributes, 'gpu'))) return [[`gpu=${type}`]];
     warn(`the type in --${name}=${options.get(name)} is ignored: no agent has the attribute gpu`);
     return [];
@@ -179,7 +196,11 @@ function getNodeRange(options: Options): { min: number; max: number } {
   const perNode = getTasksPerNode(options);
   const nodes = options.read('nodes', countRange);
   const min = nodes?.min ?? (readHosts(options, 'nodelist', 'nodefile')?.length || 1);
-  if (tasks === undefined) return { min, max: min };
+  if (tasks === undefined) {
+    // `--gpus` counts for the whole job, and each node needs at least one.
+    const gpus = options.read('gpus', gpuCount) ?? 0;
+    return { min, max: Math.max(min, Math.min(gpus, nodes?.max ?? gpus)) };
+  }
   const needed = Math.ceil(tasks / (perNode ?? tasks));
   const max = Math.min(nodes?.max ?? tasks, tasks);
   if (needed > max)

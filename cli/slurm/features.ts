@@ -1,5 +1,6 @@
 /** Translates the feature expression of `--constraint` into placement constraints. */
 import type { Constraint } from '#protocol/resources/constraints.ts';
+import { GPU_ATTRIBUTE, listGpuModels, matchesGpuType } from '#protocol/resources/gpu-models.ts';
 import type { Reader } from './getopt.ts';
 
 /** Conjunctive normal form: a node needs one feature of each clause. */
@@ -40,9 +41,18 @@ export const featureExpression: Reader<Features> = {
   },
 };
 
-/** `ssd` is any agent with that attribute, and `gpu=a100` one with that value. */
-export function hasFeature(attributes: Readonly<Record<string, string>>, feature: string): boolean {
+/**
+ * `ssd` is any agent with that attribute, and `rack=3` one with that value. `gpu=a100` is matched
+ * against the detected `models`, if there are any.
+ */
+export function hasFeature(
+  attributes: Readonly<Record<string, string>>,
+  feature: string,
+  models = listGpuModels(attributes),
+): boolean {
   const { attribute, equals } = toAlternative(feature);
+  if (attribute === GPU_ATTRIBUTE && equals !== undefined && models.length > 0)
+    return models.some((model) => matchesGpuType(model, equals));
   return (
     Object.hasOwn(attributes, attribute) &&
     (equals ?? attributes[attribute]) === attributes[attribute]

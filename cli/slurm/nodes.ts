@@ -2,6 +2,12 @@
 
 import { type AgentEntry, formatAgentReason } from '#protocol/cluster/agent-api.ts';
 import { resolveTimeLimits, type TimeLimits } from '#protocol/cluster/role-api.ts';
+import {
+  countGpusOfModels,
+  GPU_MODELS_ATTRIBUTE,
+  listGpuModels,
+  toGpuType,
+} from '#protocol/resources/gpu-models.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import { listRoles } from '../core/role-lookup.ts';
 import { toNodeNames } from './allocation.ts';
@@ -48,7 +54,7 @@ export function sumNodes(nodes: readonly Node[], amount: (node: Node) => number)
 
 function toNode(agent: AgentEntry) {
   const { agentId, total, available, drain, fault } = agent;
-  const { nodeName, ...attributes } = agent.attributes;
+  const { nodeName, [GPU_MODELS_ATTRIBUTE]: _, ...attributes } = agent.attributes;
   const [state, gpus] = [toNodeState(agent), total?.gpus ?? 0];
   const usedGpus = gpus - (available?.gpus ?? 0);
   return {
@@ -63,8 +69,7 @@ function toNode(agent: AgentEntry) {
     diskMiB: total?.disk ?? 0,
     gpus,
     usedGpus,
-    gres: gpus > 0 ? `gpu:${gpus}` : undefined,
-    usedGres: gpus > 0 ? `gpu:${usedGpus}` : undefined,
+    ...formatGres(agent),
     /** Why the node accepts no jobs, or has withdrawn GPUs. */
     reason:
       state === 'down' ? 'Not responding' : (formatAgentReason(agent) ?? (drain && 'Drained')),
@@ -73,6 +78,21 @@ function toNode(agent: AgentEntry) {
       Object.entries(attributes)
         .map((attribute) => attribute.join('='))
         .join() || undefined,
+  };
+}
+
+/** Formats all GPUs and the used ones by type: `gpu:tesla_t4:2,gpu:1g.10gb:7`. */
+function formatGres({ attributes, total, available }: AgentEntry) {
+  if (!total?.gpus) return { gres: undefined, usedGres: undefined };
+  const models = listGpuModels(attributes);
+  const { gpu = 'yes' } = attributes;
+  const declared = gpu === 'yes' ? 'gpu' : `gpu:${gpu}`;
+  const names = models.length > 0 ? models.map((model) => `gpu:${toGpuType(model)}`) : [declared];
+  const count = (resources: AgentEntry['total'], at: number) =>
+    resources ? countGpusOfModels(resources, models, (model) => model === models[at]) : 0;
+  return {
+    gres: names.map((name, at) => `${name}:${count(total, at)}`).join(),
+    usedGres: names.map((name, at) => `${name}:${count(total, at) - count(available, at)}`).join(),
   };
 }
 

@@ -124,6 +124,9 @@ describe('on nodes with features', () => {
     ['-C a|b -N3', { constraints: [either] }],
     ['-C [a|b] -N2', { constraints: [either, { attribute: 'b', exists: true }] }],
     ['--gres=gpu:a100:1', { constraints: [{ attribute: 'gpu', equals: 'a100' }] }],
+    ['-G4', { nodes: 2, tasks: 2, resources: { gpus: 2 } }],
+    ['-G6 -N1-3', { nodes: 3 }],
+    ['-N2 -w n0', { nodes: 2 }],
     ['-G2 --ntasks-per-gpu=2', { tasks: 4, resources: { cpus: 4, gpus: 2 } }],
     ['-n4 --ntasks-per-gpu=2', { tasks: 4, resources: { gpus: 2 } }],
   ])('%s is honoured', (line, allocation) => {
@@ -137,6 +140,10 @@ describe('on nodes with features', () => {
     ['--gres=gpu:3090:1', 'no node has gpu=3090'],
     ['--gres=gpu:-1', 'Invalid --gres'],
     ['--gres=gpu:1.5', 'Invalid --gres'],
+    ['-G4 -N1', 'not available'],
+    ['-G4 -n1', 'not available'],
+    ['-G7', 'not available'],
+    ['--gres=gpu:a100:1,gpu:t4:1', 'only one type'],
     ['-C a&b', 'not available'],
     ['-C [a|b] -N3', 'not available'],
   ])('%s is refused', (line, message) => {

@@ -25,6 +25,8 @@ export const SCRIPT_PATH = 'slurm/slurm_script';
 export const JOB_INFO_FILE = 'job.json';
 /** The ids of the job's GPUs on this node. Unlike CUDA_VISIBLE_DEVICES, no step narrows it. */
 export const GPUS_VARIABLE = 'MESOZOO_SLURM_GPUS';
+/** The same for NVIDIA_VISIBLE_DEVICES. */
+export const GPU_UUIDS_VARIABLE = 'MESOZOO_SLURM_GPU_UUIDS';
 /** The pid of the agent's wrapper, which has the node's own resource limits. */
 export const WRAPPER_VARIABLE = 'MESOZOO_SLURM_WRAPPER';
 /** If this is set, the prologue runs its arguments instead of the job. */
@@ -192,12 +194,13 @@ function buildUpdateLines(nodes: number): string {
 }
 
 function buildGpuLine({ kind, allocation }: JobStart): string {
-  const names = [
-    GPUS_VARIABLE,
-    'SLURM_JOB_GPUS',
-    ...(kind === 'command' ? ['SLURM_STEP_GPUS'] : []),
+  const names = ['SLURM_JOB_GPUS', ...(kind === 'command' ? ['SLURM_STEP_GPUS'] : [])];
+  const assignments = [
+    `${GPUS_VARIABLE}="$CUDA_VISIBLE_DEVICES"`,
+    `${GPU_UUIDS_VARIABLE}="$NVIDIA_VISIBLE_DEVICES"`,
+    // An agent of release 1.1 sets no indices.
+    ...names.map((name) => `${name}="\${MESOZOO_GPU_INDICES:-$CUDA_VISIBLE_DEVICES}"`),
   ];
-  const assignments = names.map((name) => `${name}="$CUDA_VISIBLE_DEVICES"`);
   // MPICH's mpirun would copy the first node's GPU ids over those of the others. Its ranks still
   // get the job's environment, through srun.
   if (allocation.nodes > 1) assignments.push(`HYDRA_ENV="\${HYDRA_ENV:-none}"`);

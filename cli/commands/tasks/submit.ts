@@ -51,7 +51,12 @@ import {
   buildLimits,
   type LimitOptions,
 } from '../../tasks/options/limit-options.ts';
-import { collectResources, parsePlacement } from '../../tasks/options/placement-arguments.ts';
+import {
+  collectResources,
+  type GpuOption,
+  parseGpus,
+  parsePlacement,
+} from '../../tasks/options/placement-arguments.ts';
 import {
   addRetryOptions,
   buildRetry,
@@ -91,7 +96,7 @@ export interface SubmitOptions
   readonly cpus?: number;
   readonly mem?: number;
   readonly disk?: number;
-  readonly gpus?: number;
+  readonly gpus?: GpuOption;
   readonly ports?: number;
   readonly resource?: Readonly<Record<string, number>>;
   readonly exclusive?: boolean;
@@ -133,7 +138,7 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
       parseSizeOption,
     )
     .option('--disk <size>', 'disk in MiB, or with a unit', parseSizeOption)
-    .option('--gpus <count>', 'number of GPUs', parseInteger)
+    .option('--gpus <count>', 'number of GPUs, optionally of a type: a100:2', parseGpus)
     .option('--ports <count>', 'number of ports', parseInteger)
     .option('--resource <NAME=AMOUNT>', 'a custom resource, such as licence=1', collectResources);
   addLimitOptions(command);
@@ -338,7 +343,10 @@ export async function buildRequest(
   options: SubmitOptions,
 ): Promise<SubmitInput> {
   const { words, array } = extractArray(typed, options);
-  const { cpus, mem, disk = 0, gpus = 0, ports = 0 } = options;
+  const { cpus, mem, disk = 0, gpus, ports = 0 } = options;
+  const constraint = gpus?.constraint
+    ? [...(options.constraint ?? []), gpus.constraint]
+    : options.constraint;
   const optional = <Value>(field: string, value: Value | undefined) =>
     value === undefined ? {} : { [field]: value };
   return {
@@ -352,7 +360,7 @@ export async function buildRequest(
       ...optional('cpus', cpus),
       ...optional('mem', mem),
       disk,
-      gpus,
+      gpus: gpus?.count ?? 0,
       ports,
     },
     ...optional('env', options.env),
@@ -366,7 +374,10 @@ export async function buildRequest(
     ...optional('revocable', options.revocable),
     ...optional('singleton', options.singleton),
     ...optional('queue', options.queue),
-    ...optional('constraints', await buildConstraints(connection, options)),
+    ...optional(
+      'constraints',
+      await buildConstraints(connection, { ...options, ...(constraint && { constraint }) }),
+    ),
     ...optional('placement', options.place),
     ...optional('gang', buildGang(options)),
     ...optional('priority', options.priority),

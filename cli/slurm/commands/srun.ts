@@ -7,12 +7,14 @@ import { basename, resolve } from 'node:path';
 import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { formatFailure } from '#protocol/tasks/text/format-result.ts';
+import { listAgents } from '../../core/agent-lookup.ts';
 import { createContext } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { withInput } from '../../tasks/attached/requested-input.ts';
 import { runSession } from '../../tasks/attached/session.ts';
 import { isMpiProgram } from '../../tasks/options/mpi-options.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
+import { computeAllocation } from '../allocation.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import { Options } from '../getopt.ts';
 import { readStepRequest, runStepInJob } from '../interactive/enter-job.ts';
@@ -158,7 +160,8 @@ async function runJob(
   // unless that would be one rank of an MPI program.
   const isSingle =
     MULTI_TASK_OPTIONS.every((option) => (options.get(option) ?? '1') === '1') &&
-    !options.has('ntasks-per-gpu');
+    !options.has('ntasks-per-gpu') &&
+    !(await spansNodesForGpus(call, options));
   const isMpi = () => isMpiProgram({ argv: [...words], cwd, env: { PATH: env.PATH ?? '' } });
   const isPlain = passed.length === 0 && (isSingle || (pty && !isMpi()));
   const flags = [
@@ -189,6 +192,12 @@ async function runJob(
   if (task === 'detached') return signalToExitCode('SIGINT');
   reportEnd(call, task, isPlain);
   return taskToExitCode(task);
+}
+
+async function spansNodesForGpus(call: SlurmContext, options: Options): Promise<boolean> {
+  if (!options.has('gpus')) return false;
+  const agents = await listAgents(await call.connect());
+  return computeAllocation(options, agents, () => undefined).nodes > 1;
 }
 
 /** A shell in a terminal keeps the job's sizes, and the steps that it starts divide the job. */

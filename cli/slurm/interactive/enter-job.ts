@@ -23,7 +23,7 @@ interface StepRequest {
 
 /** Variables that describe the job's node, and replace the caller's. */
 const NODE_VARIABLES =
-  /^(MESOZOO_|MESOS_SANDBOX$|HOSTNAME$|TMPDIR$|PORT\d+$|(CUDA|NVIDIA)_VISIBLE_DEVICES$)/;
+  /^(MESOZOO_|MESOS_SANDBOX$|HOSTNAME$|TMPDIR$|PORT\d+$|CUDA_DEVICE_ORDER$|(CUDA|NVIDIA)_VISIBLE_DEVICES$)/;
 /** Leaves room for the other fields of the request. */
 const REQUEST_CHARACTERS_MAX = limits.taskRequestBytes - 2048;
 

@@ -19,7 +19,12 @@ import type { Stream } from '../../tasks/stream.ts';
 import { FAILED_STATUS } from '../pmi/server.ts';
 import { PmixEndpoint } from '../pmix/endpoint.ts';
 import type { PmixHandler } from '../pmix/messages.ts';
-import { GPUS_VARIABLE, JOB_DIRECTORY_VARIABLE, WRAPPER_VARIABLE } from '../prologue.ts';
+import {
+  GPU_UUIDS_VARIABLE,
+  GPUS_VARIABLE,
+  JOB_DIRECTORY_VARIABLE,
+  WRAPPER_VARIABLE,
+} from '../prologue.ts';
 import { type ResourceLimits, readLimits } from '../resource-limits.ts';
 import type { Environment } from './current-job.ts';
 
@@ -191,11 +196,14 @@ function signalTask(pid: number, signal: NodeJS.Signals): void {
 /** Returns the fields that launch-task.pl reads. */
 function encodeRequest({ argv, env, cwd, umask, limits, prolog, epilog, gpus }: TaskSpec): string {
   const nodeLimits = limits.includes('') ? readLimits(env[WRAPPER_VARIABLE]) : [];
-  const ids = gpus?.map((position) => env[GPUS_VARIABLE]?.split(',')[position]).join();
-  const gpuVariables = ids !== undefined && {
-    CUDA_VISIBLE_DEVICES: ids,
-    NVIDIA_VISIBLE_DEVICES: ids || 'void',
-    SLURM_STEP_GPUS: ids || undefined,
+  // The default serves jobs and agents of release 1.1, which have only that list.
+  const select = (ids = env[GPUS_VARIABLE]) =>
+    gpus?.map((position) => ids?.split(',')[position]).join();
+  const gpuVariables = gpus !== undefined && {
+    CUDA_VISIBLE_DEVICES: select(env[GPUS_VARIABLE]),
+    CUDA_DEVICE_ORDER: 'PCI_BUS_ID',
+    NVIDIA_VISIBLE_DEVICES: select(env[GPU_UUIDS_VARIABLE]) || 'void',
+    SLURM_STEP_GPUS: select(env.MESOZOO_GPU_INDICES) || undefined,
   };
   const variables = Object.entries({
     ...buildOpenMpiVariables(env),

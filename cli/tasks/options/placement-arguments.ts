@@ -2,6 +2,7 @@
 import { InvalidArgumentError } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
+import { GPU_ATTRIBUTE } from '#protocol/resources/gpu-models.ts';
 import { isCustomName } from '#protocol/resources/names.ts';
 import { parseConstraint, RULE_EXPECTED } from '#protocol/tasks/text/parse-values.ts';
 import { requireValue } from '../../core/arguments.ts';
@@ -42,6 +43,24 @@ export function collectResources(
       'Expected NAME=AMOUNT, for example licence=3; cpus, mem, disk, gpus and ports have their own options.',
     );
   return { ...previous, [name]: Number(amount) };
+}
+
+export interface GpuOption {
+  readonly count: number;
+  /** Selects the type, if one is named. */
+  readonly constraint?: Constraint;
+}
+
+/** Parses `2` or `a100:2`. */
+export function parseGpus(text: string): GpuOption {
+  const [, type, count] = requireValue(
+    /^(?:([^:,]+):)?(\d+)$/.exec(text.trim()) ?? undefined,
+    'Expected a whole number, or a type and a number: a100:2.',
+  );
+  return {
+    count: Number(count),
+    ...(type && { constraint: { attribute: GPU_ATTRIBUTE, equals: type } }),
+  };
 }
 
 export function parsePlacement(text: string): 'pack' | 'spread' {
