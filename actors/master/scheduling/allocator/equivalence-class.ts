@@ -357,9 +357,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     );
   }
 
-  /**
-   * Set only with a spread constraint: then the end of a task of this kind may unblock the request.
-   */
+  /** Set only with a spread constraint: the end of a task of this kind may unblock the request. */
   get kind(): string | undefined {
     return this.constraints.spread.length === 0 ? undefined : this.demands.kind;
   }

@@ -1,5 +1,5 @@
 /** Runs a program that inspects the host, and that may hang in a driver or on a mount. */
-import { runProgram } from '../wrapper/launcher.ts';
+import { runProgram } from '../../wrapper/launcher.ts';
 
 /** 128 + SIGKILL */
 const KILLED = 137;
