@@ -15,6 +15,7 @@ import {
   parseCount,
   parseInteger,
   parseNumber,
+  parseSecondsOption,
   parseSizeOption,
 } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
