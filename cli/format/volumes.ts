@@ -2,21 +2,26 @@
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { formatMebibytes } from '#protocol/core/format.ts';
 import { formatTable } from './table.ts';
 
 export function formatVolumesTable(volumes: readonly VolumeView[]): string {
   const hasUsers = volumes.some(({ owner }) => owner !== LOCAL_USER);
+  const hasApplications = volumes.some(({ application }) => application);
   return formatTable<VolumeView>(
     [
       { title: 'NAME', value: ({ name }) => name },
       ...(hasUsers ? [{ title: 'USER', value: ({ owner }: VolumeView) => owner }] : []),
-      { title: 'SIZE', value: ({ sizeMiB }) => formatMebibytes(sizeMiB) },
+      { title: 'SIZE', value: ({ sizeMiB }) => formatVolumeSize(sizeMiB) },
       { title: 'USED', value: formatUsage },
       { title: 'STATE', value: ({ state }) => state },
       { title: 'AGENT', value: ({ agentId }) => getAgentName(agentId) },
       { title: 'ROLE', value: ({ role }) => role ?? '-' },
       { title: 'ID', value: ({ id }) => id },
+      ...(hasApplications
+        ? [{ title: 'APPLICATION', value: (one: VolumeView) => one.application }]
+        : []),
     ],
     volumes,
   );
@@ -24,5 +29,6 @@ export function formatVolumesTable(volumes: readonly VolumeView[]): string {
 
 function formatUsage({ usedMiB, sizeMiB }: VolumeView): string | undefined {
   if (usedMiB === undefined) return undefined;
+  if (sizeMiB === UNLIMITED_SIZE) return formatMebibytes(usedMiB);
   return `${formatMebibytes(usedMiB)} (${Math.floor((100 * usedMiB) / sizeMiB)}%)`;
 }

@@ -72,7 +72,9 @@ const launchVolume = record({
   id: volumeId,
   name: longText,
   path: longText,
+  /** 0: no limit. */
   sizeMiB: amount,
+  isReadOnly: optional(flag),
   /** The volume holds a service's data, so the launch must fail if its directory is missing. */
   mustExist: optional(flag),
 });

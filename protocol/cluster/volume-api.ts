@@ -14,6 +14,7 @@ import {
 } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
 import { volumeName } from '../resources/volumes.ts';
+import { applicationName } from '../services/application/names.ts';
 
 const agentId = z.string().min(1).max(128);
 
@@ -35,12 +36,21 @@ export const volumeEndpoints = {
     description: 'Creates a volume: a directory on one agent that outlives its tasks.',
     request: z.strictObject({
       name: volumeName.describe('Unique per owner; repeating the same request changes nothing'),
-      sizeMiB: sizeMiB
+      sizeMiB: z
+        .number()
+        .min(0)
+        .max(limits.memMiBMax)
+        .overwrite(Math.ceil)
         .default(1024)
         .describe(
-          "Allocated from the agent's disk; a task that grows the volume beyond it is killed",
+          "Allocated from the agent's disk; a task that grows the volume beyond it is killed. 0: no limit",
         ),
       agentId: agentId.optional().describe('Defaults to the agent with the most free disk'),
+      application: applicationName
+        .optional()
+        .describe(
+          'The application that may use it as its own; default: that of a service that waits for it',
+        ),
     }),
     ...change,
   }),
@@ -89,10 +99,13 @@ export interface VolumeView {
   /** For a framework's volume, `disk.persistence.id`. */
   readonly name: string;
   readonly owner: string;
+  /** Remains when the application's services are removed. */
+  readonly application?: string | undefined;
   /** Set only for a framework's volume. */
   readonly role?: string;
   readonly agentId: string;
   readonly hostname: string;
+  /** 0: no limit. */
   readonly sizeMiB: number;
   readonly createdAtMs: number;
   /** Absent until the agent has measured the volume. */

@@ -3,6 +3,9 @@ import { LOCAL_USER } from '../auth/owners.ts';
 import { formatMebibytes } from '../core/format.ts';
 import type { VolumeView } from './volume-api.ts';
 
+/** The `sizeMiB` of a volume without a limit, which allocates none of its agent's disk. */
+export const UNLIMITED_SIZE = 0;
+
 /** The alert MesozooVolumeFilling has the same threshold. */
 const WARNING_RATIO = 0.8;
 
@@ -11,10 +14,14 @@ export function formatVolumeName({ name, owner }: Pick<VolumeView, 'name' | 'own
   return owner === LOCAL_USER ? name : `${name}@${owner}`;
 }
 
+export function formatVolumeSize(sizeMiB: number): string {
+  return sizeMiB === UNLIMITED_SIZE ? 'unlimited' : formatMebibytes(sizeMiB);
+}
+
 /** Returns undefined unless the volume is nearly full. */
 export function warnIfFilling(volume: VolumeView): string | undefined {
   const { usedMiB = 0, sizeMiB, role } = volume;
-  if (usedMiB < WARNING_RATIO * sizeMiB) return undefined;
+  if (sizeMiB === UNLIMITED_SIZE || usedMiB < WARNING_RATIO * sizeMiB) return undefined;
   const name = formatVolumeName(volume);
   const fullness = usedMiB < sizeMiB ? `${Math.floor((100 * usedMiB) / sizeMiB)} % full` : 'full';
   const remedy = role === undefined ? `, or run "mesozoo volume grow ${name} --size SIZE"` : '';

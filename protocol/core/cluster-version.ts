@@ -30,6 +30,7 @@ const features = {
   endPositions: { since: '1.2', name: "the position of a task's end" },
   autoValues: { since: '1.2', name: 'a record of a service version that contains "auto"' },
   entryBallots: { since: '1.2', name: 'a log entry that carries its ballot' },
+  applications: { since: '1.2', name: 'this setting' },
 } as const satisfies Record<string, { since: string; name: string }>;
 export type Feature = keyof typeof features;
 

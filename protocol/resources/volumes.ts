@@ -2,11 +2,14 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 
+/** Release 1.1 cannot launch a task whose volume has a longer name. */
+export const VOLUME_NAME_LENGTH_MAX_V1_1 = 63;
+
 export const volumeName = z
   .string()
   .regex(
-    /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
-    'expected a volume name: at most 63 letters, digits, ".", "_" and "-"',
+    /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/,
+    'expected a volume name: at most 128 letters, digits, ".", "_" and "-"',
   );
 
 /** The mount path of a volume: relative to the sandbox, or absolute in a container. */
@@ -20,9 +23,15 @@ export const volumePath = z
     'the paths "stdout" and "stderr" are reserved for the task output',
   );
 
+export const volumeMount = z.strictObject({
+  name: volumeName,
+  path: volumePath.optional(),
+  readOnly: z.boolean().optional().describe('Without an image, the task then runs in bubblewrap'),
+});
+
 /** The volumes of a task. Without `path`, a volume is mounted under its name. */
 export const namedVolumes = z
-  .array(z.strictObject({ name: volumeName, path: volumePath.optional() }))
+  .array(volumeMount)
   .max(limits.volumesPerTask)
   .refine(
     (all) => arePathsDisjoint(all.map(({ name, path = name }) => path)),

@@ -6,7 +6,10 @@
 
 import { AUTO } from '../core/auto.ts';
 import { isFeatureEnabled, refuseFeature } from '../core/cluster-version.ts';
+import { limits } from '../core/limits.ts';
+import { VOLUME_NAME_LENGTH_MAX_V1_1 } from '../resources/volumes.ts';
 import type { TaskChanges, TaskRequest } from '../tasks/task-request.ts';
+import { listVolumes } from './application/volumes.ts';
 import type { ServiceSpec } from './service-spec.ts';
 
 /** A path leads through lists. None of these fields has a default, other than `auto`. */
@@ -35,9 +38,14 @@ const SERVICE_FIELDS = [
   'traefik.sticky',
   'traefik.tls',
 ];
+const APPLICATION_FIELDS = ['application', 'volumes.readOnly', 'volumes.scope'];
 
 /** Throws NOT_FINALIZED, with the field's name, if the spec has a field that the cluster lacks. */
 export function requireSupportedFields(spec: ServiceSpec, clusterVersion: string): void {
+  const applicationField =
+    !isFeatureEnabled('applications', clusterVersion) &&
+    (findField(spec, APPLICATION_FIELDS) ?? findLongVolumeName(spec));
+  if (applicationField) throw refuseFeature('applications', clusterVersion, applicationField);
   if (isFeatureEnabled('serviceFields', clusterVersion)) return;
   // Release 1.0 never starts a second instance beside one with a volume, so it would wait forever.
   const overlap = (['maxSurge', 'canary'] as const).find(
@@ -59,6 +67,8 @@ export function requireSupportedTaskFields(
     !isFeatureEnabled('unreachableWait', clusterVersion)
   )
     throw refuseFeature('unreachableWait', clusterVersion, 'unreachableSeconds');
+  if (!isFeatureEnabled('applications', clusterVersion) && findField(request, ['volumes.readOnly']))
+    throw refuseFeature('applications', clusterVersion, 'volumes.readOnly');
   const retryField =
     !isFeatureEnabled('retryPolicy', clusterVersion) && findField(request, RETRY_FIELDS);
   if (retryField) throw refuseFeature('retryPolicy', clusterVersion, retryField);
@@ -66,6 +76,12 @@ export function requireSupportedTaskFields(
   // Release 1.0 runs each rank alone, which is right for `mpi: false`.
   const mpi = 'gang' in request && request.gang?.mpi ? 'gang.mpi' : undefined;
   refuseField(findField(request, [...TASK_FIELDS, 'dependsOn.only']) ?? mpi, clusterVersion);
+}
+
+function findLongVolumeName(spec: ServiceSpec): string | undefined {
+  const volumes = listVolumes(spec, limits.instancesPerService - 1) ?? [];
+  const index = volumes.findIndex(({ name }) => name.length > VOLUME_NAME_LENGTH_MAX_V1_1);
+  return index < 0 ? undefined : `volumes.${index}.name`;
 }
 
 function refuseField(field: string | undefined, clusterVersion: string): void {

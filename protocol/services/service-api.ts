@@ -5,8 +5,9 @@
 import { z } from 'zod';
 import { defineEndpoint, type EndpointReplies, replyType } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
+import { serviceName } from './application/names.ts';
 import { idempotencyKey } from './config-api.ts';
-import { instanceCount, serviceName, serviceSpec } from './service-spec.ts';
+import { instanceCount, serviceSpec } from './service-spec.ts';
 import type {
   DeploymentView,
   InstanceOutput,

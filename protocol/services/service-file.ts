@@ -5,7 +5,9 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { extensionKey, jobSecrets, schemaLocation } from '../tasks/job-file.ts';
-import { serviceName, serviceSpec } from './service-spec.ts';
+import { applicationName, serviceName } from './application/names.ts';
+import { applicationVolumes } from './application/volumes.ts';
+import { serviceSpec } from './service-spec.ts';
 
 const file = serviceSpec.shape.files
   .unwrap()
@@ -18,7 +20,7 @@ const file = serviceSpec.shape.files
 
 /** Checks each field alone. `serviceSpec` checks their combination, once the values have been read. */
 export const serviceFields = z.strictObject({
-  ...serviceSpec.shape,
+  ...z.object(serviceSpec.shape).omit({ application: true }).shape,
   secrets: jobSecrets,
   files: z
     .array(file)
@@ -47,6 +49,10 @@ export const fileHeader = z.object({
 export function buildApplicationSchema<Service extends z.ZodType>(service: Service) {
   return z.strictObject({
     ...fileHeader.shape,
+    name: applicationName
+      .optional()
+      .describe('Scopes the services and volumes: `db` of `shop` is `shop-db` in the cluster'),
+    volumes: applicationVolumes.optional(),
     services: z
       .record(serviceName, service, {
         error: (issue) =>
@@ -71,7 +77,8 @@ export function serviceJsonSchema(): object {
   const service = { type: 'object', additionalProperties: false, ...serviceSpec.meta() };
   const patternProperties = { [extensionKey.source]: {} };
   const application = convert(buildApplicationSchema(z.any()));
-  const { services, ...header } = application.properties as Record<string, object>;
+  const { services, ...applicationHeader } = application.properties as Record<string, object>;
+  const header = convert(fileHeader).properties;
   return {
     title: 'A service or an application for mesozoo service apply',
     $schema,
@@ -80,6 +87,7 @@ export function serviceJsonSchema(): object {
     then: {
       type: 'object',
       properties: {
+        ...allowReferences(applicationHeader),
         ...header,
         services: { ...services, additionalProperties: { ...service, properties: unnamed } },
       },
@@ -93,10 +101,14 @@ export function serviceJsonSchema(): object {
       required: ['name'],
     },
     definitions: {
-      ...JSON.parse(JSON.stringify(properties), (_, value) => allowReference(value)),
+      ...allowReferences(properties!),
       reference: { type: 'string', pattern: '\\$\\{\\{' },
     },
   };
+}
+
+function allowReferences(properties: object): object {
+  return JSON.parse(JSON.stringify(properties), (_, value) => allowReference(value));
 }
 
 /** A variable can stand for any single value, whatever type or pattern that must have. */

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { AUTO, orAuto } from '../core/auto.ts';
 import { limits } from '../core/limits.ts';
 import { resourceRequest } from '../resources/resources.ts';
-import { arePathsDisjoint, volumeName, volumePath } from '../resources/volumes.ts';
+import { arePathsDisjoint } from '../resources/volumes.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
 import {
   countCheckPorts,
@@ -16,6 +16,8 @@ import {
 import { taskSignals } from '../tasks/spec/signals.ts';
 import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
 import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
+import { applicationName, findNameErrors, serviceName } from './application/names.ts';
+import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './application/volumes.ts';
 import { resolveAuto, type WrittenService } from './auto-values.ts';
 import { configKey } from './config-api.ts';
 import {
@@ -29,15 +31,6 @@ import {
 import type { PortSettings } from './ports.ts';
 import { describeInterpolation, findReferenceErrors, type Interpolation } from './references.ts';
 import { SERVICE_GRACE_SECONDS } from './stop-policy.ts';
-
-/** A DNS label that is short enough to prefix the names of tasks and volumes. */
-export const serviceNamePattern = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
-export const serviceName = z
-  .string()
-  .regex(
-    serviceNamePattern,
-    'a service name: at most 40 lower-case letters, digits and inner "-", starting with a letter',
-  );
 
 export const PER_AGENT = 'per-agent';
 const COUNT_EXPECTED = `expected a number from 0 to ${limits.instancesPerService}, or "${PER_AGENT}"`;
@@ -102,12 +95,6 @@ const configMapping = z
   });
 export type ConfigMapping = z.output<typeof configMapping>;
 
-const volume = z.strictObject({
-  name: volumeName,
-  path: volumePath.optional(),
-  sizeMiB: z.int().min(1).max(limits.memMiBMax).optional(),
-});
-
 const beforeDeploy = z
   .strictObject({
     command: submitRequest.shape.command,
@@ -157,6 +144,9 @@ const taskFields = z.object(submitRequest.shape).omit({
 const fields = z.strictObject({
   ...taskFields,
   name: serviceName.describe('Unique in the cluster, and the first label of the DNS name'),
+  application: applicationName
+    .optional()
+    .describe('The application that the service belongs to; `name` is then `<application>-…`'),
   count: instanceCount
     .optional()
     .describe(
@@ -181,11 +171,11 @@ const fields = z.strictObject({
       'Only instances that pass are in discovery. Default: the probe of `healthCheck`, or with `listen` or `traefik` a TCP connect to the first port that they forward to',
     ),
   volumes: z
-    .array(volume)
+    .array(serviceVolume)
     .max(limits.volumesPerTask)
     .optional()
     .describe(
-      'With `sizeMiB`, each instance gets its own volume `<service>-<name>-<index>`. Without it, all instances share the existing volume `name`',
+      'With `sizeMiB`, each instance gets its own volume `<service>-<name>-<index>`. Without it, all instances share the volume `name`; see `scope`',
     ),
   ...networkFields,
   config: z
@@ -233,6 +223,8 @@ export const serviceSpec = fields
     }).error;
     const conflicts = [...findPortConflicts(spec), ...findConflicts(service)];
     const [issue] = [
+      ...findNameErrors(spec),
+      ...findVolumeErrors(spec),
       ...conflicts,
       ...findOverlaps(service, spec.count),
       ...(taskIssues?.issues ?? []),
@@ -246,6 +238,7 @@ export const serviceSpec = fields
 export interface ServiceSettings
   extends PortSettings,
     Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
+  readonly application?: string | undefined;
   readonly singleton?: true;
   readonly beforeDeploy?: ServiceSpec['beforeDeploy'];
   readonly interpolation?: Interpolation;
@@ -256,7 +249,7 @@ export interface ServiceSettings
 
 /** Splits off the task that each instance runs. The task gets its health check at its launch. */
 export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: ServiceSettings } {
-  const { beforeDeploy, interpolate, files, healthCheck, ...own } = spec;
+  const { application, beforeDeploy, interpolate, files, healthCheck, ...own } = spec;
   const { listen, protocol, ports, ...rest } = { ...own, ...requestPorts(spec) };
   const { count, traefik, config, volumes, update, shutdown, singleton, ...task } = rest;
   const readinessCheck = resolveCheckPort(spec, spec.readinessCheck ?? buildDefaultReadiness(spec));
@@ -277,6 +270,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
     },
     settings: {
       name: spec.name,
+      application,
       ...toPortSettings(spec, readinessCheck),
       traefik,
       config: [...config, ...referenced],
@@ -290,17 +284,6 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       shutdown,
     },
   };
-}
-
-/** Returns the volumes of the instance with this index, in the order of the service's `volumes`. */
-export function listVolumes(
-  service: Pick<ServiceSettings, 'name' | 'volumes'>,
-  index: number,
-): TaskRequest['volumes'] {
-  return service.volumes?.map(({ name, path = name, sizeMiB }) => ({
-    name: sizeMiB === undefined ? name : `${service.name}-${name}-${index}`,
-    path,
-  }));
 }
 
 function toTaskReadiness({
@@ -330,7 +313,7 @@ export function isExclusive(service: WrittenService): boolean {
 export function* findOverlaps(service: WrittenService, count?: InstanceCount) {
   const { singleton, volumes } = service.settings;
   const { update } = resolveAuto(service);
-  const hasOwnVolume = volumes?.some(({ sizeMiB }) => sizeMiB !== undefined);
+  const hasOwnVolume = volumes?.some((one) => getScope(one) === 'instance');
   const rule = singleton
     ? 'a singleton has at most one process'
     : 'two versions must not write to the volume of one instance at once';
@@ -355,17 +338,6 @@ function* findConflicts(service: WrittenService) {
     if (needed > countPorts(task))
       yield at(`it checks $PORT${needed - 1}: set resources.ports to ${needed} or more`, field);
   }
-  // The service may be scaled later, so the names must be valid for the highest index.
-  for (const [index, { name }] of (
-    listVolumes(settings, limits.instancesPerService - 1) ?? []
-  ).entries())
-    if (!volumeName.safeParse(name).success)
-      yield at(
-        `the full name ${name} would be too long: use a shorter one`,
-        'volumes',
-        index,
-        'name',
-      );
   if (update.maxSurge + update.maxUnavailable === 0)
     yield at('no instance could be replaced without surge: use 1', 'update', 'maxUnavailable');
   if (update.deadlineSeconds <= update.minReadySeconds)

@@ -149,7 +149,7 @@ export interface InstanceView {
 }
 
 export interface ServiceSummary
-  extends Pick<ServiceSettings, 'name' | 'listen' | 'protocol' | 'ports'> {
+  extends Pick<ServiceSettings, 'name' | 'application' | 'listen' | 'protocol' | 'ports'> {
   readonly owner: string;
   readonly queue: string;
   readonly dependsOn?: readonly string[];

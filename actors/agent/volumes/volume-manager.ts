@@ -3,6 +3,7 @@
  * enforces their size while in use, and removes them on request.
  */
 
+import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { VolumeDirectories } from '../../ports/volume-directories.ts';
@@ -170,6 +171,8 @@ export class VolumeManager {
     if (this.awaitingSizes.includes(attempt)) return;
     for (const { id, name, sizeMiB: launchedMiB = 0 } of attempt.task!.volumes!) {
       const sizeMiB = Math.max(launchedMiB, this.sizesMiB[id] ?? 0);
+      // The limit may have been lifted since the launch.
+      if ((this.sizesMiB[id] ?? launchedMiB) === UNLIMITED_SIZE) continue;
       const bytes = sizes.get(id) ?? 0;
       if (bytes <= Math.max(sizeMiB * MIB, this.bytesSeen.get(id) ?? 0)) continue;
       this.deps.stop(attempt, 'failed', getKillGraceMs(attempt), {

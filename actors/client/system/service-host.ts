@@ -5,6 +5,7 @@ import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
+import type { VolumeScope } from '#protocol/services/application/volumes.ts';
 import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 
@@ -35,7 +36,8 @@ export type FileReplacement = Pick<
 /** A service whose definition names a volume. */
 export interface VolumeClaim {
   readonly service: string;
-  readonly isShared: boolean;
+  readonly application: string | undefined;
+  readonly scope: VolumeScope;
   /** False for the volume of an index beyond the count, and while the service is being removed. */
   readonly isWanted: boolean;
   /** False while the service is stopped. */
@@ -52,13 +54,16 @@ export interface VolumeSize {
 /** The volumes that users and their services have created. */
 export interface ServiceVolumes {
   /** Returns undefined if the owner has no such volume. */
-  find(name: string, owner: string): { agentId: string; sizeMiB: number } | undefined;
+  find(
+    name: string,
+    owner: string,
+  ): Pick<VolumeView, 'agentId' | 'sizeMiB' | 'application'> | undefined;
   /** Returns the existing and the lost volumes with these names. */
   list(names: readonly string[], owner: string): VolumeView[];
   /** Returns the cause and the remedy if a volume of this name is lost, and the loss not accepted. */
   explainLoss(name: string, owner: string): string | undefined;
   /** Throws as `mz.volume.create` fails. */
-  create(volume: VolumeSize & { readonly agentId: string }, owner: string): void;
+  create(volume: VolumeSize & Pick<VolumeView, 'agentId' | 'application'>, owner: string): void;
   /** Grows all of these existing volumes or none. Throws as `mz.volume.grow` fails. */
   grow(sizes: readonly VolumeSize[], owner: string): void;
   /** Throws as `grow` would. */

@@ -2,6 +2,7 @@
 
 import type { Ratios, ResourceShares } from '#protocol/cluster/cluster-api.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { inUnits } from '#protocol/resources/quantities.ts';
 import {
   type MetricFamily,
@@ -200,8 +201,9 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
 
 function volumeFamilies(volumes: readonly VolumeView[]): MetricFamily[] {
   const existing = volumes.filter(({ state }) => state !== 'lost');
-  const bytes = (field: 'sizeMiB' | 'usedMiB') =>
-    existing.flatMap(({ id, name: volume, owner, [field]: mebibytes }) =>
+  const limited = existing.filter(({ sizeMiB }) => sizeMiB !== UNLIMITED_SIZE);
+  const bytes = (field: 'sizeMiB' | 'usedMiB', listed = existing) =>
+    listed.flatMap(({ id, name: volume, owner, [field]: mebibytes }) =>
       sample(mebibytes === undefined ? null : Math.round(mebibytes * 2 ** 20), {
         id,
         volume,
@@ -214,7 +216,7 @@ function volumeFamilies(volumes: readonly VolumeView[]): MetricFamily[] {
       name: 'mesozoo_volume_size_bytes',
       kind,
       help: 'Size of a volume',
-      samples: bytes('sizeMiB'),
+      samples: bytes('sizeMiB', limited),
     },
     {
       name: 'mesozoo_volume_used_bytes',

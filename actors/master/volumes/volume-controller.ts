@@ -3,24 +3,34 @@
 import type { z } from 'zod';
 import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
 import type { VolumeReplies, VolumeView, volumeRequests } from '#protocol/cluster/volume-api.ts';
-import { formatVolumeName, warnIfFilling } from '#protocol/cluster/volume-usage.ts';
-import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { formatVolumeName, UNLIMITED_SIZE, warnIfFilling } from '#protocol/cluster/volume-usage.ts';
+import {
+  isFeatureEnabled,
+  isOlderMinorRelease,
+  refuseFeature,
+} from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import { VOLUME_NAME_LENGTH_MAX_V1_1 } from '#protocol/resources/volumes.ts';
 import type { BundledFramework } from '../../client/system/bundled-framework.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import { requireManagePermission, requirePermission } from '../../shared/auth/caller.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger, ResourcePool } from '../scheduling/ledger/ledger.ts';
-import type { LostVolume, Volume } from '../scheduling/ledger/reservations.ts';
+import {
+  type LostVolume,
+  toNamedReservation,
+  type Volume,
+} from '../scheduling/ledger/reservations.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { VolumeManager } from './volume-manager.ts';
 
 export interface VolumeControllerDeps {
   readonly ledger: Ledger;
+  readonly clusterVersion: { readonly current: string };
   readonly agents: AgentRegistry;
   readonly offers: OfferManager;
   readonly volumes: VolumeManager;
@@ -45,14 +55,21 @@ export class VolumeController {
     this.deps = deps;
   }
 
-  /** Throws VOLUME_EXISTS, NO_AGENT, NO_SPACE_FOR_VOLUME, NOT_ALLOWED. */
-  create({ name, sizeMiB, agentId: requested }: Request<'create'>, caller: Caller): VolumeView {
+  /** Throws VOLUME_EXISTS, NO_AGENT, NO_SPACE_FOR_VOLUME, NOT_ALLOWED, NOT_FINALIZED. */
+  create(request: Request<'create'>, caller: Caller): VolumeView {
+    const { name, sizeMiB, agentId: requested } = request;
     const { ledger, offers, volumes, users } = this.deps;
     if (!users.maySubmitSomewhere(caller.name)) requirePermission(caller, 'submit');
+    requireSupportedFields(request, this.deps.clusterVersion.current);
     const storedName = qualifyName(name, caller.name);
     const before = ledger.reservations.getNamedVolume(storedName);
     if (before !== undefined) {
-      if (before.sizeMiB === sizeMiB && before.agentId === (requested ?? before.agentId))
+      const hasApplication = before.application === (request.application ?? before.application);
+      if (
+        hasApplication &&
+        before.sizeMiB === sizeMiB &&
+        before.agentId === (requested ?? before.agentId)
+      )
         return this.toView(before);
       throw new MesozooError(
         'VOLUME_EXISTS',
@@ -61,10 +78,14 @@ export class VolumeController {
     }
     const { agentId, free } = this.chooseAgent(sizeMiB, requested);
     if (free.disk < sizeMiB) offers.rescindOfAgent(agentId);
-    // A placeholder: the volume is never offered, and each task chooses its own path.
-    const volume = { container_path: 'volume', mode: 'RW' as const };
-    const disk = { persistence: { id: storedName }, volume, sizeMiB };
-    return this.toView(volumes.create(agentId, { role: DEFAULT_ROLE, volume: disk }, caller.name));
+    // The replacement of a lost volume belongs to the same application.
+    const claim = volumes
+      .listClaims({ name: storedName, owner: caller.name, role: DEFAULT_ROLE })
+      .find(({ scope }) => scope !== 'external');
+    const application =
+      request.application ?? (ledger.reservations.getLostVolume(storedName) ?? claim)?.application;
+    const reservation = toNamedReservation(storedName, sizeMiB);
+    return this.toView(volumes.create(agentId, reservation, caller.name, application));
   }
 
   list({ after = '', limit }: Request<'list'>): VolumeReplies['list'] {
@@ -106,9 +127,10 @@ export class VolumeController {
       removed: 'it was removed',
     }[cause];
     const exists = this.deps.ledger.reservations.getNamedVolume(lost.name) !== undefined;
+    const size = sizeMiB === UNLIMITED_SIZE ? 'unlimited' : `${sizeMiB}M`;
     const create = exists
       ? ''
-      : `create it ("mesozoo volume create ${view.name} --size ${sizeMiB}M") and `;
+      : `create it ("mesozoo volume create ${view.name} --size ${size}") and `;
     return `the volume ${name} is lost, because ${how}: to restore it, ${create}fill it with a task; then, or to start without the data, run "mesozoo volume accept ${name}"`;
   }
 
@@ -119,6 +141,11 @@ export class VolumeController {
       throw new MesozooError(
         'BAD_REQUEST',
         `the volume "${name}" belongs to a framework: use GROW_VOLUME of the operator API`,
+      );
+    if (volume.sizeMiB === UNLIMITED_SIZE)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `the volume "${name}" has no limit, and so cannot grow: to give it one, set sizeMiB in its service's file`,
       );
     this.growAll([{ volume, sizeMiB }]);
     return this.toView({ ...volume, sizeMiB });
@@ -141,7 +168,7 @@ export class VolumeController {
     const free = this.countFreeDisk();
     for (const { volume, sizeMiB } of growths) {
       const { agentId } = volume;
-      if (sizeMiB === volume.sizeMiB) continue;
+      if (sizeMiB === volume.sizeMiB || sizeMiB === UNLIMITED_SIZE) continue;
       const subject = `the volume ${parseQualifiedName(volume.name).name}`;
       if (sizeMiB < volume.sizeMiB)
         throw new MesozooError(
@@ -183,7 +210,8 @@ export class VolumeController {
         'NO_AGENT',
         `the volume "${name}" is on ${current.agentId}, which is away: wait for the agent, or if it will not return, run "mesozoo agent gone ${current.agentId}" first`,
       );
-    if (current === undefined && volumes.listClaims(volume).some(({ isShared }) => isShared))
+    const scopes = new Set(volumes.listClaims(volume).map(({ scope }) => scope));
+    if (current === undefined && scopes.has('external') && !scopes.has('application'))
       throw new MesozooError(
         'NO_VOLUME',
         `a service does not create its shared volume "${name}": run "mesozoo volume create" first`,
@@ -322,15 +350,23 @@ export class VolumeController {
 
   private toView(volume: Volume, users = this.findUsers([volume.agentId])): VolumeView {
     const { agents, ledger } = this.deps;
-    const { id, name, owner, role, agentId, hostname, sizeMiB, createdAtMs } = volume;
+    const { id, name, owner, application, role, agentId, hostname, sizeMiB, createdAtMs } = volume;
     const naming = role === DEFAULT_ROLE ? { name: parseQualifiedName(name).name } : { name, role };
-    const view = { id, ...naming, owner, agentId, hostname, sizeMiB, createdAtMs };
+    const view = { id, ...naming, owner, application, agentId, hostname, sizeMiB, createdAtMs };
     if (ledger.reservations.getLostVolume(name)?.id === id) return { ...view, state: 'lost' };
     const use = users.has(id) ? 'used' : 'free';
     const usedMiB = agents.get(agentId)?.volumeUsageMiB?.[id];
     const state = agents.isActive(agentId) ? use : 'away';
     return { ...view, ...(usedMiB !== undefined && { usedMiB }), state };
   }
+}
+
+function requireSupportedFields(request: Request<'create'>, clusterVersion: string): void {
+  if (isFeatureEnabled('applications', clusterVersion)) return;
+  const refuse = (field: string) => refuseFeature('applications', clusterVersion, field);
+  if (request.application !== undefined) throw refuse('application');
+  if (request.sizeMiB === UNLIMITED_SIZE) throw refuse('sizeMiB');
+  if (request.name.length > VOLUME_NAME_LENGTH_MAX_V1_1) throw refuse('name');
 }
 
 /** A volume whose directory is missing is both lost and existing. The later record is kept. */

@@ -7,6 +7,7 @@
 
 import type { LaunchVolume, StatusUpdate } from '#protocol/agents/messages.ts';
 import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
+import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -32,6 +33,7 @@ export interface VolumeManagerDeps {
   readonly random: Random;
   readonly log: Logger;
   readonly ledger: Ledger;
+  readonly clusterVersion: { readonly current: string };
   readonly agents: AgentRegistry;
   readonly messenger: AgentMessenger;
   readonly users: Pick<UserStore, 'onBehalfOf'>;
@@ -65,7 +67,7 @@ export class VolumeManager {
   }
 
   /** The disk must be unallocated, and the agent registered. */
-  create(agentId: AgentId, reservation: Reservation, owner: string): Volume {
+  create(agentId: AgentId, reservation: Reservation, owner: string, application?: string): Volume {
     const { ledger, agents, random, clock, log } = this.deps;
     const { persistence, sizeMiB } = reservation.volume!;
     const readable = persistence.id.replace(/[^A-Za-z0-9]+/g, '_').slice(0, 63);
@@ -73,6 +75,7 @@ export class VolumeManager {
       id: `${readable}-${Buffer.from(random.bytes(8)).toString('hex')}`,
       name: persistence.id,
       owner,
+      application,
       role: reservation.role,
       sizeMiB,
       agentId,
@@ -102,7 +105,11 @@ export class VolumeManager {
   }
 
   /** Returns the services whose definitions name the volume. */
-  listClaims({ name, owner, role }: Volume): readonly VolumeClaim[] {
+  listClaims({
+    name,
+    owner,
+    role,
+  }: Pick<Volume, 'name' | 'owner' | 'role'>): readonly VolumeClaim[] {
     if (role !== DEFAULT_ROLE) return [];
     return this.services?.listener?.listClaims(parseQualifiedName(name).name, owner) ?? [];
   }
@@ -178,7 +185,10 @@ export class VolumeManager {
   validate(agentId: AgentId, info: VolumeUser, owner: string): string | undefined {
     const requested = listRequestedVolumes(info, owner);
     if (requested.length === 0) return undefined;
-    for (const { role, name, storedName } of requested) {
+    const { current } = this.deps.clusterVersion;
+    for (const { role, name, storedName, isReadOnly } of requested) {
+      if (isReadOnly && !isFeatureEnabled('applications', current))
+        return refuseFeature('applications', current, 'volumes.readOnly').message;
       const volume = this.find(agentId, role, storedName);
       if (volume === undefined)
         return `there is no volume "${name}" on the agent ${agentId}: create it first`;
@@ -193,12 +203,19 @@ export class VolumeManager {
   /** Returns a launch's volumes in the form that its agent receives. */
   listForLaunch(launch: Launch): LaunchVolume[] {
     return listRequestedVolumes(launch.info, getLaunchOwner(launch)).flatMap(
-      ({ role, name, storedName, path }) => {
+      ({ role, name, storedName, path, isReadOnly }) => {
         const volume = this.find(launch.agentId, role, storedName);
         if (volume === undefined) return [];
         const { id, sizeMiB, wasUsed } = volume;
         const mustExist = this.listClaims(volume).some(({ hasRun }) => wasUsed ?? hasRun);
-        return { id, name, path, sizeMiB, ...(mustExist && { mustExist }) };
+        return {
+          id,
+          name,
+          path,
+          sizeMiB,
+          ...(mustExist && { mustExist }),
+          ...(isReadOnly && { isReadOnly }),
+        };
       },
     );
   }
@@ -211,11 +228,12 @@ export class VolumeManager {
 }
 
 function listRequestedVolumes({ resources, volumes = [] }: VolumeUser, owner: string) {
-  const requested = volumes.map(({ name, path = name }) => ({
+  const requested = volumes.map(({ name, path = name, readOnly = false }) => ({
     role: DEFAULT_ROLE,
     name,
     storedName: qualifyName(name, owner),
     path,
+    isReadOnly: readOnly,
   }));
   for (const one of resources)
     if (one.disk) {
@@ -226,6 +244,7 @@ function listRequestedVolumes({ resources, volumes = [] }: VolumeUser, owner: st
         name: persistence.id,
         storedName: persistence.id,
         path: volume.container_path,
+        isReadOnly: false,
       });
     }
   return requested;

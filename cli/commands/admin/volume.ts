@@ -6,7 +6,7 @@
 import type { Command } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { VolumeReplies, VolumeView } from '#protocol/cluster/volume-api.ts';
-import { formatMebibytes } from '#protocol/core/format.ts';
+import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
@@ -46,17 +46,22 @@ function addCreate(volume: Command, deps: CommandDeps): void {
     .argument('<name>', 'letters, digits, ".", "_" and "-"')
     .option(
       '--size <size>',
-      'size limit; a task that exceeds it is killed (default: 1G)',
-      parseSizeOption,
+      'size limit, or unlimited; a task that exceeds it is killed (default: 1G)',
+      (text: string) => (text === 'unlimited' ? UNLIMITED_SIZE : parseSizeOption(text)),
     )
     .option('--agent <agent>', 'agent to create it on (default: the one with the most free disk)')
+    .option('--application <name>', 'application that may use it as its own')
     .addHelpText('after', '\nExamples:\n  mesozoo volume create db --size 20G --agent agent-2');
   addClusterOptions(command).action(
-    async (name: string, { size, agent }: { size?: number; agent?: string }) =>
+    async (
+      name: string,
+      { size, agent, application }: { size?: number; agent?: string; application?: string },
+    ) =>
       runWithCluster(deps, command, async (context) => {
         const { connection } = context;
         const request = {
           name,
+          application,
           ...(size !== undefined && { sizeMiB: size }),
           ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
         };
@@ -174,5 +179,5 @@ async function listVolumes({ request, subjects }: Connection): Promise<readonly 
 }
 
 function formatPlace({ name, sizeMiB, agentId }: VolumeView): string {
-  return sanitize(`${name}: ${formatMebibytes(sizeMiB)} on ${getAgentName(agentId)}`);
+  return sanitize(`${name}: ${formatVolumeSize(sizeMiB)} on ${getAgentName(agentId)}`);
 }

@@ -6,6 +6,7 @@ import { dirname, resolve } from 'node:path';
 import { isScalar, parseDocument } from 'yaml';
 import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { serviceNamePattern, toFullName } from '#protocol/services/application/names.ts';
 import { type FieldPath, getField } from '#protocol/services/interpolation/fields.ts';
 import { buildApplicationSchema, fileHeader } from '#protocol/services/service-file.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
@@ -19,16 +20,26 @@ import {
   readText,
 } from '../../tasks/jobs/document.ts';
 import { findLiteralReferences, locateRefusal } from './issues.ts';
-import { readService } from './service-reader.ts';
+import type { ApplicationScope } from './scope.ts';
+import { fillFields, readService } from './service-reader.ts';
 import { type VariableOptions, Variables } from './variables.ts';
 
 const ISSUES_MAX = 10;
 /** In `[a, ${{ b }}]`, YAML takes the braces for a map. */
 const UNQUOTED_REFERENCE = /^[^#"'\n]*[[,{][^#"'\n]*\$\{\{/m;
 
+const applicationSchema = buildApplicationSchema(z.unknown());
+/** These fields are checked once their variables are filled in. */
+const unfilledSchema = applicationSchema.extend({
+  name: z.unknown().optional(),
+  volumes: z.unknown().optional(),
+});
+
 export class ServiceFile {
   /** The file has `services`. */
   readonly isApplication: boolean;
+  /** The `name` beside `services`. */
+  readonly application: string | undefined;
   /** Filled by `readServices`. Each begins with the file and the line. */
   readonly warnings: string[] = [];
   private readonly path: string;
@@ -36,6 +47,8 @@ export class ServiceFile {
   private readonly variables: Variables;
   /** The services as they are written. `prefix` is the path of each in the file. */
   private readonly entries: { prefix: FieldPath; fields: unknown; isInterpolated: boolean }[];
+  /** The top-level fields as they are written. */
+  private readonly document: Record<string, unknown>;
   private services: ServiceInput[] = [];
 
   /** `-` is stdin. Throws BAD_ARGUMENT, naming the file, and the line and field of each error. */
@@ -51,10 +64,12 @@ export class ServiceFile {
     const isMap = typeof document === 'object' && document !== null && !Array.isArray(document);
     const { $schema, variables, ...rest } = (isMap ? document : {}) as Record<string, unknown>;
     this.isApplication = Object.hasOwn(rest, 'services');
-    const schema = this.isApplication ? buildApplicationSchema(z.unknown()) : fileHeader;
+    const schema = this.isApplication ? unfilledSchema : fileHeader;
     const { error } = schema.safeParse(isMap ? document : {});
     if (error) throw this.createError(error.issues.flatMap(explainHeaderIssue));
     this.variables = new Variables(this.readDefaults(variables ?? {}), options);
+    this.document = rest;
+    this.application = this.isApplication ? this.readTopLevel('name') : undefined;
     const toEntry = (prefix: FieldPath, fields: unknown, byDefault: boolean) => {
       const isInterpolated = (getField(fields, ['interpolate']) ?? byDefault) === true;
       return { prefix, fields, isInterpolated };
@@ -74,7 +89,7 @@ export class ServiceFile {
         throw this.createError([{ path: ['name'], message: 'expected the name of a service' }]);
       const filled = isInterpolated ? this.variables.fill(name, undefined, ['name']) : name;
       if (this.variables.issues.length > 0) throw this.createError(this.variables.issues);
-      return filled;
+      return toFullName(this.application, filled);
     });
   }
 
@@ -85,6 +100,7 @@ export class ServiceFile {
     for (const { fields } of this.entries)
       for (const name of [getField(fields, ['secrets'])].flat())
         if (typeof name === 'string') variables.secretNames.add(name);
+    const application = this.readScope();
     this.services = this.entries.map(({ prefix, fields, isInterpolated }) => {
       const addPrefix = ({ path, message }: FieldIssue) => ({
         path: [...prefix, ...path],
@@ -92,6 +108,7 @@ export class ServiceFile {
       });
       const service = readService(fields, {
         variables: isInterpolated ? variables : undefined,
+        application,
         env: { ...env, ...variables.fromFiles },
         resolveLocal: (file) => resolve(dirname(this.path), file),
         createError: (issues) => this.createError(issues.map(addPrefix)),
@@ -117,6 +134,31 @@ export class ServiceFile {
     const issue = locateRefusal(this.services[at]!, rest);
     const path = [...this.entries[at]!.prefix, ...issue.path];
     return path.length === 0 ? message : this.format({ path, message: issue.message });
+  }
+
+  private readScope(): ApplicationScope | undefined {
+    const { application: name, document } = this;
+    const volumes = this.isApplication ? this.readTopLevel('volumes') : undefined;
+    if (name === undefined) {
+      if (volumes === undefined) return undefined;
+      const message = 'only a named application has volumes: add a name beside services';
+      throw this.createError([{ path: ['volumes'], message }]);
+    }
+    const services = Object.keys(document.services!);
+    const tooLong = services.find((one) => !serviceNamePattern.test(toFullName(name, one)));
+    if (tooLong === undefined) return { name, services, volumes: volumes ?? {} };
+    const message = `the full name ${toFullName(name, tooLong)} has more than 63 characters: shorten one of its parts`;
+    throw this.createError([{ path: ['services', tooLong], message }]);
+  }
+
+  /** Returns a field beside `services`, with its variables filled in. */
+  private readTopLevel<Field extends keyof typeof applicationSchema.shape>(field: Field) {
+    const schema = applicationSchema.partial();
+    const filled = fillFields({ [field]: this.document[field] }, this.variables, schema);
+    if (this.variables.issues.length > 0) throw this.createError(this.variables.issues);
+    const { data, error } = schema.safeParse(filled);
+    if (error) throw this.createError(error.issues);
+    return data[field];
   }
 
   private get label(): string {
@@ -172,6 +214,7 @@ export class ServiceFile {
 
 function explainHeaderIssue(issue: z.core.$ZodIssue): FieldIssue[] {
   if (issue.code !== 'unrecognized_keys') return [issue];
-  const message = 'unknown field: beside services, a file has only variables and x-… keys';
+  const message =
+    'unknown field: beside services, a file has only name, volumes, variables and x-… keys';
   return issue.keys.map((key) => ({ path: [key], message }));
 }

@@ -15,11 +15,14 @@ import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { readSecrets } from '../../tasks/options/secrets.ts';
 import { readFileContent } from '../../tasks/options/submit-environment.ts';
 import { explainIssue } from './issues.ts';
+import { type ApplicationScope, scopeService } from './scope.ts';
 import type { Variables } from './variables.ts';
 
 export interface ReaderOptions {
   /** Undefined if the service's texts are to stay as they are. */
   readonly variables: Variables | undefined;
+  /** Undefined if the file has no name. */
+  readonly application: ApplicationScope | undefined;
   /** The source of secrets. */
   readonly env: Platform['env'];
   resolveLocal(path: string): string;
@@ -34,7 +37,7 @@ const SCALAR = /^(-?(0|[1-9]\d*)(\.\d+)?|true|false)$/;
 
 /** Throws the result of `createError`. */
 export function readService(written: unknown, options: ReaderOptions): ServiceInput {
-  const { variables, env, resolveLocal, createError } = options;
+  const { variables, application, env, resolveLocal, createError } = options;
   const validate = (schema: z.ZodType, value: unknown) => {
     if (variables?.issues.length) throw createError(variables.issues);
     const { error } = schema.safeParse(value);
@@ -69,12 +72,17 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
     });
   // Without a reference, the service is the same version as in a file of its own.
   if (variables && needsAgent(request)) request.interpolate = true;
-  validate(serviceSpec, request);
-  return request;
+  const scoped = application ? scopeService(request, application, createError) : request;
+  validate(serviceSpec, scoped);
+  return scoped;
 }
 
 /** Returns a copy with the variables filled in, except in the content of files. */
-function fillFields(service: unknown, variables: Variables): unknown {
+export function fillFields(
+  service: unknown,
+  variables: Variables,
+  schema: z.ZodType = serviceFields,
+): unknown {
   const wholeValues: FieldPath[] = [];
   const fill = (value: unknown, path: FieldPath): unknown => {
     if (path.length > DEPTH_MAX) return value;
@@ -98,13 +106,13 @@ function fillFields(service: unknown, variables: Variables): unknown {
     return variables.fill(value, getTextKind(service, path), path);
   };
   const filled = fill(service, []);
-  convertScalars(filled, wholeValues);
+  convertScalars(filled, wholeValues, schema);
   return filled;
 }
 
 /** A variable is text. Where the schema refuses that, it stands for a number or a boolean. */
-function convertScalars(service: unknown, paths: readonly FieldPath[]): void {
-  const { issues = [] } = serviceFields.safeParse(service).error ?? {};
+function convertScalars(service: unknown, paths: readonly FieldPath[], schema: z.ZodType): void {
+  const { issues = [] } = schema.safeParse(service).error ?? {};
   for (const path of paths) {
     const text = getField(service, path);
     const isRefused = issues.some(

@@ -3,6 +3,7 @@
 import { type Caller, requireManagePermission } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { requireSupportedFields } from '#protocol/services/new-fields.ts';
 import { listProxiedPorts, type ServicePort } from '#protocol/services/ports.ts';
 import {
@@ -14,6 +15,7 @@ import {
 } from '#protocol/services/service-spec.ts';
 import { checkRelations } from '../application/admission.ts';
 import { lookUpIn } from '../application/links.ts';
+import { checkMembership, listMembers } from '../application/membership.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {
   type Definition,
@@ -30,6 +32,7 @@ import { checkReplacements, type ProposedVersion } from './capacity.ts';
 import {
   checkVolumeAgents,
   checkVolumeNames,
+  checkVolumeOwnership,
   checkVolumesKept,
   listResized,
 } from './volume-checks.ts';
@@ -53,11 +56,15 @@ export function requireOwner({ name, owner }: Service, caller: Caller, remedy: s
     );
 }
 
-/** Authorizes a spec, and returns its definition, still without a payload. Throws NOT_ALLOWED. */
+/** Authorizes a spec, and returns its definition, still without a payload. Throws NOT_ALLOWED or BAD_REQUEST. */
 export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
   const service = deps.store.services.get(spec.name);
-  const owner = service?.owner ?? caller.name;
-  if (service !== undefined) requireOwner(service, caller, 'choose another name, or ask');
+  // Volumes are scoped by owner, so the services of an application must have the same one.
+  const owned = service ?? listMembers(deps.store, spec.application)[0];
+  const owner = owned?.owner ?? caller.name;
+  const subject = spec.application === undefined ? 'name' : 'name for the application';
+  if (owned !== undefined) requireOwner(owned, caller, `choose another ${subject}, or ask`);
+  checkMembership(deps.store, spec);
   requireSupportedFields(spec, deps.serviceHost.clusterVersion());
   const { task, settings } = splitSpec(spec);
   const current = service && getTargetVersion(service);
@@ -109,8 +116,7 @@ export function listObstacles(
   { releasing, cause = 'apply', lookUp = lookUpIn(deps.store) }: AdmissionOptions = {},
 ): MesozooError[] {
   const proposal = { definition, owner, count };
-  const { name, config, volumes = [] } = definition.settings;
-  const shared = volumes.filter(({ sizeMiB }) => sizeMiB === undefined);
+  const { name, config } = definition.settings;
   const checks = [
     () => checkName(deps, name),
     () => checkSize(definition, deps.getRecordBytesMax()),
@@ -119,7 +125,8 @@ export function listObstacles(
     ...listProxiedPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
     () => count === PER_AGENT && checkAgents(deps, definition),
     () => checkCount(definition, count),
-    () => deps.checkVolumes(shared, owner),
+    () => deps.checkVolumes(listVolumesIn(definition.settings, 'external'), owner),
+    () => checkVolumeOwnership(deps, proposal),
     () => checkVolumeAgents(deps, proposal),
     () => cause === 'apply' && checkVolumeNames(deps, proposal),
     () => checkVolumesKept(deps, proposal),

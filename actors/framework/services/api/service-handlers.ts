@@ -41,7 +41,7 @@ import { explainShortage } from './capacity.ts';
 import { listNotes } from './notes.ts';
 import { planService } from './plan.ts';
 import { toDeploymentView, toStatus, toSummary } from './views.ts';
-import { checkVolumeAgents, listResized } from './volume-checks.ts';
+import { checkVolumeAgents, checkVolumeOwnership, listResized } from './volume-checks.ts';
 
 export interface HandlerDeps extends RolloutDeps {
   readonly deployments: DeploymentController;
@@ -176,6 +176,7 @@ function scale(deps: HandlerDeps, service: Service, count: InstanceCount, caller
   checkName(deps, service.name);
   const definition = getTargetVersion(service);
   checkCount(definition, count);
+  checkVolumeOwnership(deps, { definition, owner: service.owner, count });
   checkVolumeAgents(deps, { definition, owner: service.owner, count });
   const { chart } = getDeployment(service);
   const isChanged = count !== service.count || !service.chart.isActive;

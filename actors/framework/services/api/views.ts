@@ -49,6 +49,7 @@ export function toSummary(service: Service): ServiceSummary {
   const deployment = getDeployment(service);
   return {
     name,
+    application: settings.application,
     owner,
     queue: request.queue,
     dependsOn: settings.dependsOn,

@@ -4,7 +4,13 @@ import type { VolumeSize } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
-import { type InstanceCount, listVolumes, PER_AGENT } from '#protocol/services/service-spec.ts';
+import {
+  findMounts,
+  getScope,
+  listVolumes,
+  listVolumesIn,
+} from '#protocol/services/application/volumes.ts';
+import { type InstanceCount, PER_AGENT } from '#protocol/services/service-spec.ts';
 import { hashTask } from '../model/definitions.ts';
 import {
   type Definition,
@@ -17,12 +23,29 @@ import {
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { disambiguate } from '../store/versions-v1-1.ts';
 import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
+import { explainForeignVolume } from '../volumes/provisioning.ts';
 import { listIndexes } from './capacity.ts';
 
 export interface Proposal {
   readonly definition: Definition;
   readonly owner: string;
   readonly count: InstanceCount;
+}
+
+/** Throws VOLUME_EXISTS if an existing or lost volume of another application, or of none, would be taken over. */
+export function checkVolumeOwnership(deps: RolloutDeps, proposal: Proposal): void {
+  const { settings } = proposal.definition;
+  const volumes = settings.volumes?.filter((one) => getScope(one) !== 'external');
+  if (!volumes?.length) return;
+  const names = [0, ...listIndexes(deps, proposal)].flatMap((index) =>
+    listVolumes({ ...settings, volumes }, index)!.map(({ name }) => name),
+  );
+  for (const { name, application } of deps.serviceHost.volumes.list(names, proposal.owner))
+    if (application !== settings.application)
+      throw new MesozooError(
+        'VOLUME_EXISTS',
+        `volumes: ${explainForeignVolume(name, application)}`,
+      );
 }
 
 /** Throws BAD_REQUEST if an instance could never run on the agent that has its volumes. */
@@ -47,7 +70,7 @@ export function checkVolumeAgents(deps: RolloutDeps, proposal: Proposal): void {
       throw refuse(`constraints: ${bound}, but does not satisfy them: change them`);
     if (!fits(total, resolveDefaults(total, demand)))
       throw refuse(`resources: ${bound}, but not these resources: request less`);
-    if (count === PER_AGENT && allowed.size > 1 && volumes.some((one) => !one.sizeMiB))
+    if (count === PER_AGENT && allowed.size > 1 && volumes.some((one) => one.scope !== 'instance'))
       throw refuse(`count: ${bound}: use a number, or give each instance a volume with sizeMiB`);
   }
 }
@@ -65,12 +88,20 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
   // Even without instances, the next `scale` would start them.
   for (const index of new Set([0, ...listIndexes(deps, proposal)])) {
     const next = listInstanceVolumes(deps, definition, owner, index);
-    for (const { name, path, existing } of listInstanceVolumes(deps, current, owner, index)) {
+    for (const { name, path, readOnly, existing } of listInstanceVolumes(
+      deps,
+      current,
+      owner,
+      index,
+    )) {
+      if (readOnly) continue;
       if (existing === undefined && !deps.serviceHost.volumes.explainLoss(name, owner)) continue;
       // A volume that the owner has prepared may take the place of another.
       if (next.some((one) => one.name === name || (one.path === path && one.existing))) continue;
       const successor = next.find((one) => one.path === path)?.name;
-      const copy = successor ? `, or create ${successor} and copy the data` : '';
+      const { application } = definition.settings;
+      const option = application ? ` with --application ${application}` : '';
+      const copy = successor ? `, or create ${successor}${option} and copy the data` : '';
       throw refuse(
         `volumes: instance ${index} would start without its data in ${name}: keep that volume${copy}. To start afresh, run "mesozoo service rm ${service.name}" first, which deletes no volume`,
       );
@@ -107,21 +138,32 @@ export function checkVolumeNames(
   { definition, owner }: Proposal,
   proposed: readonly Definition[] = [],
 ): void {
-  const listOwn = ({ settings }: Definition) =>
-    (listVolumes(settings, 0) ?? []).flatMap(({ name }, at) =>
-      settings.volumes![at]!.sizeMiB === undefined ? [] : name,
-    );
-  const names = listOwn(definition);
-  if (names.length === 0) return;
+  if (!definition.settings.volumes?.length) return;
   const stored = [...store.services.values()].filter((one) => one.owner === owner);
-  for (const other of [...stored.flatMap(listLiveVersions), ...proposed]) {
-    const taken = listOwn(other).find((name) => names.includes(name));
-    if (taken !== undefined && other.settings.name !== definition.settings.name)
+  const others = [...stored.flatMap(listLiveVersions), ...proposed].filter(
+    ({ settings }) => settings.name !== definition.settings.name,
+  );
+  for (const other of [...others, definition]) {
+    const taken = findNameClash(definition, other) ?? findNameClash(other, definition);
+    if (taken !== undefined)
       throw new MesozooError(
         'VOLUME_EXISTS',
         `volumes: the service ${other.settings.name} has a volume with the full name ${taken} too: choose another name`,
       );
   }
+}
+
+/** Returns a full name of the first service's volumes that stands for another volume in the second. */
+function findNameClash({ settings: first }: Definition, { settings: second }: Definition) {
+  const isSameHolder = {
+    instance: first.name === second.name,
+    application: first.application === second.application,
+  };
+  for (const scope of ['instance', 'application'] as const)
+    for (const { name } of listVolumesIn(first, scope))
+      for (const other of findMounts(second, name).map(getScope))
+        if (other !== 'external' && !(other === scope && isSameHolder[scope])) return name;
+  return undefined;
 }
 
 /** Throws what the volumes of one request's services violate only together: `last` with `earlier`. */
@@ -138,7 +180,15 @@ export function checkVolumesTogether(
     others.map(({ definition }) => definition),
   );
   const resized = [...others, last].flatMap((one) => listResized(deps, one));
-  deps.serviceHost.volumes.checkGrowth(resized, last.owner);
+  const sizes = new Map<string, number>();
+  for (const { definition, owner } of [...others, last])
+    for (const { name, scope, sizeMiB } of listInstanceVolumes(deps, definition, owner, 0)) {
+      if (scope !== 'application') continue;
+      if ((sizes.get(name) ?? sizeMiB) !== sizeMiB)
+        throw refuse(`volumes: another service gives ${name} another sizeMiB: use the same`);
+      sizes.set(name, sizeMiB);
+    }
+  deps.serviceHost.volumes.checkGrowth(withoutRepeats(resized), last.owner);
 }
 
 /**
@@ -154,15 +204,19 @@ export function listResized(deps: RolloutDeps, proposal: Proposal): VolumeSize[]
       ? listInstanceVolumes(deps, getTargetVersion(service), owner, index)
       : [];
     return listInstanceVolumes(deps, definition, owner, index).flatMap(
-      ({ name, sizeMiB, existing }) => {
-        if (sizeMiB === undefined || existing === undefined) return [];
+      ({ name, scope, sizeMiB, existing }) => {
+        if (scope === 'external' || existing === undefined) return [];
         const isUnchanged = before.some((one) => one.name === name && one.sizeMiB === sizeMiB);
         return isUnchanged && sizeMiB <= existing.sizeMiB ? [] : { name, sizeMiB };
       },
     );
   });
-  // One volume may be listed at two paths.
-  return [...new Map(resized.map((one) => [one.name, one])).values()];
+  return withoutRepeats(resized);
+}
+
+/** One volume may be listed at two paths, and by several instances. */
+function withoutRepeats(sizes: readonly VolumeSize[]): VolumeSize[] {
+  return [...new Map(sizes.map((one) => [one.name, one])).values()];
 }
 
 function refuse(message: string): MesozooError {

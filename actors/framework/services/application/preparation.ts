@@ -5,6 +5,7 @@
 
 import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
 import type { InstanceTask } from '../model/contract.ts';
@@ -33,6 +34,7 @@ import { listLinkConstraints } from './links.ts';
 import { buildPayload } from './payload.ts';
 
 const MESSAGE_MAX = 400;
+const TASK_NAME_LENGTH_MAX = 63;
 
 type Purpose = 'before-deploy' | 'run';
 type Command = Partial<Version['settings']['beforeDeploy'] & {}>;
@@ -94,10 +96,8 @@ function explainLostVolume(
   { owner }: Service,
   { settings }: Version,
 ) {
-  return settings.volumes
-    ?.map(({ name, sizeMiB }) =>
-      sizeMiB ? undefined : serviceHost.volumes.explainLoss(name, owner),
-    )
+  return listVolumesIn(settings, 'application', 'external')
+    .map(({ name }) => serviceHost.volumes.explainLoss(name, owner))
     .find(Boolean);
 }
 
@@ -175,18 +175,17 @@ function buildCommandRequest(
   { command, argv, resources, timeoutSeconds }: Command,
 ) {
   const { readinessCheck, timeoutWarning, ...base } = version.request;
-  const shared = version.settings.volumes?.filter(({ sizeMiB }) => sizeMiB === undefined) ?? [];
+  const shared = listVolumesIn(version.settings, 'application', 'external');
   return {
     ...base,
-    name: `${name}.${purpose}`,
+    name: `${name.slice(0, TASK_NAME_LENGTH_MAX - purpose.length - 1)}.${purpose}`,
     command,
     argv,
     timeoutSeconds,
     resources: { ...base.resources, ...resources },
     env: { ...base.env, MESOZOO_SERVICE: name },
     labels: { ...base.labels, service: name },
-    volumes:
-      shared.length > 0 ? shared.map(({ name, path = name }) => ({ name, path })) : undefined,
+    volumes: shared.length > 0 ? shared : undefined,
     constraints: [...base.constraints, ...listLinkConstraints(version)],
   };
 }

@@ -4,7 +4,8 @@
  */
 
 import type { PortClaim, ServiceHost } from '#actors/client/system/service-host.ts';
-import { isExclusive, listVolumes } from '#protocol/services/service-spec.ts';
+import { listVolumes } from '#protocol/services/application/volumes.ts';
+import { isExclusive } from '#protocol/services/service-spec.ts';
 import {
   getPlaceId,
   listInstances,

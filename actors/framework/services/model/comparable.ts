@@ -1,4 +1,6 @@
 /** Gives definitions that behave alike one form, so that writing a default changes nothing. */
+
+import { getScope } from '#protocol/services/application/volumes.ts';
 import { resolveAuto, type WrittenService } from '#protocol/services/auto-values.ts';
 import { getDefaultRule } from '#protocol/services/network-spec.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
@@ -52,7 +54,12 @@ export function toComparableSettings(service: WrittenService) {
     config: config.map((mapping) => ({ signal: 'SIGHUP', ...mapping })),
     dependsOn,
     traefik: traefik && { rule: getDefaultRule(name), scheme: 'http', ...traefik },
-    volumes: volumes.map((volume) => ({ path: volume.name, ...volume })),
+    volumes: volumes.map((volume) => ({
+      path: volume.name,
+      ...volume,
+      scope: getScope(volume),
+      readOnly: volume.readOnly || undefined,
+    })),
   };
 }
 

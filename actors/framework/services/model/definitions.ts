@@ -46,8 +46,8 @@ export function hashTask(definition: Definition): string {
     restartedBy,
     config,
     values: pins.map(({ digest }) => digest),
-    // A volume grows while it is used, so only whether it has a size matters.
-    volumes: volumes.map((one) => ({ ...one, sizeMiB: one.sizeMiB && 1 })),
+    // A volume grows while it is used, so its size does not matter.
+    volumes: volumes.map((one) => ({ ...one, sizeMiB: undefined })),
     portNames: ports?.map(({ name }) => name),
     interpolation,
   };

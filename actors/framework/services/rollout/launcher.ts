@@ -1,7 +1,7 @@
 /** Submits the task of an instance, with its index, volumes and configuration. */
 
+import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
-import { listVolumes } from '#protocol/services/service-spec.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints, resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';

@@ -121,7 +121,7 @@ export function assignAgentIndexes(
   if (settings.volumes?.length && wanted.values().some((agentId) => !assigned.has(agentId)))
     for (let index = 0; index < limits.instancesPerService; index++) {
       const volumes = listInstanceVolumes({ serviceHost }, definition, owner, index);
-      const agentId = findVolumeAgent(volumes.filter(({ sizeMiB }) => sizeMiB));
+      const agentId = findVolumeAgent(volumes.filter(({ scope }) => scope === 'instance'));
       if (agentId === undefined || taken.has(index)) continue;
       if (!assigned.has(agentId)) assigned.set(agentId, index);
       taken.add(index);

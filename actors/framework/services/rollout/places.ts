@@ -4,9 +4,10 @@
  */
 
 import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
+import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { collectDependencies } from '#protocol/services/dependency-order.ts';
-import { listVolumes, PER_AGENT } from '#protocol/services/service-spec.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { explainWait, getDependencies } from '../application/dependencies.ts';
 import { findCommandObstacle } from '../application/preparation.ts';
 import {

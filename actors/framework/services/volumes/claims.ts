@@ -1,7 +1,15 @@
 /** Relates the volumes that exist to the services and instance indexes that they belong to. */
 
-import type { VolumeClaim } from '#actors/client/system/service-host.ts';
-import { listVolumes, PER_AGENT } from '#protocol/services/service-spec.ts';
+import type { ServiceVolumes, VolumeClaim } from '#actors/client/system/service-host.ts';
+import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
+import {
+  findMounts,
+  getScope,
+  listVolumes,
+  parseVolumeIndex,
+  type VolumeScope,
+} from '#protocol/services/application/volumes.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { type Definition, listLiveVersions, type Service } from '../model/records.ts';
 
@@ -10,9 +18,13 @@ export interface InstanceVolume {
   /** The full name, such as `db-data-0`. */
   readonly name: string;
   readonly path: string;
-  /** As in the service's file; undefined for a shared volume. */
-  readonly sizeMiB: number | undefined;
-  readonly existing: { readonly agentId: string; readonly sizeMiB: number } | undefined;
+  readonly scope: VolumeScope;
+  readonly readOnly?: boolean | undefined;
+  /** That of the service. */
+  readonly application: string | undefined;
+  /** As in the service's file, or else UNLIMITED_SIZE. */
+  readonly sizeMiB: number;
+  readonly existing: ReturnType<ServiceVolumes['find']>;
 }
 
 export function listInstanceVolumes(
@@ -21,10 +33,13 @@ export function listInstanceVolumes(
   owner: string,
   index: number,
 ): InstanceVolume[] {
-  return (listVolumes(settings, index) ?? []).map(({ name, path }, at) => ({
+  return (listVolumes(settings, index) ?? []).map(({ name, path, readOnly }, at) => ({
     name,
     path: path!,
-    sizeMiB: settings.volumes![at]!.sizeMiB,
+    scope: getScope(settings.volumes![at]!),
+    readOnly,
+    application: settings.application,
+    sizeMiB: settings.volumes![at]!.sizeMiB ?? UNLIMITED_SIZE,
     existing: serviceHost.volumes.find(name, owner),
   }));
 }
@@ -37,7 +52,7 @@ export function findVolumeAgent(volumes: readonly InstanceVolume[]): string | un
 /** Returns the disk that the volumes need which are still to be created. */
 export function sumNewVolumesMiB(volumes: readonly InstanceVolume[]): number {
   // One volume may be listed at two paths.
-  const sizes = new Map(volumes.map((one) => [one.name, one.existing ? 0 : (one.sizeMiB ?? 0)]));
+  const sizes = new Map(volumes.map((one) => [one.name, one.existing ? 0 : one.sizeMiB]));
   return sizes.values().reduce((sum, sizeMiB) => sum + sizeMiB, 0);
 }
 
@@ -52,19 +67,23 @@ export function listClaims(
   volume: string,
   owner: string,
 ): VolumeClaim[] {
-  const index = Number(/-(\d+)$/.exec(volume)?.[1] ?? 0);
+  const index = parseVolumeIndex(volume);
   return [...services].flatMap((service) => {
     if (service.owner !== owner) return [];
-    const [claim] = listLiveVersions(service).flatMap(({ settings, number }) => {
-      const at = listVolumes(settings, index)?.findIndex(({ name }) => name === volume) ?? -1;
-      return at < 0 ? [] : { number, isShared: settings.volumes![at]!.sizeMiB === undefined };
-    });
+    const [claim] = listLiveVersions(service).flatMap(({ settings, number }) =>
+      findMounts(settings, volume).map((mount) => ({
+        number,
+        application: settings.application,
+        scope: getScope(mount),
+      })),
+    );
     if (claim === undefined) return [];
-    const { isShared, number } = claim;
+    const { application, scope, number } = claim;
     const { name, chart, stableVersion } = service;
     const isWanted =
-      chart.value !== 'removing' && (isShared || listWantedIndexes(service).includes(index));
+      chart.value !== 'removing' &&
+      (scope !== 'instance' || listWantedIndexes(service).includes(index));
     const hasRun = number === stableVersion;
-    return { service: name, isShared, isWanted, isActive: chart.isActive, hasRun };
+    return { service: name, application, scope, isWanted, isActive: chart.isActive, hasRun };
   });
 }

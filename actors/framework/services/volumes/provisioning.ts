@@ -1,5 +1,8 @@
 /** Prepares the volumes of an instance, and says why it must wait for them. */
+
+import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { describeApplication } from '#protocol/services/application/names.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { getVersion, type Instance, type Obstacle, type Service } from '../model/records.ts';
 import { type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from './claims.ts';
@@ -10,7 +13,9 @@ export function findVolumeObstacle(
   volumes: readonly InstanceVolume[],
   owner: string,
 ): Obstacle | undefined {
-  for (const { name, existing } of volumes) {
+  for (const { name, scope, application, existing } of volumes) {
+    if (scope !== 'external' && existing && existing.application !== application)
+      return { message: explainForeignVolume(name, existing.application) };
     const loss = serviceHost.volumes.explainLoss(name, owner);
     if (loss !== undefined) return { message: loss };
     const agentId = existing?.agentId;
@@ -21,6 +26,10 @@ export function findVolumeObstacle(
       };
   }
   return undefined;
+}
+
+export function explainForeignVolume(name: string, holder: string | undefined): string {
+  return `the volume ${name} exists, and belongs to ${describeApplication(holder)}: choose another name, or to use its data, mount it as {name: ${name}, scope: external}`;
 }
 
 /** Returns a reason if one of the volumes is on an agent that takes no task because of a drain. */
@@ -60,11 +69,14 @@ export function provideVolumes(
   owner: string,
   prepareAgent: () => string | undefined,
 ): void {
-  const agentId = sumNewVolumesMiB(volumes) > 0 ? prepareAgent() : undefined;
-  for (const { name, sizeMiB, existing } of volumes) {
-    if (sizeMiB === undefined || sizeMiB <= (existing?.sizeMiB ?? 0)) continue;
+  const own = volumes.filter(({ scope }) => scope !== 'external');
+  const agentId = own.some(({ existing }) => !existing) ? prepareAgent() : undefined;
+  for (const { name, sizeMiB, application, existing } of own) {
+    // Like a larger size, a lifted limit outlasts a rollback.
+    if (existing && (sizeMiB <= existing.sizeMiB || existing.sizeMiB === UNLIMITED_SIZE)) continue;
     if (existing !== undefined) serviceHost.volumes.grow([{ name, sizeMiB }], owner);
-    else if (agentId !== undefined) serviceHost.volumes.create({ name, sizeMiB, agentId }, owner);
+    else if (agentId !== undefined)
+      serviceHost.volumes.create({ name, sizeMiB, agentId, application }, owner);
     // A volume binds the instance to its agent for good, so it is not created just anywhere.
     else
       throw new MesozooError(

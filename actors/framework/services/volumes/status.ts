@@ -1,7 +1,7 @@
 /** The volumes in a service's status. */
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { listVolumes } from '#protocol/services/service-spec.ts';
+import { listVolumes } from '#protocol/services/application/volumes.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { getTargetVersion, type Service } from '../model/records.ts';
 import { listWantedIndexes } from './claims.ts';

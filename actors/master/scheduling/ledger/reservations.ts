@@ -42,6 +42,8 @@ const volume = z.object({
    * The default role for volumes that users have created. No framework can reserve for that role.
    */
   role: z.string(),
+  application: z.string().optional(),
+  /** 0 for a user's volume without a limit, which has no reservation. */
   sizeMiB: z.number(),
   agentId: z.custom<AgentId>(),
   hostname: z.string(),
@@ -149,13 +151,9 @@ export class Reservations {
 
   /** Resizes a user's volume, which is a reservation of its own. Call it inside `Ledger.rearrange`. */
   resizeNamedVolume(before: Volume, sizeMiB: number): void {
-    const reservation = this.getReservation(before);
-    this.moveDisk(before, reservation, -1);
-    this.moveDisk(
-      { ...before, sizeMiB },
-      { ...reservation, volume: { ...reservation.volume!, sizeMiB } },
-      1,
-    );
+    const after = { ...before, sizeMiB };
+    this.moveDisk(before, this.getReservation(before), -1);
+    this.moveDisk(after, this.getReservation(after), 1);
     this.updateVolume(before, { sizeMiB });
   }
 
@@ -208,7 +206,8 @@ export class Reservations {
     return this.records.takeChanges(acl);
   }
 
-  private getReservation({ agentId, role, name }: Volume): Reservation {
+  private getReservation({ agentId, role, name, sizeMiB }: Volume): Reservation {
+    if (role === DEFAULT_ROLE) return toNamedReservation(name, sizeMiB);
     return [...this.on(agentId).values()].find(
       (one) => one.reservation.role === role && one.reservation.volume?.persistence.id === name,
     )!.reservation;
@@ -241,9 +240,17 @@ export class Reservations {
     if (resources.length === 0) this.byAgent.delete(agentId);
     const [volumes, destroyed] = [this.volumes.get(agentId), this.destroyed.get(agentId)];
     const lost = this.listLostVolumes().filter((one) => one.agentId === agentId);
-    const isEmpty = resources.length === 0 && destroyed === undefined && lost.length === 0;
+    const isEmpty =
+      resources.length === 0 && (volumes ?? destroyed) === undefined && lost.length === 0;
     this.records.set(agentId, isEmpty ? undefined : { resources, volumes, destroyed, lost });
   }
+}
+
+/** Returns the reservation of a user's volume. */
+export function toNamedReservation(storedName: string, sizeMiB: number): Reservation {
+  // A placeholder: the volume is never offered, and each task chooses its own path.
+  const volume = { container_path: 'volume', mode: 'RW' as const };
+  return { role: DEFAULT_ROLE, volume: { persistence: { id: storedName }, volume, sizeMiB } };
 }
 
 const NONE: ReadonlyMap<string, Reserved> = new Map();

@@ -1,0 +1,51 @@
+/** Replaces the short names in a service of a named application by those of the cluster. */
+import { toFullName } from '#protocol/services/application/names.ts';
+import type { ApplicationVolumes, ServiceVolume } from '#protocol/services/application/volumes.ts';
+import { getField, getTextKind, listStrings } from '#protocol/services/interpolation/fields.ts';
+import { formatParts, type Part, parseText } from '#protocol/services/interpolation/syntax.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import type { FieldIssue } from '../../tasks/jobs/document.ts';
+
+export interface ApplicationScope {
+  readonly name: string;
+  /** The keys of the file's `services`. Any other name is one of the cluster. */
+  readonly services: readonly string[];
+  readonly volumes: ApplicationVolumes;
+}
+
+/** Returns a copy. Throws the result of `createError`. */
+export function scopeService(
+  written: ServiceInput,
+  application: ApplicationScope,
+  createError: (issues: readonly FieldIssue[]) => Error,
+): ServiceInput {
+  const resolve = (name: string) =>
+    application.services.includes(name) ? toFullName(application.name, name) : name;
+  const scopeVolume = (volume: ServiceVolume, index: number): ServiceVolume => {
+    const { name, sizeMiB, scope = 'application' } = volume;
+    if (scope !== 'application' || !Object.hasOwn(application.volumes, name)) return volume;
+    if (sizeMiB === undefined) return { ...volume, ...application.volumes[name], scope };
+    const message = `${name} is a volume of the application: move the size there, or add scope: instance`;
+    throw createError([{ path: ['volumes', index, 'sizeMiB'], message }]);
+  };
+  const service = structuredClone(written);
+  service.name = resolve(service.name);
+  service.application = application.name;
+  service.dependsOn &&= service.dependsOn.map(resolve);
+  service.volumes &&= service.volumes.map(scopeVolume);
+  if (service.interpolate) scopeReferences(service, resolve);
+  return service;
+}
+
+function scopeReferences(service: ServiceInput, resolve: (name: string) => string): void {
+  const scopePart = (part: Part): Part => {
+    if (typeof part === 'string' || part.kind !== 'service') return part;
+    const name = resolve(part.name);
+    return { ...part, name, source: part.source.replace(`.${part.name}.`, `.${name}.`) };
+  };
+  for (const { path, text } of listStrings(service)) {
+    if (getTextKind(service, path) === undefined) continue;
+    const holder = getField(service, path.slice(0, -1)) as object;
+    Reflect.set(holder, path.at(-1)!, formatParts(parseText(text).map(scopePart)));
+  }
+}
