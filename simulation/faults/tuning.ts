@@ -83,6 +83,8 @@ const agentTiming: Choices<AgentTiming> = {
   updateRetryMaxMs: [4000],
   stopAcknowledgeMs: [100],
   journalCompactBytes: [2000, 20_000],
+  // Also gives the agents a health check.
+  healthIntervalMs: [500, 2000],
 };
 
 export function drawTuning(random: SeededRandom, profile: Profile): Tuning {

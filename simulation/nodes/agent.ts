@@ -4,6 +4,8 @@
  */
 
 import { AgentActor } from '#actors/agent/agent.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { HostUsage } from '#actors/ports/host-usage.ts';
 import { REVOCABLE_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
@@ -18,6 +20,8 @@ import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node
 
 /** Short enough for a revocable attempt to starve within a run. */
 const STARVATION_MS = 3_000;
+/** Later checks pass, so that a run can converge. */
+const CHECKS_FAIL_UNTIL_MS = 15_000;
 
 export interface AgentNodeOptions {
   readonly world: World;
@@ -72,6 +76,9 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
       processes: taskProcesses,
       proxy,
       volumes,
+      ...(world.tuning.agentTiming?.healthIntervalMs && {
+        createHostUsage: simulateHealthCheck(world, name),
+      }),
       clockError: drawClockError(world, name),
       isExpectedFailure: isDiskFailure,
       create: (ports) =>
@@ -90,4 +97,16 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
         }),
     }),
   };
+}
+
+function simulateHealthCheck(world: World, name: string): (clock: Clock) => HostUsage {
+  const random = world.random.fork(`health ${name}`);
+  return (clock) => ({
+    listeningPorts: () => new Set(),
+    hasHealthCheck: true,
+    read(done) {
+      const fails = world.nowMs < CHECKS_FAIL_UNTIL_MS && random.next() < 0.1;
+      clock.after(random.pick([1, 20, 100]), () => done(fails ? { checkError: 'broken' } : {}));
+    },
+  });
 }

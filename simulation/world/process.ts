@@ -8,6 +8,7 @@ import { SKIPPED_RECORD } from '#actors/client/system/skipped-records.ts';
 import { Host, type HostedPorts } from '#actors/core/host.ts';
 import { UNBALANCED_AGENT } from '#actors/master/leadership/allocation.ts';
 import type { Actor, Clock, Logger } from '#actors/ports/actor.ts';
+import type { HostUsage } from '#actors/ports/host-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type ClockError, PERFECT_CLOCK, SimulatedClock } from '../core/clock.ts';
 import { type CrashKind, Lifetime } from '../core/lifetime.ts';
@@ -35,6 +36,7 @@ export interface ProcessOptions<A extends Actor> {
   readonly processes?: HostProcesses;
   readonly proxy?: SimulatedProxy;
   readonly volumes?: SimulatedVolumes;
+  readonly createHostUsage?: (clock: Clock) => HostUsage;
   /** Adds a second connection for bulk transfers. */
   readonly bulk?: boolean;
   /** Adds the TCP and HTTP ports. */
@@ -218,12 +220,10 @@ export class SimulatedProcess<A extends Actor = Actor> {
       this.connections.push(connection);
       return connection;
     };
+    const { clockError = PERFECT_CLOCK, createHostUsage } = this.options;
+    const clock = new SimulatedClock(world.scheduler, lifetime, clockError);
     return {
-      clock: new SimulatedClock(
-        world.scheduler,
-        lifetime,
-        this.options.clockError ?? PERFECT_CLOCK,
-      ),
+      clock,
       random: this.random.fork(`run ${this.runs}`),
       transport: connect(''),
       log: this.logger({}),
@@ -238,6 +238,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
       ...(disk !== undefined && { storage: disk.attach(lifetime) }),
       ...(processes !== undefined && { processes: processes.attach(lifetime) }),
       ...(proxy !== undefined && { proxy: proxy.attach(lifetime) }),
+      ...(createHostUsage && { hostUsage: createHostUsage(clock) }),
       ...(volumes !== undefined && { volumes: volumes.attach(lifetime) }),
     };
   }
