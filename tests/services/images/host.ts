@@ -226,7 +226,7 @@ function buildHostFiles({ directory, socket, namespacePid }: TestEngine): Files 
     enter: `#!/bin/sh
 export PATH='${dirname(MESOZOO)}:${process.env.PATH}' no_proxy='*'
 export DOCKER_HOST='unix://${socket}' DOCKER_CONFIG='${directory}/docker'
-export MESOZOO_ANONYMOUS=off MESOZOO_CPU_PRIORITY=0 MESOZOO_CONFIG='${directory}/contexts.json'
+export MESOZOO_ANONYMOUS=off MESOZOO_CPU_PRIORITY=0 XDG_CONFIG_HOME='${directory}/config'
 exec nsenter --target=${namespacePid} --net --mount env --chdir="$PWD" "$@"
 `,
   };
