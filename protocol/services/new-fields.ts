@@ -38,7 +38,15 @@ const SERVICE_FIELDS = [
   'traefik.sticky',
   'traefik.tls',
 ];
-const APPLICATION_FIELDS = ['application', 'volumes.readOnly', 'volumes.scope'];
+const APPLICATION_FIELDS = [
+  'application',
+  'dependsOn.condition',
+  'imageHealthCheck',
+  'maxRestarts',
+  'restart',
+  'volumes.readOnly',
+  'volumes.scope',
+];
 
 /** Throws NOT_FINALIZED, with the field's name, if the spec has a field that the cluster lacks. */
 export function requireSupportedFields(spec: ServiceSpec, clusterVersion: string): void {

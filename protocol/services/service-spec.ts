@@ -2,6 +2,7 @@
  * The public schema of a service: the settings of a task, plus how many instances run, how they are
  * reached and how they are replaced. Unknown fields are rejected.
  */
+
 import { z } from 'zod';
 import { AUTO, orAuto } from '../core/auto.ts';
 import { limits } from '../core/limits.ts';
@@ -20,6 +21,12 @@ import { applicationName, findNameErrors, serviceName } from './application/name
 import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './application/volumes.ts';
 import { resolveAuto, type WrittenService } from './auto-values.ts';
 import { configKey } from './config-api.ts';
+import {
+  findLifecycleErrors,
+  type LifecycleSettings,
+  lifecycleFields,
+  toLifecycleSettings,
+} from './lifecycle/fields.ts';
 import {
   findPortConflicts,
   findServedPort,
@@ -168,7 +175,7 @@ const fields = z.strictObject({
   readinessCheck: serviceReadinessRequest
     .optional()
     .describe(
-      'Only instances that pass are in discovery. Default: the probe of `healthCheck`, or with `listen` or `traefik` a TCP connect to the first port that they forward to',
+      'Only instances that pass are in discovery. Default: the probe of `healthCheck`, the `HEALTHCHECK` of the image, or with `listen` or `traefik` a TCP connect to the first port that they forward to',
     ),
   volumes: z
     .array(serviceVolume)
@@ -183,11 +190,7 @@ const fields = z.strictObject({
     .max(limits.configKeysPerService)
     .default([])
     .describe('Maps configuration keys to variables or files'),
-  dependsOn: z
-    .array(serviceName)
-    .max(limits.dependenciesPerService)
-    .optional()
-    .describe('An instance starts only while each of these services has a ready instance'),
+  ...lifecycleFields,
   beforeDeploy: beforeDeploy
     .optional()
     .describe(
@@ -226,6 +229,7 @@ export const serviceSpec = fields
       ...findNameErrors(spec),
       ...findVolumeErrors(spec),
       ...conflicts,
+      ...findLifecycleErrors(spec),
       ...findOverlaps(service, spec.count),
       ...(taskIssues?.issues ?? []),
       ...findReferenceErrors(spec),
@@ -237,7 +241,8 @@ export const serviceSpec = fields
 /** The settings of a service that are not those of a task. `resolveAuto` interprets their `auto`. */
 export interface ServiceSettings
   extends PortSettings,
-    Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes' | 'dependsOn'> {
+    LifecycleSettings,
+    Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes'> {
   readonly application?: string | undefined;
   readonly singleton?: true;
   readonly beforeDeploy?: ServiceSpec['beforeDeploy'];
@@ -251,7 +256,8 @@ export interface ServiceSettings
 export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: ServiceSettings } {
   const { application, beforeDeploy, interpolate, files, healthCheck, ...own } = spec;
   const { listen, protocol, ports, ...rest } = { ...own, ...requestPorts(spec) };
-  const { count, traefik, config, volumes, update, shutdown, singleton, ...task } = rest;
+  const { count, traefik, config, volumes, update, shutdown, singleton, ...others } = rest;
+  const { restart, maxRestarts, imageHealthCheck, ...task } = others;
   const readinessCheck = resolveCheckPort(spec, spec.readinessCheck ?? buildDefaultReadiness(spec));
   const interpolation = describeInterpolation(spec);
   // A key that a reference names is pinned and rolled out like one that is mapped.
@@ -277,7 +283,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       volumes,
       beforeDeploy,
       interpolation,
-      dependsOn: spec.dependsOn,
+      ...toLifecycleSettings(spec),
       singleton: singleton || undefined,
       healthCheck: resolveCheckPort(spec, healthCheck),
       update,

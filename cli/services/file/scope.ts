@@ -31,7 +31,9 @@ export function scopeService(
   const service = structuredClone(written);
   service.name = resolve(service.name);
   service.application = application.name;
-  service.dependsOn &&= service.dependsOn.map(resolve);
+  service.dependsOn &&= service.dependsOn.map((one) =>
+    typeof one === 'string' ? resolve(one) : { ...one, service: resolve(one.service) },
+  );
   service.volumes &&= service.volumes.map(scopeVolume);
   if (service.interpolate) scopeReferences(service, resolve);
   return service;

@@ -4,7 +4,7 @@ import { findScript } from './shell.ts';
 export type FieldPath = readonly (string | number)[];
 export type TextKind = 'script' | 'text';
 
-const COMMAND_HOLDERS = ['healthCheck', 'readinessCheck', 'beforeDeploy'];
+const COMMAND_HOLDERS = ['healthCheck', 'readinessCheck', 'imageHealthCheck', 'beforeDeploy'];
 
 /** `service` need not be valid. Returns undefined for a field that takes only variables. */
 export function getTextKind(service: unknown, path: FieldPath): TextKind | undefined {
