@@ -2,10 +2,12 @@
  * What `auto` means in a service's settings (decision 92). A version stores what its file says, and
  * only `resolveAuto` turns that into behaviour.
  */
+import type { ResolvedImage } from '../agents/images.ts';
 import { AUTO, type OrAuto } from '../core/auto.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
 import { CHECK_DELAY_SECONDS, CHECK_GRACE_SECONDS } from '../tasks/spec/health.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
+import type { ContainerUser } from './application/container-user.ts';
 import type { ServiceSettings } from './service-spec.ts';
 
 const MIN_READY_SECONDS = 1;
@@ -21,6 +23,8 @@ const TRAEFIK_DELAY_SECONDS = 3;
 export interface WrittenService {
   readonly request: TaskRequest;
   readonly settings: ServiceSettings;
+  readonly containerUser?: ContainerUser;
+  readonly image?: ResolvedImage;
 }
 
 type Resolved<Fields> = { readonly [Name in keyof Fields]: Exclude<Fields[Name], typeof AUTO> };

@@ -44,6 +44,7 @@ const APPLICATION_FIELDS = [
   'imageHealthCheck',
   'maxRestarts',
   'restart',
+  'runAs',
   'volumes.readOnly',
   'volumes.scope',
 ];

@@ -17,6 +17,7 @@ import {
 import { taskSignals } from '../tasks/spec/signals.ts';
 import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
 import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
+import { runAs } from './application/container-user.ts';
 import { applicationName, findNameErrors, serviceName } from './application/names.ts';
 import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './application/volumes.ts';
 import { resolveAuto, type WrittenService } from './auto-values.ts';
@@ -165,6 +166,7 @@ const fields = z.strictObject({
     .describe(
       'At most one process: none starts until the previous one is known to have ended, or its agent is marked as gone',
     ),
+  runAs,
   killGraceSeconds: taskFields.killGraceSeconds
     .unwrap()
     .default(SERVICE_GRACE_SECONDS)
@@ -245,6 +247,7 @@ export interface ServiceSettings
     Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes'> {
   readonly application?: string | undefined;
   readonly singleton?: true;
+  readonly runAs?: ServiceSpec['runAs'];
   readonly beforeDeploy?: ServiceSpec['beforeDeploy'];
   readonly interpolation?: Interpolation;
   readonly healthCheck?: ServiceSpec['healthCheck'];
@@ -284,6 +287,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       beforeDeploy,
       interpolation,
       ...toLifecycleSettings(spec),
+      runAs,
       singleton: singleton || undefined,
       healthCheck: resolveCheckPort(spec, healthCheck),
       update,

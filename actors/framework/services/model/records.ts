@@ -7,6 +7,7 @@ import type { KeptAllocation } from '#actors/client/system/service-host.ts';
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import type { ResolvedImage } from '#protocol/agents/images.ts';
 import type { OrAuto } from '#protocol/core/auto.ts';
+import type { ContainerUser } from '#protocol/services/application/container-user.ts';
 import type { InstanceCount, ServiceSettings } from '#protocol/services/service-spec.ts';
 import type {
   DeploymentState,
@@ -27,6 +28,8 @@ export interface Definition extends TaskTemplate {
   readonly pins: readonly ConfigPin[];
   /** What `request.image` named when it was deployed. Absent until then, and before release 1.2. */
   readonly image?: ResolvedImage;
+  /** Set if the image runs as it declares. Otherwise it runs like a batch task's, as in release 1.1. */
+  readonly containerUser?: ContainerUser;
   /** The number of the last `restart` deployment, which replaces instances that are otherwise equal. */
   readonly restartedBy?: number;
   /** The other value that the file may have, where a record of release 1.0 or 1.1 does not tell. */
