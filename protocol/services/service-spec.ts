@@ -260,7 +260,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
   const { application, beforeDeploy, interpolate, files, healthCheck, ...own } = spec;
   const { listen, protocol, ports, ...rest } = { ...own, ...requestPorts(spec) };
   const { count, traefik, config, volumes, update, shutdown, singleton, ...others } = rest;
-  const { restart, maxRestarts, imageHealthCheck, ...task } = others;
+  const { restart, maxRestarts, imageHealthCheck, runAs, ...task } = others;
   const readinessCheck = resolveCheckPort(spec, spec.readinessCheck ?? buildDefaultReadiness(spec));
   const interpolation = describeInterpolation(spec);
   // A key that a reference names is pinned and rolled out like one that is mapped.
