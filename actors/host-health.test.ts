@@ -21,7 +21,7 @@ function createWorld(gpuCount: number) {
   const detection = { current: describeHost(gpuCount) };
   const world = new EndToEndCluster({
     ...detection.current,
-    describeGpus: () => detection.current,
+    describeHost: () => detection.current,
   });
   const { cluster, processes, hostUsage: host } = world;
   world.framework.scheduler.teardown();

@@ -201,6 +201,7 @@ export class AgentActor implements Actor {
       ...ports,
       lender: this.lender,
       host: this.devices.monitor,
+      onTick: () => this.devices.adoptHostChanges(),
       log,
       attempts,
       registration,

@@ -32,6 +32,7 @@ export interface HousekeepingDeps {
   readonly registration: Registration;
   readonly uptimeRecord?: UptimeRecord | undefined;
   readonly intervalMs: number;
+  onTick(): void;
 }
 
 /** After this many ticks without attempts, only every n-th tick does any work. */
@@ -65,6 +66,7 @@ export class Housekeeping {
     const { clock, intervalMs } = this.deps;
     this.timer = clock.after(msUntilAlignedTick(clock, intervalMs), () => {
       this.start();
+      this.deps.onTick();
       this.idleTicks = this.deps.attempts.size > 0 || this.hadUsage ? 0 : this.idleTicks + 1;
       if (this.idleTicks > IDLE_EVERY && this.idleTicks % IDLE_EVERY > 0) return;
       this.collectGarbage();

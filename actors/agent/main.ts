@@ -13,6 +13,7 @@ import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
 import { writeMissingLimits } from '#runtime/agent/cgroups/missing-limits.ts';
 import { placeTasks } from '#runtime/agent/cgroups/task-scope.ts';
 import { ContainerProcesses } from '#runtime/agent/containers/container-processes.ts';
+import { EngineMonitor } from '#runtime/agent/containers/engine-monitor.ts';
 import { detectHostResources } from '#runtime/agent/host/host-resources.ts';
 import { LocalHostShutdown } from '#runtime/agent/host/host-shutdown.ts';
 import { chooseNodeName } from '#runtime/agent/host/node-name.ts';
@@ -108,11 +109,20 @@ void runProcess({
     if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);
     const proxyDirectory = config.proxyDirectory ?? join(config.data, 'proxy');
     const { proxyHost, dnsPort } = config;
-    const bridgeAddress = isLoopback(proxyHost) ? await processes.findBridgeAddress() : undefined;
+    let bridgeAddress = isLoopback(proxyHost) ? await processes.findBridgeAddress() : undefined;
     // The proxy starts first, because it can serve its stored catalog without NATS.
     const proxy = stop.onlyCleansUp
       ? undefined
       : new ProxyClient(proxyDirectory, { host: proxyHost, dnsPort, bridgeAddress }, log);
+    const engine = new EngineMonitor({
+      processes,
+      log,
+      async onStarted() {
+        if (!isLoopback(proxyHost)) return;
+        bridgeAddress = await processes.findBridgeAddress();
+        proxy?.setBridgeAddress(bridgeAddress);
+      },
+    });
     const hostShutdown = new LocalHostShutdown(proxyDirectory, config);
     let actor: AgentActor | undefined;
     const connected = await stop.connect(log, () => actor?.pingIntervalMs);
@@ -172,13 +182,15 @@ void runProcess({
         cgroups.limitAllTasks(total.mem, config.agentsPerHost);
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
         const listOwnGpus = () => detection.current.gpus?.own ?? [];
-        const describeGpus = () => ({
+        const describeHost = () => ({
           gpus: detection.current.gpus,
+          bridgeAddress,
           total: addResources({ ...total, gpus: 0 }, toGpuResources(listOwnGpus(), listOwnGpus())),
           attributes: {
             ...toAttributes([
               ...capabilities.map((each) => requireDeviceNodes(each, detection.current.gpus)),
               detection.current.capability,
+              ...engine.capabilities,
             ]),
             ...toGpuAttributes(listOwnGpus(), config.attributes),
             ...(nodeName && { nodeName }),
@@ -191,12 +203,11 @@ void runProcess({
           hostname: config.hostname,
           ip,
           proxyHost,
-          bridgeAddress,
           ...(config.name !== undefined && { name: config.name }),
           ...(joinedHost !== undefined && { joinedHost }),
           account: { name: getCurrentAccount(), uid: process.getuid!() },
-          ...describeGpus(),
-          describeGpus,
+          ...describeHost(),
+          describeHost,
           whyNotLending: lending[0].missing,
           lendableCpus: config.lendableCpus,
           timing: {
@@ -226,11 +237,13 @@ void runProcess({
         // The actor starts synchronously after this, and claims its containers before orphans are
         // removed.
         void processes.removeOrphans();
+        if (config.dockerSocket !== 'off') engine.start();
         return actor;
       },
       isReady: () => connected.transport.isConnected() && actor?.state() === 'registered',
       waitForStop: () => stop.waitForTrigger(() => actor?.state() === 'registered'),
       async close() {
+        engine.close();
         http.close();
         files.close();
         hostShutdown.close();

@@ -24,6 +24,7 @@ import type { Registration } from './master/registration.ts';
 import type { DeviceAllocator } from './resources/device-allocator.ts';
 import type { CatalogReplica } from './services/catalog-replica.ts';
 import { FileReplacer } from './services/file-replacer.ts';
+import { ImageFetcher } from './services/image-fetcher.ts';
 import type { StatusUpdateManager } from './status-updates/status-update-manager.ts';
 
 /** For deduplication. A duplicate message follows its original closely. */
@@ -86,6 +87,7 @@ export class MessageDispatcher {
 function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessages, 'batch'>> {
   const { registration, attempts, updates, output, attachments, processes, send } = deps;
   const files = new FileReplacer(attempts, processes);
+  const images = new ImageFetcher(processes);
   const signalsSent: string[] = [];
   return {
     registered: (message) => registration.registered(message),
@@ -127,6 +129,12 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
       const { masterId, attemptId, revision } = message;
       const error = files.replace(message);
       send(masterId, { type: 'filesReplaced', attemptId, revision, ...(error && { error }) });
+    },
+    fetchImage: (message) => {
+      const { masterId, service, requestId } = message;
+      images.fetch(message, (result) =>
+        send(masterId, { type: 'imageFetched', service, requestId, result }),
+      );
     },
     removeVolume: ({ masterId, volumeId }) =>
       attempts.hooks.volumes.remove(volumeId, () =>

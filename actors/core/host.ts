@@ -339,6 +339,10 @@ export class Host<P extends HostedPorts> {
       find: (sandbox) => processes.find(sandbox),
       signal: (identity, signal, to) => processes.signal(identity, signal, to),
       replaceFiles: (sandbox, files) => processes.replaceFiles?.(sandbox, files),
+      fetchImage:
+        processes.fetchImage &&
+        ((request, done) =>
+          processes.fetchImage!(request, (result) => this.input(() => done(result)))),
       terminate: processes.terminate?.bind(processes),
       usage: (identity) => processes.usage(identity),
       readOutput: (sandbox, stream, offset, length) =>

@@ -4,6 +4,7 @@
  */
 
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { ImageRequest, ImageResult } from '#protocol/agents/images.ts';
 import type { OutputName, ProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Rlimits } from '#protocol/tasks/spec/task-limits.ts';
@@ -226,6 +227,8 @@ export interface Processes {
    * to the running command, once each. Returns the reason of a failure.
    */
   replaceFiles?(sandbox: string, files: readonly FileReplacement[]): string | undefined;
+  /** Inspects an image, after a pull if requested. Calls `done` once, also if a pull stalls. */
+  fetchImage?(request: ImageRequest, done: (result: ImageResult) => void): void;
   usage(identity: ProcessIdentity): ProcessUsage | undefined;
   /**
    * Reads at most `length` bytes from `offset`, and the current size. Undefined if the file does

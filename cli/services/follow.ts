@@ -46,25 +46,60 @@ export async function followChange(
   reply: ServiceChangeReply,
   { detach }: FollowOptions,
 ): Promise<number> {
-  const { name, changed, deployment, warning } = reply;
-  const { number, version, state } = deployment;
+  const { name, deployment, warning } = reply;
+  const { number, version } = deployment;
   const hint = `see: mesozoo service status ${name}`;
   if (warning)
     context.report(`${name}: warning: the deployment waits, since ${formatMessage(warning)}`);
-  if (detach && deployment.endedAtMs === undefined) {
+  const isRunning = deployment.endedAtMs === undefined;
+  if (detach && (isRunning || reply.imageCheck?.state === 'pending')) {
+    const work = isRunning
+      ? `deployment ${number} of version ${version}`
+      : 'the check of its image';
     new ProgressReporter(context).reportNotes(reply);
-    return printResult(
-      context,
-      reply,
-      `${name}: deployment ${number} of version ${version} is in progress; ${hint}\n`,
-    );
+    return printResult(context, reply, `${name}: ${work} is in progress; ${hint}\n`);
   }
   return runUntilInterrupt(context, `the deployment continues; ${hint}`, async (signal) => {
-    const isUnchanged = !changed && state === 'succeeded';
+    const checked = await awaitImageCheck(context, reply, signal);
+    if (checked !== reply && checked.imageCheck?.message) {
+      context.report(
+        `mesozoo: ${name} keeps its image: ${formatMessage(checked.imageCheck.message)}`,
+      );
+      if (context.json) context.printJson(checked);
+      return exitCodes.failed;
+    }
+    const { number, state } = checked.deployment;
+    const isUnchanged = !checked.changed && state === 'succeeded';
     const result = await followDeployment(context, { name, number, isUnchanged }, signal);
-    if (context.json) context.printJson({ ...reply, ...result });
+    if (context.json) context.printJson({ ...checked, ...result });
     return toExitCode([result]);
   });
+}
+
+/** Waits until the tag is resolved. If that has caused a deployment, the result has that one. */
+async function awaitImageCheck(
+  context: Context,
+  reply: ServiceChangeReply,
+  signal: AbortSignal,
+): Promise<ServiceChangeReply> {
+  if (reply.imageCheck?.state !== 'pending') return reply;
+  const { name, deployment: own } = reply;
+  let reported: string | undefined;
+  for await (const { imageCheck, waitingFor, deployment } of pollStatus(
+    context,
+    { name },
+    signal,
+  )) {
+    if (imageCheck?.state !== 'pending') {
+      const hasOwn = reply.changed && own.cause === 'apply';
+      if (hasOwn || deployment.number === own.number) return { ...reply, imageCheck };
+      return { ...reply, imageCheck, deployment, changed: true };
+    }
+    if (waitingFor && waitingFor !== reported)
+      context.report(`${name}: ${formatMessage(waitingFor)}`);
+    reported = waitingFor;
+  }
+  return reply;
 }
 
 export function toExitCode(results: readonly DeploymentResult[]): number {
@@ -127,6 +162,8 @@ async function reportFailure(
     lines.push(`${name} is ${status.state}; apply a correction to start it again`);
   else if (state === 'failed' && failure?.isBeforeDeploy && status.instances.length === 0)
     lines.push(`${name} starts no instance until beforeDeploy has succeeded; apply the file again`);
+  else if (state === 'failed' && failure?.isImage && status.instances.length === 0)
+    lines.push(`${name} starts no instance without its image; apply the file again`);
   else if (state === 'failed') {
     const mayRollBack = (status.stableVersion ?? deployment.version) !== deployment.version;
     const remedy = `mesozoo service ${mayRollBack ? 'rollback' : 'stop'} ${name}`;

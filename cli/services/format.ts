@@ -76,7 +76,14 @@ export function formatReadiness({ ready, desired }: ServiceSummary): string {
   return `${ready} of ${desired} instances ready`;
 }
 
-export function formatFailure({ index, isBeforeDeploy, taskId, message }: InstanceFailure): string {
+export function formatFailure({
+  index,
+  isBeforeDeploy,
+  isImage,
+  taskId,
+  message,
+}: InstanceFailure): string {
+  if (isImage) return formatMessage(message);
   const subject = isBeforeDeploy ? 'beforeDeploy' : `instance ${index}`;
   return `${subject}${taskId ? ` (task ${taskId})` : ''}: ${formatMessage(message)}`;
 }
@@ -116,6 +123,9 @@ export function formatStatus(status: ServiceStatus, nowMs: number, coloured: boo
     ['state', `${formatState(status.state)}; ${formatReadiness(status)}${perAgent}`],
     ['version', `${version}${lastGood}`],
   ];
+  if (status.image) rows.push(['image', `${status.image.name} (${status.image.reference})`]);
+  if (status.imageCheck?.message)
+    rows.push(['last apply', formatMessage(status.imageCheck.message)]);
   if (listen !== undefined) rows.push(['listen', listen]);
   rows.push(['deployment', `${number} of version ${deployment.version}: ${formatState(state)}`]);
   if (status.dependsOn?.length) rows.push(['depends on', status.dependsOn.join(', ')]);
@@ -181,6 +191,7 @@ export function formatHistory(deployments: readonly DeploymentView[], coloured: 
       { title: 'DEPLOYMENT', value: ({ number }) => number },
       { title: 'VERSION', value: ({ version }) => version },
       createStateColumn('STATE', ({ state }) => state, coloured),
+      ...(deployments.some(({ image }) => image) ? [{ title: 'IMAGE', value: formatImage }] : []),
       { title: 'CAUSE', value: ({ cause }) => cause },
       { title: 'USER', value: ({ author }) => author },
       { title: 'STARTED', value: ({ startedAtMs }) => formatLocalTime(startedAtMs) },
@@ -196,6 +207,11 @@ export function formatHistory(deployments: readonly DeploymentView[], coloured: 
     ],
     deployments,
   );
+}
+
+/** Abbreviates the hash as Docker does. */
+function formatImage({ image }: DeploymentView): string | undefined {
+  return image && `${image.name.split('@')[0]}@${image.reference.split(':').at(-1)!.slice(0, 12)}`;
 }
 
 export function formatPlan(plan: ServicePlan): string {

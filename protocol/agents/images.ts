@@ -1,13 +1,22 @@
 /** An image as an agent has found it. A version of a service stores this (decision 125). */
 import {
+  anyNumber,
   anyText,
   type Checked,
   integer,
   list,
   matching,
+  oneOf,
   optional,
+  type RecordOf,
   record,
+  refine,
+  text,
 } from '../core/checks.ts';
+
+export const IMAGE_ERROR_LENGTH_MAX = 1000;
+/** As JSON. */
+const DECLARATIONS_LENGTH_MAX = 16_384;
 
 /** What the master needs of an image's configuration. A field that the image leaves empty is absent. */
 const imageDeclarations = record({
@@ -40,9 +49,33 @@ export const resolvedImage = record({
   id: matching(/^sha256:[0-9a-f]{64}$/),
   /** `repository@sha256:…`, by which any agent can pull it. Absent for a local image. */
   digest: optional(matching(/^\w[\w.:/-]{0,400}@sha256:[0-9a-f]{64}$/)),
-  declarations: imageDeclarations,
+  /** When it was built. */
+  createdAtMs: optional(anyNumber),
+  declarations: refine(
+    imageDeclarations,
+    (all) => JSON.stringify(all).length <= DECLARATIONS_LENGTH_MAX,
+  ),
 });
 export type ResolvedImage = Checked<typeof resolvedImage>;
+
+export const imageRequestFields = {
+  /** A tag, a digest or an id. It becomes part of a route of the engine. */
+  name: matching(/^(?!.*\/\.)\w[\w.:/@-]{0,511}$/),
+  pull: oneOf(['never', 'missing', 'always']),
+};
+export type ImageRequest = RecordOf<typeof imageRequestFields>;
+
+/** Has neither field if the agent does not have the image, and was not to pull it. */
+export const imageResult = record({
+  image: optional(resolvedImage),
+  error: optional(text(IMAGE_ERROR_LENGTH_MAX)),
+});
+export type ImageResult = Checked<typeof imageResult>;
+
+/** Returns an image's name without its tag and digest. */
+export function getRepository(name: string): string {
+  return name.replace(/@.*/, '').replace(/:[^/]*$/, '');
+}
 
 /** Returns the name that denotes this image and no other. */
 export function getImageReference({ id, digest }: ResolvedImage): string {

@@ -38,6 +38,7 @@ import { type SignalTarget, signalTargets, taskSignals } from '../tasks/spec/sig
 import type { TaskInfo } from '../tasks/spec/task-info.ts';
 import { type TaskState, taskReasons } from '../tasks/task-states.ts';
 import { terminalSize } from './attachment.ts';
+import { imageRequestFields, imageResult } from './images.ts';
 import {
   agentFault,
   agentId,
@@ -246,6 +247,8 @@ const masterMessages = {
       record({ path: longText, data: longText, signal: optional(oneOf([...taskSignals])) }),
     ),
   },
+  /** Repeated until `imageFetched` has a result. Since release 1.2. */
+  fetchImage: { service: longText, requestId: integer(), ...imageRequestFields },
   /** The volume was destroyed. Repeated until the agent replies with `volumeRemoved`. */
   removeVolume: { volumeId },
   /** This update and all earlier ones are committed. */
@@ -487,6 +490,8 @@ const agentMessages = {
   catalogApplied: { epoch, revision: integer(), report: proxyReport },
   /** With `error`, the master tries again later. */
   filesReplaced: { attemptId, revision: number, error: optional(text(512)) },
+  /** Without `result`, the agent is still at work. */
+  imageFetched: { service: longText, requestId: integer(), result: optional(imageResult) },
   /** This revision of `amend`, or a later one, is checkpointed. */
   amended: { attemptId, revision: number },
   /** An action of a user on the agent's HTTP API, for the audit log. */

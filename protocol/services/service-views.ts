@@ -55,6 +55,8 @@ export interface InstanceFailure {
   readonly index: number;
   /** The failure is that of `beforeDeploy`, and `index` is 0. */
   readonly isBeforeDeploy?: true;
+  /** The image could not be fetched, and `index` is 0. */
+  readonly isImage?: true;
   /** The task whose output explains the failure, if one was launched. */
   readonly taskId?: string;
   readonly message: string;
@@ -105,6 +107,16 @@ export interface ImageView {
   readonly name: string;
   /** `repository@sha256:…`, or the id `sha256:…` of a local image. */
   readonly reference: string;
+}
+
+/**
+ * The resolution of an applied file's tag. While it is pending, a deployment's version may still
+ * change, and an unchanged file may still get a deployment. Only the check of an unchanged file has
+ * the state `failed`; otherwise the deployment fails.
+ */
+export interface ImageCheck {
+  readonly state: 'pending' | 'failed';
+  readonly message?: string;
 }
 
 export interface DeploymentView {
@@ -174,6 +186,7 @@ export interface ServiceStatus extends ServiceSummary, Pick<ResolvedSettings, 'u
   readonly deployment: DeploymentView;
   /** The image of `version`, as in a deployment. */
   readonly image?: ImageView;
+  readonly imageCheck?: ImageCheck;
   /** What the service waits for before it starts, replaces or stops instances. */
   readonly waitingFor?: string;
   /** By index, then by age. */
@@ -198,6 +211,7 @@ export interface ServiceChangeReply {
   readonly deployment: DeploymentView;
   /** Why the deployment cannot finish with the present agents and quotas, and the remedy. */
   readonly warning?: string;
+  readonly imageCheck?: ImageCheck;
   /** As in the status, which has more once the image is known. */
   readonly notes?: readonly string[];
 }

@@ -45,7 +45,7 @@ export class ProxyClient implements ServiceProxy {
   /** At most a second old. Of the agents that share a proxy, only one gets them. */
   metrics: readonly ProxyMetrics[] = [];
   private readonly directory: string;
-  private readonly settings: ProxySettings;
+  private settings: ProxySettings;
   private readonly log: Logger;
   private catalog = EMPTY_CATALOG;
   private onStatus: ((status: ProxyStatus) => void) | undefined;
@@ -73,6 +73,11 @@ export class ProxyClient implements ServiceProxy {
   apply(catalog: Catalog): void {
     this.catalog = catalog;
     this.send({ type: 'apply', catalog, settings: this.settings, wantsMetrics: true });
+  }
+
+  setBridgeAddress(bridgeAddress: string | undefined): void {
+    this.settings = { ...this.settings, bridgeAddress };
+    this.apply(this.catalog);
   }
 
   requestStatus(): void {

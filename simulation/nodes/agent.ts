@@ -58,6 +58,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
   const attributes = {
     number: String(number),
     rack: `r${number % 2}`,
+    docker: 'yes',
     [REVOCABLE_ATTRIBUTE]: 'yes',
   };
   return {

@@ -3,6 +3,7 @@
  * agent that started them, leave an exit record for its next run, and vanish when the host crashes.
  * Checkers treat them as ground logOracle.
  */
+
 import type { Lending } from '#actors/ports/lending.ts';
 import type {
   LaunchSpec,
@@ -13,6 +14,7 @@ import type {
   ProcessIdentity,
   ProcessUsage,
 } from '#actors/ports/processes.ts';
+import { getRepository } from '#protocol/agents/images.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';
@@ -173,6 +175,16 @@ export class HostProcesses {
           this.finish(process, { kind: 'signalled', signal }),
         );
       },
+      fetchImage: ({ name, pull }, done) => {
+        if (!lifetime.mayCall()) return;
+        // Every tag has moved by the time of its next pull, and some pulls outlast a repetition.
+        const id =
+          name.split('@')[1] ?? `sha256:${String(Math.floor(scheduler.nowMs)).padStart(64, '0')}`;
+        const image = { id, digest: `${getRepository(name)}@${id}`, declarations: {} };
+        scheduler.after(random.pick([1000, 1000, 100_000, 2_500_000]), () =>
+          soon(() => done(pull === 'never' ? {} : { image })),
+        );
+      },
       replaceFiles: (sandbox, files) => {
         if (!lifetime.mayCall()) return;
         for (const { path, data } of files)
@@ -226,7 +238,8 @@ export class HostProcesses {
   private launch(spec: LaunchSpec): ProcessIdentity | { readonly failure: string } {
     const { random, scheduler, hostname } = this.options;
     if (random.chance(this.launchFailureChance)) return { failure: 'EAGAIN: fork failed' };
-    const script = readScript(spec.argv);
+    const entrypoint = spec.container?.kind === 'image' && spec.container.entrypoint;
+    const script = readScript(entrypoint ? [entrypoint, ...spec.argv] : spec.argv);
     const pid = this.nextPid++;
     const process: Running = {
       hostname,

@@ -33,8 +33,11 @@ export interface AgentOptions {
   /** Undefined on a host without GPUs. */
   readonly gpus?: HostGpus | undefined;
   readonly total: Resources;
-  /** Returns the options that depend on the GPUs. `gpus` is a new object once a GPU has appeared. */
-  readonly describeGpus?: () => Pick<AgentOptions, 'gpus' | 'total' | 'attributes'>;
+  /** Returns the options that can change. `gpus` is a new object once a GPU has appeared. */
+  readonly describeHost?: () => Pick<
+    AgentOptions,
+    'gpus' | 'total' | 'attributes' | 'bridgeAddress'
+  >;
   /** Why `Processes.lending` is missing, and the remedy. */
   readonly whyNotLending?: string | undefined;
   /** A fixed number of cpus to lend, instead of an estimate. */

@@ -34,7 +34,7 @@ export interface DeviceAllocatorDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly hostUsage?: HostUsage | undefined;
-  /** Updated in place when a GPU appears. */
+  /** Updated in place by `adoptHostChanges`. */
   readonly options: AgentOptions;
   readonly timing: AgentTiming;
   readonly attempts: AttemptManager;
@@ -179,19 +179,22 @@ export class DeviceAllocator {
     const pids = [...(this.monitor.reading?.busyGpus ?? [])];
     const unallocated = new Set(this.unallocatedBeforeReading.map(({ id }) => id));
     this.busyGpus = new Map(pids.filter(([id]) => unallocated.has(id)));
-    this.adoptDetectedGpus();
+    this.adoptHostChanges();
     this.report();
     if (!this.monitor.isStale) this.releaseWaiting();
   }
 
-  private adoptDetectedGpus(): void {
+  /** Registers again if a GPU has appeared, or the Docker engine has started or stopped. */
+  adoptHostChanges(): void {
     const { options, registration, log } = this.deps;
-    const detected = options.describeGpus?.();
-    // A registration in progress may already have sent the old total, so a later reading adopts them.
-    if (detected === undefined || detected.gpus === options.gpus || !registration.isAdmitted)
-      return;
+    const detected = options.describeHost?.();
+    // A registration in progress may already have sent the old values, so a later call adopts them.
+    if (detected === undefined || !registration.isAdmitted) return;
+    const hasNewGpus = detected.gpus !== options.gpus;
+    const isSame = JSON.stringify(detected.attributes) === JSON.stringify(options.attributes);
+    if (!hasNewGpus && isSame && detected.bridgeAddress === options.bridgeAddress) return;
     Object.assign(options, detected);
-    log.info('GPUs detected', { gpus: detected.total.gpus });
+    if (hasNewGpus) log.info('GPUs detected', { gpus: detected.total.gpus });
     registration.registerAgain();
   }
 

@@ -1,6 +1,7 @@
 /** A fake Processes port whose processes the test controls. */
 
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { ImageRequest, ImageResult } from '#protocol/agents/images.ts';
 import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { ExecHandlers, ProbeResult, ProbeTarget } from '../../ports/exec.ts';
@@ -15,6 +16,7 @@ import type {
   ProcessUsage,
 } from '../../ports/processes.ts';
 import type { FakeClock } from '../../testing/fake-clock.ts';
+import { FakeEngine } from '../../testing/fake-engine.ts';
 import { FakeExec } from './fake-exec.ts';
 
 interface FakeProcess {
@@ -60,6 +62,7 @@ export class FakePipe implements Pipe {
 
 /** Processes survive a crash of the agent; their watchers do not. */
 export class FakeProcesses implements Processes {
+  readonly engine = new FakeEngine();
   readonly launches: LaunchSpec[] = [];
   readonly all = new Map<string, FakeProcess>();
   readonly sandboxBytes = new Map<string, number>();
@@ -170,6 +173,11 @@ export class FakeProcesses implements Processes {
     const pipe = new FakePipe(handlers);
     this.pipes.set(name, pipe);
     return pipe;
+  }
+
+  fetchImage(request: ImageRequest, done: (result: ImageResult) => void): void {
+    const result = this.engine.fetch(request);
+    if (result !== undefined) done(result);
   }
 
   probeDirectory(...[{ path, markerFile }, seen]: Parameters<Processes['probeDirectory']>): void {

@@ -1,6 +1,6 @@
 /** What the leading master provides to services, beyond running their tasks. */
 
-import type { MasterMessages } from '#protocol/agents/messages.ts';
+import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
@@ -139,8 +139,8 @@ export interface KeptAllocation {
 export interface ServicePlaces {
   /** Replaces all places of the service. One without a demand keeps what it has, and gets no more. */
   declare(service: string, places: ReadonlyMap<string, PlaceDemand | undefined>): void;
-  /** Whether the place has all that this demand needs, once the predecessor has ended. */
-  isSecured(placeId: string, demand: PlaceDemand): boolean;
+  /** Returns the agent on which the place has all that this demand needs, once the predecessor has ended. */
+  findSecuredAgent(placeId: string, demand: PlaceDemand): string | undefined;
   /**
    * Gives the place room for the demand now, if possible on the preferred agent, and returns its
    * agent. A demand that has already waited is left to the allocator, which knows whose turn it is.
@@ -195,6 +195,7 @@ export interface ServiceListener extends PlaceListener {
   /** The attempt's agent waits for it to end. Returns whether a service will retire it. */
   onAgentShutdown(attemptId: string): boolean;
   onProxyReport(): void;
+  onImageFetched(reply: AgentMessages['imageFetched']): void;
   onFilesReplaced(attemptId: string, revision: number, error: string | undefined): void;
 }
 
@@ -254,4 +255,9 @@ export interface ServiceHost {
   confirmEnded(agentId: string, attemptId: string): boolean;
   /** Sends one message after the commit. The listener gets the agent's reply, unless it is lost. */
   replaceFiles(agentId: string, replacement: FileReplacement): void;
+  /** Like `replaceFiles`. */
+  fetchImage(
+    agentId: string,
+    request: Omit<MasterMessages['fetchImage'], 'type' | 'masterId' | 'epoch'>,
+  ): void;
 }

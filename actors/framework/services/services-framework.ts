@@ -5,6 +5,7 @@
  * A change's path: api/service-handlers.ts → rollout/deployments.ts → rollout/reconciler.ts, which
  * asks rollout/planner.ts for the next step, and publishes the ready instances (discovery/).
  */
+import type { AgentMessages } from '#protocol/agents/messages.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type {
   KeptAllocation,
@@ -18,6 +19,7 @@ import { createConfigHandlers } from './api/config-handlers.ts';
 import { buildServiceMetrics } from './api/metrics.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
+import { recordFetchReply } from './images/fetches.ts';
 import type { ServiceDeps } from './model/contract.ts';
 import {
   getCommandPlaceId,
@@ -214,6 +216,13 @@ export class ServicesFramework implements ServiceListener {
 
   onProxyReport(): void {
     for (const service of this.inTransition) this.store.changed.add(service);
+  }
+
+  onImageFetched(reply: AgentMessages['imageFetched']): void {
+    const service = this.store.services.get(reply.service);
+    if (service === undefined) return;
+    recordFetchReply(service, reply, this.deps.ports.clock.monotonicMs());
+    this.store.changed.add(service);
   }
 
   onFilesReplaced(attemptId: string, revision: number, error: string | undefined): void {

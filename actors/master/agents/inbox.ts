@@ -189,6 +189,7 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
       if (agent.attempts.has(attemptId))
         deps.catalog.listener?.onFilesReplaced(attemptId, revision, error);
     },
+    imageFetched: (message) => deps.catalog.listener?.onImageFetched(message),
     auditEvent: ({ agentId, principal, from, action, attemptId }, agent) => {
       // The event is only the agent's claim, so the audit entry names the agent.
       if (!deps.users.has(principal) || !agent.attempts.has(attemptId)) return;

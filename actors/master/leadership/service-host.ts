@@ -81,6 +81,10 @@ export function createServiceHost(
     maySubmit: (user) => users.maySubmitSomewhere(user),
     confirmEnded: (agentId, attemptId) =>
       confirmEnded(kernel, agentId as AgentId, attemptId as AttemptId),
+    fetchImage: (agentId, request) =>
+      writes.afterCommit(() =>
+        messenger.send(agentId as AgentId, { type: 'fetchImage', ...request }),
+      ),
     replaceFiles: (agentId, replacement) =>
       writes.afterCommit(() =>
         messenger.send(agentId as AgentId, { type: 'replaceFiles', ...replacement }),

@@ -90,9 +90,9 @@ export class KernelPlaces implements ServicePlaces {
     for (const [id, demand] of demands) if (demand) this.request(places.getOrCreate(id), demand);
   }
 
-  isSecured(placeId: string, demand: PlaceDemand): boolean {
+  findSecuredAgent(placeId: string, demand: PlaceDemand): string | undefined {
     const place = this.kernel.allocator.instances.places.find(placeId);
-    return place?.securedIn?.agent !== undefined && place.demandKey === this.getKey(demand);
+    return place?.demandKey === this.getKey(demand) ? place.securedIn?.agent?.agentId : undefined;
   }
 
   secure(placeId: string, demand: PlaceDemand, preferredAgentId?: string) {

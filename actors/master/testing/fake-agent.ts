@@ -25,6 +25,7 @@ import type { Resources, StandardResources } from '#protocol/resources/resources
 import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
 import { isFinal, type TaskReason } from '#protocol/tasks/task-states.ts';
 import type { Ports } from '../../ports/actor.ts';
+import { FakeEngine } from '../../testing/fake-engine.ts';
 
 const subjects = createSubjects('mz');
 
@@ -47,6 +48,7 @@ export class FakeAgent {
   readonly promoted: AttemptId[] = [];
   readonly amendments: MasterMessages['amend'][] = [];
   readonly replacements: MasterMessages['replaceFiles'][] = [];
+  readonly engine = new FakeEngine();
   readonly catalog = new Map<string, CatalogEntry>();
   proxyReport: ProxyReport = { proxyId: '', draining: [], awaited: [], errors: [], requests: [] };
   readonly removedVolumes: string[] = [];
@@ -208,6 +210,11 @@ export class FakeAgent {
       case 'catalog':
         this.applyCatalog(message);
         return;
+      case 'fetchImage': {
+        const { service, requestId } = message;
+        this.send({ type: 'imageFetched', service, requestId, result: this.engine.fetch(message) });
+        return;
+      }
       case 'replaceFiles':
         this.replacements.push(message);
         this.send({

@@ -2,6 +2,7 @@
  * Test fixture: real masters with a fake quorum and fake agents in a virtual world. Seeded runs
  * with real coords and agents are in `simulation/`.
  */
+
 import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
 import type { ErrorBody } from '#protocol/core/errors.ts';
@@ -18,6 +19,7 @@ import { decodeTaskNode } from '../../framework/tasks/model/task-codec.ts';
 import { bundledTasks, type TasksOptions } from '../../framework/tasks/tasks-framework.ts';
 import type { Storage } from '../../ports/actor.ts';
 import type { HistoryStore } from '../../ports/history-store.ts';
+import { FakeRegistry } from '../../testing/fake-engine.ts';
 import { type VirtualTransport, VirtualWorld } from '../../testing/virtual-world.ts';
 import type { MasterOptions } from '../config/options.ts';
 import { MasterActor } from '../master.ts';
@@ -37,6 +39,7 @@ export interface RunningMaster {
 export class SmallCluster {
   readonly world = new VirtualWorld();
   readonly coord = new FakeCoord(this.world);
+  readonly registry = new FakeRegistry();
   readonly events: TaskEvent[] = [];
   readonly crashes: unknown[] = [];
   private readonly client = this.world.ports('client').transport;
@@ -113,6 +116,7 @@ export class SmallCluster {
     attributes: Record<string, string> = {},
   ): FakeAgent {
     const agent = new FakeAgent(this.world.ports(id), id, total, attributes);
+    agent.engine.registry = this.registry;
     agent.master = master.id;
     agent.leaderEpoch = master.actor.epoch()!;
     this.agents.push(agent);

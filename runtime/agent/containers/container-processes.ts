@@ -21,6 +21,7 @@ import type {
   StopTarget,
 } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { ImageRequest, ImageResult } from '#protocol/agents/images.ts';
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import { anyText, optional, record } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -47,6 +48,7 @@ import { DockerExec } from './docker/exec.ts';
 import { ContainerInventory } from './docker/inventory.ts';
 import type { ListedMount } from './docker/permissions.ts';
 import { prepareContainer } from './docker/prepare.ts';
+import { fetchImage } from './image-inspection.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
 import type { PreparedLaunch } from './launch/prepared.ts';
@@ -73,7 +75,8 @@ export class ContainerProcesses extends LinuxProcesses {
   private readonly preparing = new Map<string, AbortController>();
   private readonly containers = new Map<string, Container>();
   private readonly terminating = new WeakSet<ProcessIdentity>();
-  private hasEngine = false;
+  /** As of the last probe. */
+  hasEngine = false;
 
   constructor(
     root: string,
@@ -95,12 +98,22 @@ export class ContainerProcesses extends LinuxProcesses {
 
   /** Probes Docker and bubblewrap. */
   async probeContainerCapabilities(): Promise<Capability[]> {
-    const [noEngine, noSandbox] = await Promise.all([this.probeEngine(), probeSandbox()]);
-    this.hasEngine = noEngine === undefined;
-    return [
-      { name: 'docker', missing: noEngine },
-      { name: 'sandbox', missing: noSandbox },
-    ];
+    const [docker, noSandbox] = await Promise.all([this.probeEngine(), probeSandbox()]);
+    return [docker, { name: 'sandbox', missing: noSandbox }];
+  }
+
+  async probeEngine(): Promise<Capability> {
+    const { engine } = this.docker;
+    // An engine that has worked and is only busy gets the time of any other request.
+    const idleTimeoutMs = this.hasEngine ? undefined : PING_MS;
+    const missing = engine.socket === 'off' ? OFF : await engine.ping(idleTimeoutMs);
+    this.hasEngine = missing === undefined;
+    return { name: 'docker', missing };
+  }
+
+  fetchImage(request: ImageRequest, done: (result: ImageResult) => void): void {
+    const { engine, closed } = this.docker;
+    void fetchImage(engine, request, closed).then(this.guardUntilClosed(done));
   }
 
   /**
@@ -112,10 +125,14 @@ export class ContainerProcesses extends LinuxProcesses {
     const revocable = { name: REVOCABLE_ATTRIBUTE, missing };
     if (missing !== undefined) return [revocable];
     this.enableLending();
-    if (!this.hasEngine) return [revocable];
+    return [revocable, ...(await this.probeImageLending())];
+  }
+
+  async probeImageLending(): Promise<Capability[]> {
+    if (!this.hasEngine || this.lending === undefined) return [];
     const forImages = await this.findImageObstacle();
-    this.lending!.runsImages = forImages === undefined;
-    return [revocable, { name: REVOCABLE_IMAGES_ATTRIBUTE, missing: forImages }];
+    this.lending.runsImages = forImages === undefined;
+    return [{ name: REVOCABLE_IMAGES_ATTRIBUTE, missing: forImages }];
   }
 
   private async findImageObstacle(): Promise<string | undefined> {
@@ -377,15 +394,6 @@ export class ContainerProcesses extends LinuxProcesses {
     if (found.uid === process.getuid!()) return undefined;
     if (process.getuid!() === 0) return found;
     throw new MesozooError('LAUNCH_FAILED', 'only an agent that runs as root can change the user');
-  }
-
-  private async probeEngine(): Promise<string | undefined> {
-    const { engine } = this.docker;
-    if (engine.socket === 'off') return OFF;
-    return engine.request('HEAD /_ping', { idleTimeoutMs: PING_MS }).then(
-      () => undefined,
-      ({ message }: Error) => message,
-    );
   }
 
   private findContainer({ container }: ProcessIdentity): Container | undefined {

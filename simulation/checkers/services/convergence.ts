@@ -80,9 +80,12 @@ function* compareActive(
   const outcomes = finalRelease ? ['succeeded'] : ['succeeded', 'rolledBack', 'failed'];
   if (!outcomes.includes(chart.value)) yield ['deployment', [chart.value], outcomes];
   yield ['count', [service.count], [count]];
-  const { request } = oracle.getVersion(name, service.stableVersion ?? version);
+  const { request, image, isUnresolved } = oracle.getVersion(
+    name,
+    service.stableVersion ?? version,
+  );
   const release = finalRelease ?? request.env![serviceEnvironment.release]!;
-  if (!release.startsWith('good')) return;
+  if (!release.startsWith('good') || isUnresolved) return;
 
   const read = (variable: string) => live.map(({ spec }) => spec.env[variable]);
   const repeat = (value: unknown) => live.map(() => value);
@@ -97,7 +100,12 @@ function* compareActive(
   yield ['state', [service.chart.value], ['healthy']];
   yield ['files', live.map(({ files }) => files.get(CONFIG_FILE)), repeat(config.file)];
   // A deployment that fails without a rollback leaves its ready instances, and scaling keeps them.
-  if (chart.value !== 'failed' && cause !== 'scale')
+  if (chart.value !== 'failed' && cause !== 'scale') {
     yield ['releases', read(serviceEnvironment.release), repeat(release)];
+    const images = live.map(({ spec }) =>
+      spec.container?.kind === 'image' ? spec.container.image : undefined,
+    );
+    yield ['images', images, repeat(image?.digest)];
+  }
   if (finalRelease) yield ['variables', read(serviceEnvironment.value), repeat(config.env)];
 }

@@ -27,11 +27,13 @@ export class ServiceUser {
   readonly record: ServiceRecord;
   private readonly random: SeededRandom;
   private readonly port: number;
+  private readonly image: string | undefined;
   private serial = 0;
 
   constructor(name: string, port: number, random: SeededRandom) {
     this.random = random;
     this.port = port;
+    this.image = random.fork('image').chance(0.3) ? name : undefined;
     const { maxSurge } = random.pick([{ maxSurge: 0 }, { maxSurge: 1 }, {}, { maxSurge: 2 }]);
     this.record = {
       name,
@@ -102,6 +104,7 @@ export class ServiceUser {
     const spec: ServiceInput = {
       name,
       count,
+      image: this.image,
       command: scripts[kind],
       env: {
         [serviceEnvironment.release]: release,

@@ -16,6 +16,7 @@ import {
 import { checkRelations } from '../application/admission.ts';
 import { lookUpIn } from '../application/links.ts';
 import { checkMembership, listMembers } from '../application/membership.ts';
+import { markUnresolved } from '../images/admission.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {
   type Definition,
@@ -84,7 +85,7 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
     restartedBy: current?.restartedBy,
   };
   const count = spec.count ?? service?.count ?? 1;
-  return { service, owner, task, definition, count };
+  return { service, owner, task, definition: markUnresolved(deps, service, definition), count };
 }
 
 export interface AdmissionOptions {

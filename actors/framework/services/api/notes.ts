@@ -5,13 +5,18 @@ import type { RolloutDeps } from '../rollout/instances.ts';
 /** Returns clauses without a final period. The version may not have its image yet. */
 type NoteSource = (version: Version, service: Service, deps: RolloutDeps) => readonly string[];
 
-const sources: readonly NoteSource[] = [listLocalImageNotes];
+const sources: readonly NoteSource[] = [listImageSourceNotes];
 
 export function listNotes(deps: RolloutDeps, service: Service, version: Version): string[] {
   return sources.flatMap((list) => list(version, service, deps));
 }
 
-function listLocalImageNotes({ image, request }: Version): string[] {
-  if (image === undefined || image.digest !== undefined) return [];
+function listImageSourceNotes({ image, request, isUnresolved }: Version): string[] {
+  if (request.image === undefined || isUnresolved) return [];
+  if (image === undefined)
+    return [
+      `this version is of release 1.1 or earlier, so each start looks up ${request.image} again`,
+    ];
+  if (image.digest !== undefined) return [];
   return [`the image ${request.image} is from no registry, so it runs only on agents that have it`];
 }

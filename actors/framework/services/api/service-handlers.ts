@@ -17,6 +17,7 @@ import { serviceChart } from '../model/charts.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
 import {
+  awaitsImage,
   type Definition,
   getDeployment,
   getTargetVersion,
@@ -40,7 +41,7 @@ import { Application, forService, type Payloads } from './application.ts';
 import { explainShortage } from './capacity.ts';
 import { listNotes } from './notes.ts';
 import { planService } from './plan.ts';
-import { toDeploymentView, toStatus, toSummary } from './views.ts';
+import { toDeploymentView, toImageCheck, toStatus, toSummary } from './views.ts';
 import { checkVolumeAgents, checkVolumeOwnership, listResized } from './volume-checks.ts';
 
 export interface HandlerDeps extends RolloutDeps {
@@ -150,7 +151,14 @@ function deploy(
   deps.serviceHost.volumes.grow(listResized(deps, { definition, owner, count }), owner);
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
   deps.store.recordWrittenValues(service, definition);
-  if (existing && isApplied(existing, definition)) return scale(deps, existing, count, caller);
+  if (existing && isApplied(existing, definition)) {
+    if (definition.isUnresolved && !awaitsImage(service)) {
+      service.imageCheck = { author: caller.name, after };
+      service.volatile.imageFetches.clear();
+      deps.store.saveService(service);
+    }
+    return scale(deps, existing, count, caller);
+  }
   deps.deployments.start(service, definition, {
     cause: 'apply',
     author: caller.name,
@@ -259,9 +267,11 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   const service = deps.store.get(name);
   requireOwner(service, caller, 'ask');
   const version = listLiveVersions(service)[0]!;
-  const brokenLink = explainBrokenLink(deps.store, version);
-  if (brokenLink !== undefined)
-    throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${brokenLink}`);
+  const obstacle = version.isUnresolved
+    ? 'its image has not been fetched: wait for its deployment, or apply it again'
+    : explainBrokenLink(deps.store, version);
+  if (obstacle !== undefined)
+    throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);
   const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;
   return { taskId: submitCommand(deps, service, version, 'run', { argv: words }) };
 }
@@ -275,6 +285,7 @@ function stop(
   const service = getManaged(deps, name, caller);
   const isChanged = serviceChart.canHandle(service.chart, event);
   deps.deployments.end(service, 'CANCELLED', `${caller.name} stopped the service`);
+  service.imageCheck = undefined;
   if (isChanged) deps.store.sendToService(service, event);
   return toReply(deps, service, isChanged, caller);
 }
@@ -325,6 +336,7 @@ function toReply(
     deployment: toDeploymentView(service, deployment, caller),
     warning,
     notes,
+    imageCheck: toImageCheck(service),
   };
 }
 

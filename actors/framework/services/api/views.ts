@@ -27,6 +27,7 @@ import {
   hasCanaries,
   type Instance,
   isReady,
+  isResolvingImage,
   listInstances,
   type Service,
   type Version,
@@ -116,6 +117,7 @@ export function toStatus(
     deployment: toDeploymentView(service, deployment, caller),
     image: isInspected ? toImageView(target) : undefined,
     notes: isInspected ? listNotes(deps, service, getVersion(service, deployment.version)) : [],
+    imageCheck: isInspected ? toImageCheck(service) : undefined,
     waitingFor: isInspected ? explainServiceWait(deps, service) : undefined,
     instances: instances.map((one) => ({
       ...toInstanceView(one),
@@ -132,7 +134,13 @@ export function toStatus(
   };
 }
 
-function toImageView({ image, request }: Version): ImageView | undefined {
+export function toImageCheck(service: Service): ServiceStatus['imageCheck'] {
+  if (isResolvingImage(service)) return { state: 'pending' };
+  return service.imageCheck && { state: 'failed', message: service.imageCheck.error };
+}
+
+function toImageView({ image, request, isUnresolved }: Version): ImageView | undefined {
+  if (isUnresolved) return undefined;
   return image && { name: request.image!, reference: getImageReference(image) };
 }
 
@@ -168,7 +176,7 @@ function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceS
 }
 
 function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: Service) {
-  const { settings } = getTargetVersion(service);
+  const { settings, request } = getTargetVersion(service);
   yield* registry.listErrors(service.name);
   yield* listPortWarnings(service);
   const brokenLink = explainBrokenLink(store, getTargetVersion(service));
@@ -183,7 +191,9 @@ function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: S
     service.chart.isActive &&
     service.volatile.indexes.length === 0
   )
-    yield 'no agent satisfies the constraints: change them, or add an agent';
+    yield request.image !== undefined && serviceHost.listAgents(request.constraints).length > 0
+      ? 'no allowed agent has a running Docker engine and the image: start the engine, or load the image'
+      : 'no agent satisfies the constraints: change them, or add an agent';
   for (const { index, location, chart } of listInstances(service)) {
     const state = location && serviceHost.getAgent(location.agentId)?.state;
     if (!chart.isActive || (state !== 'draining' && state !== 'pastDrainDeadline')) continue;

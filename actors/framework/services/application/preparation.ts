@@ -1,6 +1,7 @@
 /**
- * The first two states of a deployment, in which it replaces no instance. In `waiting`, the
- * deployments of its dependencies from the same file finish. In `preparing`, `beforeDeploy` runs.
+ * The first two states of a deployment, in which it replaces no instance. In `waiting`, its tag is
+ * resolved, and the deployments of its dependencies from the same file finish.
+ * In `preparing`, `beforeDeploy` runs.
  */
 
 import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
@@ -8,9 +9,11 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
+import { pinImage } from '../images/placement.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
 import {
+  awaitsImage,
   type Definition,
   type Deployment,
   getCommandPlaceId,
@@ -19,6 +22,7 @@ import {
   getTargetVersion,
   isPreparing,
   isReady,
+  isResolvingImage,
   isRetired,
   listInstances,
   type Service,
@@ -39,8 +43,9 @@ const TASK_NAME_LENGTH_MAX = 63;
 type Purpose = 'before-deploy' | 'run';
 type Command = Partial<Version['settings']['beforeDeploy'] & {}>;
 
-/** Whether instances of the version may start: its `beforeDeploy` has succeeded, or it has none. */
+/** Whether instances of the version may start: its image is known, and any `beforeDeploy` has succeeded. */
 export function isPrepared(service: Service, version: Version): boolean {
+  if (version.isUnresolved) return false;
   if (version.settings.beforeDeploy === undefined) return true;
   return (service.preparedVersions ?? []).includes(version.number);
 }
@@ -74,7 +79,7 @@ export function advancePreparation(deps: ApplicationDeps, service: Service): boo
   service.volatile.waitingFor = undefined;
   recoverCommand(deps, service);
   observeCommand(deps, service);
-  if (!isPreparing(service)) return false;
+  if (!isPreparing(service) || awaitsImage(service)) return false;
   const { chart, preparation } = getDeployment(service);
   if (chart.value === 'waiting') return awaitDeployments(deps, service, preparation!.after);
   if (!preparation!.runsBeforeDeploy) {
@@ -174,7 +179,7 @@ function buildCommandRequest(
   purpose: Purpose,
   { command, argv, resources, timeoutSeconds }: Command,
 ) {
-  const { readinessCheck, timeoutWarning, ...base } = version.request;
+  const { readinessCheck, timeoutWarning, ...base } = pinImage(version);
   const shared = listVolumesIn(version.settings, 'application', 'external');
   return {
     ...base,
@@ -194,8 +199,9 @@ function awaitDeployments(deps: ApplicationDeps, service: Service, names: readon
   for (const name of names) {
     const dependency = deps.store.services.get(name);
     const chart = dependency && getDeployment(dependency).chart;
-    if (chart?.value === 'succeeded') continue;
-    if (chart?.isActive) service.volatile.waitingFor ??= `it waits for the deployment of ${name}`;
+    if (chart?.value === 'succeeded' && dependency!.imageCheck === undefined) continue;
+    if (chart?.isActive || (dependency && isResolvingImage(dependency)))
+      service.volatile.waitingFor ??= `it waits for the deployment of ${name}`;
     else {
       service.volatile.waitingFor = undefined;
       fail(deps, service, `the deployment of its dependency ${name} did not succeed`);
@@ -275,7 +281,8 @@ function explainCommand({ tasks }: ApplicationDeps, service: Service): boolean {
 
 /** Returns what the deployment waits for in its first two states. */
 export function explainPreparation({ tasks }: ApplicationDeps, service: Service) {
-  const { waitingFor } = service.volatile;
+  const { waitingFor, imageWait } = service.volatile;
+  if (imageWait !== undefined) return imageWait;
   if (waitingFor === undefined || !isPreparing(service)) return undefined;
   const taskId = service.beforeDeploy?.taskId;
   const isQueued = taskId && tasks.get(taskId)?.state === 'TASK_QUEUED';

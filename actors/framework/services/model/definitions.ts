@@ -43,6 +43,7 @@ export function hashTask(definition: Definition): string {
     request: toComparableRequest(request),
     healthCheck,
     digests,
+    imageId: definition.image?.id,
     restartedBy,
     config,
     values: pins.map(({ digest }) => digest),
@@ -82,7 +83,18 @@ export function listChanges(from: Counted, to: Counted): FieldChange[] {
       ? []
       : { field: `/config/${key}`, from: `version ${before.version}`, to: `version ${version}` };
   });
-  return [...compareFields(select(from), select(to)), ...hidden, ...values].slice(0, CHANGES_MAX);
+  return [
+    ...listImageChange(from, to),
+    ...compareFields(select(from), select(to)),
+    ...hidden,
+    ...values,
+  ].slice(0, CHANGES_MAX);
+}
+
+/** Returns a change if one tag has named two images. */
+export function listImageChange(from: Definition, to: Definition): FieldChange[] {
+  if (!from.image || !to.image || from.request.image !== to.request.image) return [];
+  return [...compareFields(from.image.id, to.image.id, ['image'])];
 }
 
 function* compareFields(from: unknown, to: unknown, path: string[] = []): Generator<FieldChange> {

@@ -5,7 +5,7 @@
 
 import type { KeptAllocation } from '#actors/client/system/service-host.ts';
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
-import type { ResolvedImage } from '#protocol/agents/images.ts';
+import type { ImageRequest, ImageResult, ResolvedImage } from '#protocol/agents/images.ts';
 import type { OrAuto } from '#protocol/core/auto.ts';
 import type { ContainerUser } from '#protocol/services/application/container-user.ts';
 import type { InstanceCount, ServiceSettings } from '#protocol/services/service-spec.ts';
@@ -27,13 +27,32 @@ export interface Definition extends TaskTemplate {
   /** The values of the keys with `onChange: rollout`, which are part of the version. */
   readonly pins: readonly ConfigPin[];
   /** What `request.image` named when it was deployed. Absent until then, and before release 1.2. */
-  readonly image?: ResolvedImage;
+  readonly image?: VersionImage;
+  /** No task may start yet, and `image` is only what the tag named in an earlier version. */
+  readonly isUnresolved?: true;
   /** Set if the image runs as it declares. Otherwise it runs like a batch task's, as in release 1.1. */
   readonly containerUser?: ContainerUser;
   /** The number of the last `restart` deployment, which replaces instances that are otherwise equal. */
   readonly restartedBy?: number;
   /** The other value that the file may have, where a record of release 1.0 or 1.1 does not tell. */
   readonly alternatives?: Partial<ConvertedValues>;
+}
+
+export interface VersionImage extends ResolvedImage {
+  /** The agent on which the tag named this image. */
+  readonly foundOn: string;
+  /** For a local image: the agents that had it when they were last asked. */
+  readonly holders?: readonly string[];
+}
+
+/** A request to an agent (images/fetches.ts). */
+export interface ImageFetch extends ImageRequest {
+  readonly agentId: string;
+  readonly requestId: number;
+  sentAtMs?: number;
+  /** When the agent last replied, or else when the fetch began. */
+  heardAtMs: number;
+  result?: ImageResult;
 }
 
 /** The values that releases 1.0 and 1.1 stored differently (store/versions-v1-1.ts). */
@@ -55,7 +74,7 @@ export interface ConfigPin {
   readonly digest: string;
 }
 
-/** Immutable, except through `ServiceStore.recordWrittenValues`. */
+/** Immutable, except through `ServiceStore.recordWrittenValues` and `setImage`. */
 export interface Version extends Definition {
   readonly number: number;
   /** Versions with equal hashes run the same task, so an instance passes between them unrestarted. */
@@ -71,6 +90,8 @@ export interface Deployment extends Omit<DeploymentView, 'state' | 'endedAtMs'> 
   readonly preparation?: {
     /** The services whose deployments must succeed first. */
     readonly after: readonly string[];
+    /** The tag is being resolved. The result may change the version, and the next two fields. */
+    readonly awaitsImage?: boolean;
     readonly runsBeforeDeploy: boolean;
     readonly usesCanaries: boolean;
     /** The last good version keeps the indexes below this one meanwhile, and gets no others. */
@@ -169,6 +190,8 @@ export interface Service {
   configSequence: number;
   /** The task of `beforeDeploy` until it has ended, even if its deployment was superseded. */
   beforeDeploy?: { readonly taskId: string; readonly deployment: number; isWithdrawn?: true };
+  /** An unchanged file was applied, and gets a deployment only if its tag names another image. */
+  imageCheck?: { readonly author: string; readonly after: readonly string[]; error?: string };
   /** The versions whose `beforeDeploy` has succeeded. */
   preparedVersions?: number[];
   /** With `count: per-agent`: each agent's instance index. */
@@ -187,6 +210,12 @@ export interface Service {
     readonly lastEnds: Map<number, InstanceEnd>;
     /** For the metrics: the restarts of instances, and the deployments that have reached each state. */
     readonly counts: Partial<Record<'restarts' | DeploymentState, number>>;
+    /** Emptied for each deployment and each `imageCheck`. */
+    readonly imageFetches: Map<string, ImageFetch>;
+    /** What the resolution of the tag waits for. */
+    imageWait?: string;
+    /** Why the agent of a new instance could not fetch the image, in this pass. */
+    imageFailure?: string;
     /** The indexes that should have an instance. */
     indexes: readonly number[];
     /** What the deployment waits for in its first two states. */
@@ -255,6 +284,17 @@ export function hasCanaries(service: Service): boolean {
 export function isPreparing(service: Service): boolean {
   const { value } = getDeployment(service).chart;
   return value === 'waiting' || value === 'preparing';
+}
+
+/** Whether the deployment does not know its image yet. */
+export function awaitsImage(service: Service): boolean {
+  const { chart, preparation } = getDeployment(service);
+  return chart.value === 'waiting' && preparation?.awaitsImage === true;
+}
+
+export function isResolvingImage(service: Service): boolean {
+  const { imageCheck } = service;
+  return awaitsImage(service) || (imageCheck !== undefined && imageCheck.error === undefined);
 }
 
 /** Whether the service belongs in discovery. */

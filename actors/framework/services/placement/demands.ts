@@ -3,6 +3,7 @@
 import type { PlaceDemand } from '#actors/client/system/service-host.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { listLinkConstraints } from '../application/links.ts';
+import { listImageConstraints } from '../images/placement.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import type { Definition, Instance, Service, Version } from '../model/records.ts';
 import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
@@ -49,6 +50,7 @@ export function toPlaceDemand(
     const because = 'this instance belongs to another agent';
     const constraints: Constraint[] = request.constraints.concat(
       listLinkConstraints(definition),
+      listImageConstraints(definition),
       agentId === undefined ? [] : { attribute: 'agentId', equals: agentId, because },
       avoided.map((not) => ({ attribute: 'agentId', not })),
       perAgentMax === undefined ? [] : { attribute: 'agentId', atMost: perAgentMax },
@@ -59,7 +61,7 @@ export function toPlaceDemand(
     return tasks.toResourceRequest({ ...request, resources, volumes: named, constraints }, owner);
   };
   return {
-    key: `${taskHash} ${agentId} ${volumeAgents} ${newVolumesMiB} ${avoided} ${perAgentMax}`,
+    key: `${taskHash} ${agentId} ${volumeAgents} ${newVolumesMiB} ${avoided} ${perAgentMax} ${listImageConstraints(definition)[0]?.in}`,
     getRequest,
     newVolumesMiB,
     predecessor: predecessor?.taskId && tasks.get(predecessor.taskId)?.attempt?.attemptId,

@@ -5,10 +5,12 @@ import { listProxiedPorts } from '#protocol/services/ports.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import { hasStaleLinks } from '../application/links.ts';
 import { explainPreparation, needsBeforeDeploy } from '../application/preparation.ts';
+import { resolveImage } from '../images/resolution.ts';
 import { deploymentChart } from '../model/charts.ts';
 import type { InstanceTasks } from '../model/contract.ts';
-import { isSameDefinition, listChanges } from '../model/definitions.ts';
+import { isSameDefinition, listChanges, listImageChange } from '../model/definitions.ts';
 import {
+  awaitsImage,
   countUpdated,
   type Definition,
   type Deployment,
@@ -19,11 +21,14 @@ import {
   type Instance,
   isPreparing,
   isReady,
+  isResolvingImage,
   isRetired,
   listInstances,
   type Service,
+  type Version,
+  type VersionImage,
 } from '../model/records.ts';
-import { isBlockedForGood } from '../placement/blockage.ts';
+import { AGENTS_REGISTER_MS, isBlockedForGood } from '../placement/blockage.ts';
 import { MESSAGE_MAX } from './ends.ts';
 import { isNewVersion, reviewProbation } from './health.ts';
 import type { RolloutDeps } from './instances.ts';
@@ -55,29 +60,27 @@ export class DeploymentController {
     const number = (previous?.number ?? 0) + 1;
     const before = previous && { ...getTargetVersion(service), count: service.count };
     const version = this.findVersion(service, definition) ?? store.addVersion(service, definition);
-    const stable = getVersion(service, service.stableVersion ?? version.number);
-    const { autoRollback, canary } = version.settings.update;
+    const needsImage = definition.isUnresolved || pending?.awaitsImage;
     // A restart must not promote a version whose canaries are on trial.
     const isUntried =
       origin.cause === 'restart'
         ? hasCanaries(service) || pending?.usesCanaries === true
         : origin.cause === 'apply' || origin.cause === 'config';
-    const usesCanaries =
-      canary > 0 &&
-      isUntried &&
-      version.taskHash !== stable.taskHash &&
-      listInstances(service).some(isReady);
-    const runsBeforeDeploy = needsBeforeDeploy(service, version, origin.cause);
+    const { usesCanaries, mayRollBack } = chooseSafeguards(service, version, isUntried);
+    const runsBeforeDeploy = !needsImage && needsBeforeDeploy(service, version, origin.cause);
     const live = listInstances(service).filter((one) => !isRetired(one));
     const keptCount = Math.max(0, ...live.map(({ index }) => index + 1));
     const preparation =
-      runsBeforeDeploy || after.length > 0
-        ? { after, runsBeforeDeploy, usesCanaries, keptCount }
+      needsImage || runsBeforeDeploy || after.length > 0
+        ? { after, awaitsImage: needsImage, runsBeforeDeploy, usesCanaries, keptCount }
         : undefined;
     if (previous) this.end(service, 'SUPERSEDED', `deployment ${number} superseded it`);
     service.count = count;
     service.configSequence = store.config.sequence;
-    const context = { mayRollBack: autoRollback && version !== stable };
+    service.volatile.imageFetches.clear();
+    if (origin.cause === 'apply' || origin.cause === 'rollback' || service.imageCheck?.error)
+      service.imageCheck = undefined;
+    const context = { mayRollBack };
     store.addDeployment(service, {
       ...origin,
       number,
@@ -94,6 +97,40 @@ export class DeploymentController {
     for (const instance of listInstances(service))
       if (instance.chart.value === 'crashLoop' || instance.chart.value === 'backoff')
         store.sendToInstance(instance, 'RETIRED');
+  }
+
+  /** Takes the next step in resolving the tag of a deployment, or of an unchanged file. */
+  advanceResolution(service: Service): void {
+    const { store, serviceHost } = this.deps;
+    service.volatile.imageWait = undefined;
+    if (!isResolvingImage(service)) return;
+    const target = getTargetVersion(service);
+    // The file's version has failed meanwhile, and the check is not meant for the last good one.
+    if (target.number !== getDeployment(service).version) {
+      service.imageCheck = undefined;
+      store.saveService(service);
+      return;
+    }
+    const found = resolveImage(this.deps, service, target);
+    const check = awaitsImage(service) ? undefined : service.imageCheck;
+    if ('waitingFor' in found) {
+      service.volatile.imageWait = found.waitingFor;
+      // Unlike a deployment, a check has no deadline that would end the wait for an agent.
+      if (!check || !found.lacksAgent || serviceHost.servingForMs() < AGENTS_REGISTER_MS) return;
+      check.error = found.waitingFor;
+    } else if ('error' in found) {
+      if (check) check.error = found.error;
+      else {
+        getDeployment(service).message = recordImageFailure(service, found.error);
+        store.sendToDeployment(service, 'FAILED');
+      }
+    } else if (check === undefined) this.adoptImage(service, found.image);
+    else {
+      service.imageCheck = undefined;
+      if (found.image.id === target.image?.id) store.setImage(target, found.image);
+      else this.start(service, { ...target, image: found.image }, { ...check, cause: 'apply' });
+    }
+    store.saveService(service);
   }
 
   /** Ends the current deployment, if it is in progress. */
@@ -179,11 +216,38 @@ export class DeploymentController {
     this.deps.store.sendToDeployment(service, 'FAILED');
   }
 
+  /** Gives the waiting deployment the version with this image, and decides what depends on that. */
+  private adoptImage(service: Service, image: VersionImage): void {
+    const { store } = this.deps;
+    const deployment = getDeployment(service);
+    const { cause, changes, preparation } = deployment;
+    const assumed = getTargetVersion(service);
+    const definition = { ...assumed, image, isUnresolved: undefined };
+    const imageChange = listImageChange(assumed, definition);
+    const version =
+      this.findVersion(service, definition) ??
+      (assumed.isUnresolved ? assumed : store.addVersion(service, definition));
+    store.setImage(version, image);
+    const isUntried = cause !== 'rollback' && cause !== 'scale';
+    const { usesCanaries, mayRollBack } = chooseSafeguards(service, version, isUntried);
+    const runsBeforeDeploy = needsBeforeDeploy(service, version, cause);
+    service.volatile.progress = undefined;
+    Object.assign(deployment, {
+      version: version.number,
+      changes: [...imageChange, ...changes],
+      chart: deploymentChart.restore({ value: 'waiting', context: { mayRollBack } }),
+      preparation: { ...preparation, awaitsImage: undefined, usesCanaries, runsBeforeDeploy },
+    });
+  }
+
   private findVersion(service: Service, definition: Definition) {
     const isRetained = ({ key, sequence }: Definition['pins'][number]) =>
       this.deps.store.config.listVersions(key).some((one) => one.sequence === sequence);
     return [...service.volatile.versions.values()].find(
-      (version) => isSameDefinition(version, definition) && version.pins.every(isRetained),
+      (version) =>
+        (definition.isUnresolved || !version.isUnresolved) &&
+        isSameDefinition(version, definition) &&
+        version.pins.every(isRetained),
     );
   }
 
@@ -210,9 +274,12 @@ export class DeploymentController {
     if (chart.isActive && crashes >= CRASH_LOOP_THRESHOLD)
       return `an instance of version ${number} has crashed ${crashes} times in a row`;
     if (chart.value === 'awaitingPromotion') return undefined;
+    const { imageFailure, imageWait } = service.volatile;
+    if (imageFailure !== undefined) return recordImageFailure(service, imageFailure);
     const isBlocked = isBlockedForGood(this.deps, service);
     if (!this.isPastDeadline(service) && !isBlocked) return undefined;
     service.volatile.blockedSinceMs = undefined;
+    if (awaitsImage(service) && imageWait) return recordImageFailure(service, imageWait);
     if (isPreparing(service)) {
       const message = explainPreparation(this.deps, service);
       if (message) deployment.failure = { index: 0, isBeforeDeploy: true, message };
@@ -257,6 +324,22 @@ export class DeploymentController {
     }
     return undefined;
   }
+}
+
+function chooseSafeguards(service: Service, version: Version, isUntried: boolean) {
+  const stable = getVersion(service, service.stableVersion ?? version.number);
+  const { autoRollback, canary } = version.settings.update;
+  const isNew = isUntried && version.taskHash !== stable.taskHash;
+  return {
+    usesCanaries: canary > 0 && isNew && listInstances(service).some(isReady),
+    mayRollBack: autoRollback && version !== stable,
+  };
+}
+
+/** Returns the message that every user can read. Only the service's managers see the cause. */
+function recordImageFailure(service: Service, cause: string): string {
+  getDeployment(service).failure = { index: 0, isImage: true, message: cause };
+  return `the image of version ${getTargetVersion(service).number} could not be fetched`;
 }
 
 /** Returns why an instance is not ready, if that is known. */

@@ -5,6 +5,7 @@ import { resolveAuto } from '#protocol/services/auto-values.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints, resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
+import { pinImage } from '../images/placement.ts';
 import { getPlaceId, getVersion, type Instance, type Service } from '../model/records.ts';
 import { toIndexDemand } from '../placement/demands.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
@@ -19,7 +20,8 @@ export function submitInstanceTask(
   const { name, owner, agentIndexes } = service;
   const { index } = instance;
   const version = getVersion(service, instance.version);
-  const { request: base, settings } = version;
+  const { settings } = version;
+  const base = pinImage(version);
   const assigned = agentIndexes.find((entry) => entry[1] === index)?.[0];
   provideVolumes(deps, listInstanceVolumes(deps, version, owner, index), owner, () =>
     deps.serviceHost.places.prepareVolumes(

@@ -1,5 +1,6 @@
 /** Decides which instances must wait although they are wanted, and records why. */
 
+import { findImageObstacle } from '../images/placement.ts';
 import {
   getPlaceId,
   getVersion,
@@ -22,7 +23,8 @@ export function selectSubmittable(
   for (const instance of pending)
     instance.volatile.obstacle =
       findSingletonObstacle(service, instance) ??
-      findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner);
+      findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner) ??
+      findImageObstacle(deps, getVersion(service, instance.version));
   const withRoom = pending.filter((one) =>
     deps.serviceHost.places.getKept(getPlaceId(service, one)),
   );

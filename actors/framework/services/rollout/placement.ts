@@ -3,6 +3,7 @@
 import { limits } from '#protocol/core/limits.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { addResources, fits } from '#protocol/resources/resources.ts';
+import { pinImage } from '../images/placement.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,
@@ -28,7 +29,7 @@ export function chooseSpreadAgent(
 ): string | undefined {
   const { tasks, serviceHost } = deps;
   const version = getVersion(service, instance.version);
-  const demand = tasks.getDemand(version.request);
+  const demand = tasks.getDemand(pinImage(version));
   const newVolumesMiB = sumNewVolumesMiB(
     listInstanceVolumes(deps, version, service.owner, instance.index),
   );
@@ -96,14 +97,20 @@ export function assignAgentIndexes(
 ): AgentIndexes {
   const { request, settings } = definition;
   const instances = service === undefined ? [] : listInstances(service);
-  const { constraints } = tasks.getDemand(request);
-  const open = serviceHost.listAgents(constraints);
+  const open = serviceHost.listAgents(tasks.getDemand(pinImage(definition)).constraints);
+  // A container can outlast its engine, so only the other constraints end an instance.
+  const constraints = tasks
+    .getDemand(request)
+    .constraints.filter(({ requirement }) => requirement !== 'runtime');
+  const allowed = new Set(serviceHost.listAgents(constraints).map(({ agentId }) => agentId));
   const wanted = new Set(open.map(({ agentId }) => agentId));
   for (const [agentId] of includesDraining ? service!.agentIndexes : [])
     if (serviceHost.isDrainingWithWork(agentId, constraints)) wanted.add(agentId);
   const running = new Map<string, number>();
-  for (const { location, kept, index } of instances.filter((one) => !isRetired(one))) {
+  for (const { location, kept, index, version } of instances.filter((one) => !isRetired(one))) {
     if (location !== undefined) running.set(location.agentId, index);
+    const isContainer = getVersion(service!, version).request.image !== undefined;
+    if (isContainer && location && allowed.has(location.agentId)) wanted.add(location.agentId);
     const { agentId } = location ?? kept?.[0] ?? {};
     const state = agentId && serviceHost.getAgent(agentId)?.state;
     if (state === 'away' || state === 'unhealthy') wanted.add(agentId!);

@@ -10,6 +10,7 @@ import { collectDependencies } from '#protocol/services/dependency-order.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { explainWait, getDependencies } from '../application/dependencies.ts';
 import { findCommandObstacle } from '../application/preparation.ts';
+import { isImageProvided } from '../images/placement.ts';
 import {
   getDeployment,
   getPlaceId,
@@ -28,6 +29,7 @@ import { weighSuspects } from '../placement/suspects.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { explainDrainedVolume, explainMissingDisk } from '../volumes/provisioning.ts';
 import type { RolloutDeps } from './instances.ts';
+import { findAgent } from './placement.ts';
 import {
   type PlannedInstance,
   planStep,
@@ -65,6 +67,7 @@ export class PlacePlan {
     );
     this.deps = deps;
     this.service = service;
+    service.volatile.imageFailure = undefined;
     this.search = new RoomSearch(deps, service);
     for (const { volatile } of service.volatile.instances) volatile.explainWait = undefined;
   }
@@ -73,11 +76,17 @@ export class PlacePlan {
   planStep(goal: RolloutGoal, version: Version, planned: Planned[]): RolloutStep<Planned> {
     const placed = planned.filter((one) => one.intent === 'keep' && this.hasAgent(one.instance));
     const wanted = new Set(goal.indexes).difference(new Set(placed.map(({ index }) => index)));
-    const needsSuccessor = ({ index, intent, health }: Planned) =>
-      intent === 'replace' && (health === 'ready' || health === 'available') && wanted.has(index);
+    const isServingOutdated = ({ intent, health }: Planned) =>
+      intent === 'replace' && (health === 'ready' || health === 'available');
+    const needsSuccessor = (one: Planned) => isServingOutdated(one) && wanted.has(one.index);
     const rules: RetirementRules<Planned> = {
       isSkipped: (one) => needsSuccessor(one) && this.skip(one.instance, version),
       mayRetire: (one) => {
+        const successor = placed.find(({ index }) => index === one.index);
+        if (isServingOutdated(one) && successor?.health === 'down') {
+          const agentId = findAgent(this.deps, this.service, successor.instance)!;
+          return isImageProvided(this.deps, this.service, version, agentId, one.instance);
+        }
         if (!needsSuccessor(one)) return true;
         this.awaitsSuccessor = true;
         return this.requestSuccessor(one.instance, version);
@@ -304,7 +313,8 @@ export class PlacePlan {
     const { places } = deps.serviceHost;
     const id = getPlaceId(service, { index: predecessor.index, version: version.number });
     const demand = toIndexDemand(deps, service, predecessor.index, version, { predecessor });
-    if (places.isSecured(id, demand) || !isLasting(places.findObstacle(id, demand))) return false;
+    if (places.findSecuredAgent(id, demand) || !isLasting(places.findObstacle(id, demand)))
+      return false;
     // The first one asks for room anyway, so that batch work does not take what another service frees.
     if (!this.hasSkipped) this.requestSuccessor(predecessor, version);
     this.hasSkipped = true;
@@ -318,9 +328,11 @@ export class PlacePlan {
     const demand = this.request(id, index, version, { predecessor });
     if (isRetired(predecessor)) return true;
     const wait = explainWait(this.deps, version);
+    const agentId = this.deps.serviceHost.places.findSecuredAgent(id, demand);
     if (wait !== undefined)
       predecessor.volatile.explainWait = () => `it serves until its successor can start: ${wait}`;
-    else if (this.deps.serviceHost.places.isSecured(id, demand)) return true;
+    else if (agentId)
+      return isImageProvided(this.deps, this.service, version, agentId, predecessor);
     else
       this.explainLater(predecessor, version, demand, 'it serves until its successor has room: ');
     return false;

@@ -15,6 +15,7 @@ import { advancePreparation, isPrepared, yieldRoomToCommand } from '../applicati
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
 import { updateStablePorts } from '../discovery/stable-ports.ts';
 import { buildTraefikRoute } from '../discovery/traefik.ts';
+import { observeImages } from '../images/placement.ts';
 import { type ServiceEvent, serviceChart } from '../model/charts.ts';
 import {
   getDeployment,
@@ -66,6 +67,8 @@ export class Reconciler {
     this.deployments.deployConfigChange(service);
     for (const instance of listInstances(service)) this.instances.observe(service, instance);
     this.deployments.deployLinkChange(service);
+    this.deployments.advanceResolution(service);
+    observeImages(this.deps, service);
     const isPreparationTimed = advancePreparation(this.deps, service);
     service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
     confirmEnds(this.deps, service);

@@ -2,7 +2,9 @@
  * Keeps instances spread that have to wait: for the agents after a start of the cluster, or for
  * resources. Otherwise all of them would go to the first agent that has room.
  */
+
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
+import { wasProvided } from '../images/placement.ts';
 import {
   getPlaceId,
   getTargetVersion,
@@ -79,7 +81,10 @@ export class RoomSearch {
     // A request that fails would take turns with the one that counts on the predecessor, in each pass.
     if (mayWait && isSuccessor && places.findObstacle(id, demand) !== 'none') return false;
     const hasMoved = instance.volatile.crowdedSinceMs && !this.getPerAgentMax(instance);
-    const isChosen = hasMoved || version.request.placement || service.count === PER_AGENT;
+    // Its predecessor has stopped because this agent has the image.
+    const hasImage = instance.taskId === undefined && wasProvided(service, version, before);
+    const isChosen =
+      hasMoved || hasImage || version.request.placement || service.count === PER_AGENT;
     const preferred = isChosen ? undefined : chooseSpreadAgent(deps, service, instance);
     const agentId = places.secure(id, demand, preferred);
     if (agentId !== undefined && agentId !== before) this.crowding = undefined;

@@ -1,5 +1,7 @@
 /** The structure that a stored record must have to be recovered. Other fields are not checked. */
+
 import { z } from 'zod';
+import { resolvedImage } from '#protocol/agents/images.ts';
 import { instanceCount } from '#protocol/services/service-spec.ts';
 import { portNumber } from '#protocol/tasks/spec/container-info.ts';
 import { storedCheck, storedKept, storedRequest } from '#protocol/znodes/stored-records.ts';
@@ -37,6 +39,10 @@ export const versionRecord = z
       shutdown: anyObject,
       healthCheck: z.custom(storedCheck).optional(),
     }),
+    image: z
+      .looseObject({ holders: z.array(z.string()).optional() })
+      .refine((image) => resolvedImage(image))
+      .optional(),
     digests: anyObject,
     pins: objects,
   })
@@ -66,6 +72,7 @@ export const serviceRecord = z.object({
       }),
     )
     .optional(),
+  imageCheck: z.object({ author: z.string(), after: z.array(z.string()) }).optional(),
   knownAgents: z.array(z.string()).optional(),
   unconfirmed: z
     .array(z.object({ agentId: z.string(), attemptId: z.string() }))

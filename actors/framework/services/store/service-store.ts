@@ -196,6 +196,13 @@ export class ServiceStore {
     }
   }
 
+  /** The id may differ only while the version is unresolved, and so has never had a task. */
+  setImage(version: Version, image: Version['image']): void {
+    const taskHash = hashTask({ ...version, image });
+    Object.assign(version, { image, taskHash, isUnresolved: undefined });
+    this.versionRecords.put(getRecordName(version), version);
+  }
+
   /** Also drops the oldest deployment, and the versions to which nothing refers any more. */
   addDeployment(service: Service, deployment: Deployment): void {
     if (service.deployments.length > 0) this.inspected?.deployments.removed(service);
@@ -340,6 +347,7 @@ export class ServiceStore {
         versions: new Map(),
         instances: new Set(),
         lastEnds: new Map(),
+        imageFetches: new Map(),
         counts: {},
         indexes: [],
       },

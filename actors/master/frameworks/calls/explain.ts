@@ -27,7 +27,11 @@ import { explainLending } from '../../scheduling/lending/explain.ts';
 import type { LendingPass } from '../../scheduling/lending/lending-pass.ts';
 import { Constraints } from '../../scheduling/placement/constraints.ts';
 import { SINGLE_RANK } from '../../scheduling/placement/gang.ts';
-import { createShortfallFinder, type Shortfall } from '../../scheduling/placement/reasons.ts';
+import {
+  createShortfallFinder,
+  explainMissingRuntime,
+  type Shortfall,
+} from '../../scheduling/placement/reasons.ts';
 import type { PendingRequest } from '../../scheduling/placement/request.ts';
 import { explainGuarantee } from '../../scheduling/preemption/explain.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
@@ -260,7 +264,9 @@ export class Explainer {
       };
     if (isShort('account', 'constraint'))
       return {
-        summary: `its constraints hold for no agent${evaluated.some(lacksOnlyDirectory) ? DIRECTORY_HINT : ''}`,
+        summary:
+          explainMissingRuntime(request, evaluated) ??
+          `its constraints hold for no agent${evaluated.some(lacksOnlyDirectory) ? DIRECTORY_HINT : ''}`,
         waitingFor: 'constraints',
         remedy: 'change the constraints, or add an agent that satisfies them',
         ...common,

@@ -1,6 +1,7 @@
 /** Explains why a request does not fit on an agent, and by how much. */
 
 import { canRunAs } from '#protocol/auth/accounts.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
 import { EVERYWHERE, type Requirement } from '#protocol/resources/constraints.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { GPU_MODEL_PREFIX } from '#protocol/resources/gpu-models.ts';
@@ -124,4 +125,20 @@ export function createShortfallFinder(
 
 function getAmountOrPorts(resources: Resources, name: string): number {
   return name === 'ports' ? countPorts(resources.ports) : getAmount(resources, name);
+}
+
+/** For a request whose constraints hold for no agent: names the container runtime if that is why. */
+export function explainMissingRuntime(
+  { constraints }: { readonly constraints: readonly Constraint[] },
+  evaluated: readonly { readonly pool: ResourcePool }[],
+): string | undefined {
+  const runtime = constraints.find(({ requirement }) => requirement === 'runtime');
+  if (runtime === undefined) return undefined;
+  const [needed, others] = [[runtime], constraints.filter((one) => one !== runtime)].map(
+    (rules) => new Constraints(rules),
+  );
+  const found = evaluated.find(
+    ({ pool }) => others!.allow(pool.agent!) && !needed!.allow(pool.agent!),
+  );
+  return found && `the agent ${found.pool.agentId} would run it, but ${runtime.because}`;
 }

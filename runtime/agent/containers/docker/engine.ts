@@ -78,6 +78,14 @@ export class Engine {
     }
   }
 
+  /** Resolves with the reason if the engine does not respond. */
+  ping(idleTimeoutMs?: number): Promise<string | undefined> {
+    return this.request('HEAD /_ping', { idleTimeoutMs }).then(
+      () => undefined,
+      ({ message }: Error) => message,
+    );
+  }
+
   /** Resolves with undefined on 404. */
   find<Reply = void>(
     route: string,

@@ -29,12 +29,16 @@ export type Image = Checked<typeof inspectedImage>;
 /** Rejects with EngineError. */
 export async function ensureImage(
   engine: Engine,
-  { image, alwaysPull }: ImageSpec,
+  { image, alwaysPull }: Pick<ImageSpec, 'image' | 'alwaysPull'>,
   signal: AbortSignal,
 ): Promise<Image> {
   const route = `GET /images/${image}/json`;
   const found = await engine.find(route, { signal, reply: inspectedImage });
   if (found !== undefined && !alwaysPull) return found;
+  if (image.startsWith('sha256:') && found === undefined)
+    throw new EngineError(
+      `the local image ${image} is not on this agent: load it, or build and apply again`,
+    );
   await pull(engine, image, signal).catch(({ message }: Error) => {
     throw new EngineError(
       `the image ${image} could not be pulled: check its name and tag; a private one needs "docker login" on the agent (${message})`,

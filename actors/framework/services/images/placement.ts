@@ -1,0 +1,150 @@
+/** Makes the tasks of a version run its image, on agents that have it or can pull it. */
+import { getImageReference } from '#protocol/agents/images.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { ServiceDeps } from '../model/contract.ts';
+import {
+  type Definition,
+  getDeployment,
+  getVersion,
+  type Instance,
+  listInstances,
+  listLiveVersions,
+  type Obstacle,
+  type Service,
+  type Version,
+} from '../model/records.ts';
+import type { ServiceStore } from '../store/service-store.ts';
+import { fetchImage } from './fetches.ts';
+
+/** The most values that a constraint can list. */
+export const HOLDERS_MAX = 256;
+/** Room for one agent's id in a record. */
+const HOLDER_BYTES = 128;
+/** An image may be loaded or removed at any time, so an answer counts only for this long. */
+const ANSWER_AGE_MAX_MS = 10_000;
+const HEALTHY_ANSWER_AGE_MAX_MS = 60_000;
+
+type ImageDeps = ServiceDeps & { readonly store: ServiceStore };
+
+/** Returns the version's request with its image in place of the tag. */
+export function pinImage(definition: Definition): TaskRequest {
+  const { request, image } = definition;
+  if (image === undefined) return request;
+  return {
+    ...request,
+    image: getImageReference(image),
+    container: request.container && { ...request.container, pull: undefined },
+    constraints: [...request.constraints, ...listImageConstraints(definition)],
+  };
+}
+
+export function listImageConstraints({ image, request, isUnresolved }: Definition): Constraint[] {
+  if (image?.holders === undefined || image.digest !== undefined || isUnresolved) return [];
+  const because = `it does not have this version's local image ${request.image}`;
+  return [{ attribute: 'agentId', in: [...image.holders], because }];
+}
+
+/** Returns the open agents that could run the version if they had its image. */
+export function listEngineAgents({ serviceHost, tasks }: ServiceDeps, { request }: Definition) {
+  const agents = serviceHost.listAgents(tasks.getDemand(request).constraints);
+  return agents.map(({ agentId }) => agentId).sort();
+}
+
+/** A write that the tree rejects would make the leader step down. */
+export function fitsRecord(deps: ServiceDeps, version: Version): boolean {
+  const holdersBytes = version.image?.digest === undefined ? HOLDERS_MAX * HOLDER_BYTES : 0;
+  return Buffer.byteLength(JSON.stringify(version)) + holdersBytes <= deps.getRecordBytesMax();
+}
+
+export function explainMissingImage({ request, image }: Definition, where: string): string {
+  return `the local image ${request.image} (${image!.id}) is missing on ${where}: copy it there with "docker save" and "docker load", or use a registry`;
+}
+
+export function findImageObstacle(deps: ServiceDeps, version: Version): Obstacle | undefined {
+  const holders = listImageConstraints(version)[0]?.in;
+  if (holders === undefined) return undefined;
+  const agentIds = listEngineAgents(deps, version);
+  if (agentIds.length === 0 || agentIds.some((id) => holders.includes(id))) return undefined;
+  return { message: explainMissingImage(version, 'all available agents with a Docker engine') };
+}
+
+/** Whether `predecessor` may stop, because its successor's agent has the image. If not, records why. */
+export function isImageProvided(
+  deps: ServiceDeps,
+  service: Service,
+  version: Version,
+  agentId: string,
+  predecessor: Instance,
+): boolean {
+  const wait = provideImage(deps, service, version, agentId);
+  if (wait === undefined) return true;
+  predecessor.volatile.explainWait = () =>
+    `it serves until its successor can start: ${wait.message}`;
+  // An update fails, while a drain keeps trying.
+  if (wait.hasFailed && predecessor.version !== version.number)
+    service.volatile.imageFailure = wait.message;
+  return false;
+}
+
+/** Has the agent fetch the version's image. Returns undefined once it has that image. */
+function provideImage(
+  deps: ServiceDeps,
+  service: Service,
+  version: Version,
+  agentId: string,
+): { readonly message: string; readonly hasFailed: boolean } | undefined {
+  const { image, request } = version;
+  if (image === undefined) return undefined;
+  const name = getImageReference(image);
+  const pull = image.digest === undefined ? 'never' : 'missing';
+  const { result } = fetchImage(deps, service, agentId, { name, pull }, ANSWER_AGE_MAX_MS);
+  if (result === undefined)
+    return { message: `${agentId} fetches the image ${request.image}`, hasFailed: false };
+  if (result.image !== undefined) return undefined;
+  const error = result.error && `on ${agentId}, ${result.error}`;
+  return { message: error ?? explainMissingImage(version, agentId), hasFailed: true };
+}
+
+/** Whether the agent has pulled the version's image for `provideImage`, or had it already. */
+export function wasProvided({ volatile }: Service, { image }: Version, agentId?: string): boolean {
+  return volatile.imageFetches
+    .values()
+    .some((one) => one.agentId === agentId && one.name === image?.digest && one.result?.image);
+}
+
+/** Call in each pass. Follows where local images are, and the pulls of a deployment's launches. */
+export function observeImages(deps: ImageDeps, service: Service): void {
+  if (!service.chart.isActive) return;
+  for (const version of listLiveVersions(service))
+    if (listImageConstraints(version).length > 0) updateHolders(deps, service, version);
+  if (getDeployment(service).chart.isFinal) return;
+  for (const { chart, taskId, location, version } of listInstances(service)) {
+    const state = chart.value === 'starting' && deps.tasks.get(taskId!)?.state;
+    // The launch reports its own failure. This fetch only keeps its pull from using up the deadline.
+    if (location && (state === 'TASK_STAGING' || state === 'TASK_STARTING'))
+      provideImage(deps, service, getVersion(service, version), location.agentId);
+  }
+}
+
+function updateHolders(deps: ImageDeps, service: Service, version: Version): void {
+  const image = version.image!;
+  const ageMaxMs =
+    service.chart.value === 'healthy' ? HEALTHY_ANSWER_AGE_MAX_MS : ANSWER_AGE_MAX_MS;
+  const holders = new Set(image.holders);
+  const request = { name: image.id, pull: 'never' } as const;
+  for (const agentId of listEngineAgents(deps, version)) {
+    const { result } = fetchImage(deps, service, agentId, request, ageMaxMs);
+    if (result === undefined || result.error !== undefined) continue;
+    if (result.image === undefined) holders.delete(agentId);
+    else if (holders.size < HOLDERS_MAX) holders.add(agentId);
+  }
+  if (`${[...holders]}` === `${image.holders}`) return;
+  deps.store.setImage(version, { ...image, holders: [...holders] });
+  // A queued task has the former agents in its constraints.
+  for (const { chart, taskId, volatile } of listInstances(service)) {
+    if (!chart.isActive || deps.tasks.get(taskId!)?.state !== 'TASK_QUEUED') continue;
+    volatile.withdrawnTaskId = taskId;
+    deps.tasks.kill(taskId!);
+  }
+}

@@ -1,0 +1,121 @@
+/** Finds the image that a version's tag names now (decision 125). */
+import type { ImageRequest } from '#protocol/agents/images.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
+import type { ServiceDeps } from '../model/contract.ts';
+import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';
+import { fetchImage } from './fetches.ts';
+import { explainMissingImage, fitsRecord, HOLDERS_MAX, listEngineAgents } from './placement.ts';
+
+/** Another agent may have the login or the route that the first one lacks. */
+const PULLS_MAX = 3;
+
+export type Resolution =
+  | { readonly image: VersionImage }
+  | { readonly error: string }
+  | { readonly waitingFor: string; readonly lacksAgent?: true };
+
+/** Call in each pass while it returns `waitingFor`. `version.image` is what the tag last named. */
+export function resolveImage(deps: ServiceDeps, service: Service, version: Version): Resolution {
+  if (!deps.serviceHost.isSettled()) return { waitingFor: 'it waits for the agents to register' };
+  const agentIds = listEngineAgents(deps, version);
+  const isAlwaysPulled = version.request.container?.pull === 'always';
+  const present = isAlwaysPulled ? undefined : findPresent(deps, service, version, agentIds);
+  const found = present ?? pull(deps, service, version, agentIds);
+  if (!('image' in found)) return found;
+  const image = keepIdentity(version.image, found.image);
+  if (!fitsRecord(deps, { ...version, image }))
+    return { error: 'the service is too large to store with its image: send fewer files' };
+  if (image.digest !== undefined) return { image };
+  return findHolders(deps, service, { ...version, image }, agentIds);
+}
+
+/** Where the agents have different images under the tag, returns the one that was built last. */
+function findPresent(
+  deps: ServiceDeps,
+  service: Service,
+  { request, image: last }: Version,
+  agentIds: readonly string[],
+): Resolution | undefined {
+  const answers = inspectOnAll(deps, service, request.image!, agentIds);
+  if (answers === undefined) return { waitingFor: `it looks for the image ${request.image}` };
+  const images = [...answers].flatMap(([foundOn, image]) => (image ? { ...image, foundOn } : []));
+  // The absence of one agent must not bring back an older image that another one still has.
+  const isUsable = last && (last.digest !== undefined || deps.serviceHost.getAgent(last.foundOn));
+  if (isUsable && !answers.has(last.foundOn)) images.push(last);
+  const isFromSameAgent = ({ foundOn }: VersionImage) => Number(foundOn === last?.foundOn);
+  const [image] = images.sort(
+    (a, b) =>
+      (b.createdAtMs ?? 0) - (a.createdAtMs ?? 0) || isFromSameAgent(b) - isFromSameAgent(a),
+  );
+  return image && { image };
+}
+
+function pull(
+  deps: ServiceDeps,
+  service: Service,
+  version: Version,
+  agentIds: readonly string[],
+): Resolution {
+  const name = version.request.image!;
+  // These agents will probably need the image, and have most of its layers.
+  const used = new Set(listInstances(service).map(({ location }) => location?.agentId));
+  const errors: string[] = [];
+  for (const agentId of agentIds.toSorted((a, b) => Number(used.has(b)) - Number(used.has(a)))) {
+    const { result, isSilent } = fetchImage(deps, service, agentId, { name, pull: 'always' });
+    if (isSilent) continue;
+    if (result === undefined) return { waitingFor: `${agentId} pulls the image ${name}` };
+    if (result.image) return { image: { ...result.image, foundOn: agentId } };
+    if (errors.push(`on ${agentId}, ${result.error}`) === PULLS_MAX) break;
+  }
+  if (errors.length > 0) return { error: errors[0]! };
+  const cause = agentIds.length > 0 ? 'none answers' : explainNoAgent(deps, version);
+  return { waitingFor: `no agent can fetch the image ${name}: ${cause}`, lacksAgent: true };
+}
+
+function explainNoAgent({ serviceHost }: ServiceDeps, { request }: Version): string {
+  if (serviceHost.listAgents([]).length === 0) return 'none accepts tasks';
+  if (serviceHost.listAgents(request.constraints).length === 0)
+    return 'its constraints hold for no agent';
+  return 'none that it may run on has a running Docker engine';
+}
+
+/** A digest has another id on each platform, and a local image gets a digest when it is pushed. */
+function keepIdentity(last: VersionImage | undefined, found: VersionImage): VersionImage {
+  const hasSameDigest = found.digest !== undefined && found.digest === last?.digest;
+  if (last === undefined || (last.id !== found.id && !hasSameDigest)) return found;
+  return { ...last, foundOn: found.foundOn, digest: found.digest ?? last.digest };
+}
+
+/** Fails if an instance that cannot leave its agent would have no successor. */
+function findHolders(
+  deps: ServiceDeps,
+  service: Service,
+  version: Version & { readonly image: VersionImage },
+  agentIds: readonly string[],
+): Resolution {
+  const { image, request, settings } = version;
+  const answers = inspectOnAll(deps, service, image.id, agentIds);
+  if (answers === undefined) return { waitingFor: `it looks for the image ${request.image}` };
+  const isMissingOn = (agentId: string) => answers.has(agentId) && !answers.get(agentId);
+  const isBound = service.count === PER_AGENT || settings.volumes?.length;
+  for (const { location } of isBound ? listInstances(service) : [])
+    if (location && isMissingOn(location.agentId))
+      return { error: explainMissingImage(version, location.agentId) };
+  const known = new Set([...(image.holders ?? []), ...answers.keys()]);
+  const holders = [...known].filter((agentId) => !isMissingOn(agentId)).slice(0, HOLDERS_MAX);
+  return { image: { ...image, holders } };
+}
+
+/** Returns undefined until all agents have answered. Omits those that cannot tell. */
+function inspectOnAll(
+  deps: ServiceDeps,
+  service: Service,
+  name: string,
+  agentIds: readonly string[],
+) {
+  const request: ImageRequest = { name, pull: 'never' };
+  const fetches = agentIds.map((id) => ({ id, ...fetchImage(deps, service, id, request) }));
+  if (fetches.some(({ result, isSilent }) => !result && !isSilent)) return undefined;
+  const answered = fetches.filter(({ result }) => result && result.error === undefined);
+  return new Map(answered.map(({ id, result }) => [id, result!.image]));
+}

@@ -1,0 +1,110 @@
+/** Implements `Processes.fetchImage` with the Docker engine. */
+import {
+  getRepository,
+  IMAGE_ERROR_LENGTH_MAX,
+  type ImageDeclarations,
+  type ImageRequest,
+  type ImageResult,
+  resolvedImage,
+} from '#protocol/agents/images.ts';
+import {
+  anyNumber,
+  anyText,
+  type Checked,
+  check,
+  isMap,
+  list,
+  nullish,
+  record,
+} from '#protocol/core/checks.ts';
+import type { Engine } from './docker/engine.ts';
+import { ensureImage } from './docker/images.ts';
+
+const words = nullish(list(anyText));
+const keys = nullish(check<object>(isMap));
+const text = nullish(anyText);
+const number = nullish(anyNumber);
+const imageConfig = record({
+  User: text,
+  WorkingDir: text,
+  Volumes: keys,
+  ExposedPorts: keys,
+  StopSignal: text,
+  StopTimeout: number,
+  Shell: words,
+  /** Its durations are nanoseconds. */
+  Healthcheck: nullish(
+    record({
+      Test: words,
+      Interval: number,
+      Timeout: number,
+      StartPeriod: number,
+      StartInterval: number,
+      Retries: number,
+    }),
+  ),
+});
+const reply = record({
+  Id: anyText,
+  Created: text,
+  RepoDigests: words,
+  Config: nullish(imageConfig),
+});
+
+/** Never rejects. */
+export async function fetchImage(
+  engine: Engine,
+  { name, pull }: ImageRequest,
+  closed: AbortSignal,
+): Promise<ImageResult> {
+  // Node warns of more than ten listeners on one signal.
+  const signal = AbortSignal.any([closed]);
+  try {
+    if (pull !== 'never')
+      await ensureImage(engine, { image: name, alwaysPull: pull === 'always' }, signal);
+    const found = await engine.find(`GET /images/${name}/json`, { signal, reply });
+    if (found === undefined) return {};
+    const image = {
+      id: found.Id,
+      digest: findDigest(name, found.RepoDigests ?? []),
+      createdAtMs: Date.parse(found.Created ?? '') || 0,
+      declarations: toDeclarations(found.Config ?? {}),
+    };
+    if (resolvedImage(image)) return { image };
+    return { error: `the configuration of the image ${name} is invalid or too large: rebuild it` };
+  } catch (error) {
+    return { error: (error as Error).message.slice(0, IMAGE_ERROR_LENGTH_MAX) };
+  }
+}
+
+/** A digest of another repository does not count: other agents may have no access to that one. */
+function findDigest(name: string, repoDigests: readonly string[]): string | undefined {
+  const shorten = (one: string) =>
+    getRepository(one).replace(/^((index\.)?docker\.io\/)?(library\/)?/, '');
+  const own = name.includes('@') ? name : repoDigests.find((one) => shorten(one) === shorten(name));
+  return own && `${getRepository(name)}@${own.split('@')[1]}`;
+}
+
+function toDeclarations(config: Checked<typeof imageConfig>): ImageDeclarations {
+  const { Test, Interval, Timeout, StartPeriod, StartInterval, Retries } = config.Healthcheck ?? {};
+  const omitEmpty = (items?: readonly string[] | null) => (items?.length ? items : undefined);
+  const toMs = (nanoseconds?: number | null) => Math.ceil((nanoseconds ?? 0) / 1e6) || undefined;
+  const test = omitEmpty(Test);
+  return {
+    user: config.User || undefined,
+    workingDirectory: config.WorkingDir || undefined,
+    volumes: omitEmpty(Object.keys(config.Volumes ?? {}).sort()),
+    exposedPorts: omitEmpty(Object.keys(config.ExposedPorts ?? {}).sort()),
+    stopSignal: config.StopSignal || undefined,
+    stopTimeoutSeconds: config.StopTimeout ?? undefined,
+    shell: omitEmpty(config.Shell),
+    healthCheck: test && {
+      test,
+      intervalMs: toMs(Interval),
+      timeoutMs: toMs(Timeout),
+      startPeriodMs: toMs(StartPeriod),
+      startIntervalMs: toMs(StartInterval),
+      retries: Retries || undefined,
+    },
+  };
+}
