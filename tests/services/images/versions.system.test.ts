@@ -1,0 +1,86 @@
+/** A version has one image: with a real engine, and a registry that needs a password. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { ImageHost } from './host.ts';
+
+const GOOD = ['CMD ["sleep", "600"]', 'EXPOSE 80'];
+let host: ImageHost;
+
+beforeAll(async () => {
+  host = await ImageHost.open(false);
+  await host.build('local', GOOD);
+  await host.engine.stop();
+  await host.startCluster();
+}, 300_000);
+afterAll(() => host?.close(), 120_000);
+
+const getStatus = (name: string) => host.request<ServiceStatus>('service.status', { name });
+const poll = <Value>(read: () => Promise<Value>) =>
+  expect.poll(read, { timeout: 90_000, interval: 300 });
+const getTaskId = async (name: string) => (await getStatus(name)).instances[0]!.taskId;
+const common = {
+  resources: { cpus: 0.1, mem: 64 },
+  volumes: [{ name: 'data', sizeMiB: 8 }],
+  update: { minReadySeconds: 0 },
+  readinessCheck: { command: 'test ! -e /broken', intervalSeconds: 1 },
+  killGraceSeconds: 1,
+};
+
+function apply(spec: object) {
+  const cwd = host.write('versions', { 'service.json': JSON.stringify({ ...common, ...spec }) });
+  return host.run(['mesozoo', 'service', 'apply', 'service.json'], { cwd });
+}
+
+test('a local image runs once the engine starts, and is replaced only by a rebuild', async () => {
+  const spec = { name: 'local', image: 'local' };
+  await host.request('service.apply', { ...common, ...spec });
+  await poll(() => getStatus('local')).toMatchObject({
+    waitingFor: expect.stringContaining('Docker engine'),
+  });
+  await host.engine.start();
+  await poll(() => getStatus('local')).toMatchObject({ deploymentState: 'succeeded' });
+  expect((await apply(spec)).output).toMatch(/version 1 is unchanged.*from no registry/s);
+  const id = await host.build('local', [...GOOD, 'ENV BUILD=2']);
+  expect((await apply(spec)).output).toContain('version 2 is deployed');
+  expect(await host.docker('ps', '--no-trunc', '--format={{.Image}}')).toBe(`${id}\n`);
+  expect(await host.mesozoo('service', 'history', 'local')).toContain(`local@${id.slice(7, 19)}`);
+}, 300_000);
+
+test('a failed pull stops nothing, and a rollback returns to the digest', async () => {
+  const registry = await host.startRegistry({ user: 'ann', password: 'secret' });
+  const image = `${registry}/app`;
+  const spec = { name: 'db', image, container: { pull: 'always' } };
+  await host.docker('login', '--username=ann', '--password=secret', registry);
+  await host.build(image, GOOD);
+  const [digest] = /sha256:\w{64}/.exec(await host.docker('push', image))!;
+  await host.docker('rmi', image);
+  expect(await apply(spec)).toMatchObject({ code: 0 });
+  const taskId = await getTaskId('db');
+  expect(await apply({ ...spec, image: `${image}:typo` })).toMatchObject({
+    code: 1,
+    output: expect.stringContaining('manifest unknown'),
+  });
+  expect(await getTaskId('db')).toBe(taskId);
+
+  await host.build(image, ['CMD ["false"]'], { broken: '' });
+  await host.docker('push', image);
+  expect((await apply(spec)).output).toContain('rolled back to version 1; 1 of 1 instances ready');
+
+  await host.docker('logout', registry);
+  expect(await apply(spec)).toMatchObject({
+    code: 1,
+    output: expect.stringContaining('docker login'),
+  });
+  await host.mesozoo('service', 'restart', 'db');
+  expect(await host.mesozoo('service', 'status', 'db')).toContain(`${image}@${digest}`);
+}, 300_000);
+
+test('the status names an engine that has stopped', async () => {
+  await host.engine.stop();
+  await host.request('service.apply', { ...common, name: 'late', image: 'local' });
+  await poll(() => host.request('service.plan', { name: 'other', image: 'local' })).toMatchObject({
+    capacity: expect.stringContaining('no Docker engine'),
+  });
+  expect(JSON.stringify(await getStatus('late'))).toContain('Docker engine');
+  await host.engine.start();
+}, 300_000);
