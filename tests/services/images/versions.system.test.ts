@@ -9,7 +9,7 @@ let host: ImageHost;
 beforeAll(async () => {
   host = await ImageHost.open(false);
   await host.build('local', GOOD);
-  await host.engine.stop();
+  await host.engine.stop('SIGTERM');
   await host.startCluster();
 }, 300_000);
 afterAll(() => host?.close(), 120_000);
@@ -76,7 +76,7 @@ test('a failed pull stops nothing, and a rollback returns to the digest', async 
 }, 300_000);
 
 test('the status names an engine that has stopped', async () => {
-  await host.engine.stop();
+  await host.engine.stop('SIGTERM');
   await host.request('service.apply', { ...common, name: 'late', image: 'local' });
   await poll(() => host.request('service.plan', { name: 'other', image: 'local' })).toMatchObject({
     capacity: expect.stringContaining('no Docker engine'),

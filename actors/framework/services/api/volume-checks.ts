@@ -66,6 +66,9 @@ export function checkVolumeAgents(deps: RolloutDeps, proposal: Proposal): void {
     const total = totals.get(agentId!);
     if (total === undefined) continue;
     const bound = `instance ${index} must run on ${agentId}, which has the volume ${volumes[0]!.name}`;
+    const runtime = demand.constraints.find(({ requirement }) => requirement === 'runtime');
+    if (runtime && !serviceHost.listAgents([runtime]).some((one) => one.agentId === agentId))
+      throw refuse(`${bound}, but ${runtime.because}: start or install that first`);
     if (!allowed.has(agentId!))
       throw refuse(`constraints: ${bound}, but does not satisfy them: change them`);
     if (!fits(total, resolveDefaults(total, demand)))

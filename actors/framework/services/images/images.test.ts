@@ -5,7 +5,7 @@ import { type FakeProcess, ServiceCluster } from '../testing/service-cluster.ts'
 const app = { image: 'app', count: 1 } satisfies Partial<ServiceInput>;
 const pulled = { ...app, container: { pull: 'always' } } satisfies Partial<ServiceInput>;
 const volumes = [{ name: 'data', sizeMiB: 10 }];
-const getImage = ({ launch }: FakeProcess) => launch.info.container!.docker!.image;
+const getImage = ({ launch }: FakeProcess) => launch.info.container!.docker!.image!;
 
 function createWorld(docker = 'yes') {
   const world = new ServiceCluster([]);
@@ -188,7 +188,7 @@ test.each([{ count: 'per-agent' as const }, { volumes }])(
     world.crash(world.running[0]!);
     world.run(3_000);
     expect(JSON.stringify(world.status)).toContain('Docker engine');
-    world.apply({ ...app, ...fields });
+    if (fields.volumes) expect(() => world.apply({ ...app, ...fields })).toThrow('Docker engine');
     setEngine('yes');
     expect(world.running).toHaveLength(1);
   },

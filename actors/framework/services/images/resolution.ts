@@ -57,11 +57,12 @@ function pull(
   agentIds: readonly string[],
 ): Resolution {
   const name = version.request.image!;
+  const request = { name, pull: version.request.container?.pull ?? 'missing' };
   // These agents will probably need the image, and have most of its layers.
   const used = new Set(listInstances(service).map(({ location }) => location?.agentId));
   const errors: string[] = [];
   for (const agentId of agentIds.toSorted((a, b) => Number(used.has(b)) - Number(used.has(a)))) {
-    const { result, isSilent } = fetchImage(deps, service, agentId, { name, pull: 'always' });
+    const { result, isSilent } = fetchImage(deps, service, agentId, request);
     if (isSilent) continue;
     if (result === undefined) return { waitingFor: `${agentId} pulls the image ${name}` };
     if (result.image) return { image: { ...result.image, foundOn: agentId } };
