@@ -7,7 +7,11 @@ import { join, resolve } from 'node:path';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { addResources } from '#protocol/resources/resources.ts';
-import { PROXY_ATTRIBUTE } from '#protocol/services/catalog.ts';
+import {
+  DEFAULT_PROXY_HOST,
+  PROXY_ATTRIBUTE,
+  PROXY_HOST_ATTRIBUTE,
+} from '#protocol/services/catalog.ts';
 import { DAY_MS } from '#protocol/tasks/history-api.ts';
 import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
 import { writeMissingLimits } from '#runtime/agent/cgroups/missing-limits.ts';
@@ -37,7 +41,7 @@ import {
   readHttpSettings,
 } from '#runtime/net/http/settings.ts';
 import { openHttpTls, readOwnExpiries } from '#runtime/net/http/tls-identity.ts';
-import { findLocalIp } from '#runtime/net/local-address.ts';
+import { findLocalIp, isLocalIp } from '#runtime/net/local-address.ts';
 import { collectProcessMetrics } from '#runtime/process/process-info.ts';
 import { runProcess } from '#runtime/process/run.ts';
 import { version } from '#runtime/process/version.ts';
@@ -140,6 +144,7 @@ void runProcess({
     // On a host with several networks, the name in `--url` is the one that other hosts can reach.
     const advertisedName = config.url ? new URL(config.url).hostname : config.hostname;
     const ip = config.ip ?? (await findLocalIp(config.httpHost, advertisedName));
+    const bindAddress = isLocalIp(ip) ? ip : await findLocalIp(config.httpHost, advertisedName);
     const nodeName = await chooseNodeName({ ...config, ip });
     const common = {
       clock: systemClock,
@@ -195,6 +200,7 @@ void runProcess({
             ...toGpuAttributes(listOwnGpus(), config.attributes),
             ...(nodeName && { nodeName }),
             ...((bridgeAddress || !isLoopback(proxyHost)) && { [PROXY_ATTRIBUTE]: 'yes' }),
+            ...(proxyHost !== DEFAULT_PROXY_HOST && { [PROXY_HOST_ATTRIBUTE]: proxyHost }),
             ...config.attributes,
           },
         });
@@ -202,6 +208,7 @@ void runProcess({
           cluster: config.cluster,
           hostname: config.hostname,
           ip,
+          bindAddress,
           proxyHost,
           ...(config.name !== undefined && { name: config.name }),
           ...(joinedHost !== undefined && { joinedHost }),
@@ -249,6 +256,7 @@ void runProcess({
         hostShutdown.close();
         cgroups.listAndPrune();
         proxy?.close();
+        if (stop.tasks !== 'keep') await processes.networks.retain([]);
         // A shared proxy is stopped by the supervisor, after all of its agents.
         if (stop.tasks !== 'keep' && !config.proxyDirectory) await stopProxy(proxyDirectory);
         await Promise.all([connected.drain(), storage.close()]);

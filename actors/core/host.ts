@@ -336,6 +336,7 @@ export class Host<P extends HostedPorts> {
       watch: (sandbox, identity, ended) =>
         processes.watch(sandbox, identity, (end) => this.input(() => ended(end))),
       abandon: (sandbox) => processes.abandon?.(sandbox),
+      networks: processes.networks,
       find: (sandbox) => processes.find(sandbox),
       signal: (identity, signal, to) => processes.signal(identity, signal, to),
       replaceFiles: (sandbox, files) => processes.replaceFiles?.(sandbox, files),

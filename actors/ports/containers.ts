@@ -2,6 +2,7 @@
  * The part of a launch spec that describes its container. Implemented in
  * `runtime/agent/containers/`.
  */
+import type { NetworkAttachment } from '#protocol/services/application/networks.ts';
 import type { DockerParameters } from '#protocol/tasks/spec/docker-parameters.ts';
 
 /** Relative paths are inside the attempt's sandbox, where a missing source is created. */
@@ -50,6 +51,10 @@ export interface ImageSpec extends Common {
    */
   readonly startsInSandbox: boolean;
   readonly published: readonly PublishedPort[];
+  /** Published ports that are not among the task's resources. With `hostPort: 0`, Docker chooses. */
+  readonly direct?: readonly PublishedPort[];
+  /** Replaces `network`. */
+  readonly attachment?: NetworkAttachment | undefined;
   readonly engineVolumes: readonly EngineVolume[];
   /** If the task would run as root, run as the image's user instead. */
   readonly prefersImageUser: boolean;
@@ -65,6 +70,10 @@ export interface SandboxSpec extends Common {
 export type ContainerSpec = ImageSpec | SandboxSpec;
 
 export interface PublishedPort {
+  /** Default: all addresses of the host. */
+  readonly hostAddress?: string | undefined;
+  /** Nothing is bound on the host: `hostPort` only names the port for checks. */
+  readonly isUnbound?: boolean;
   readonly hostPort: number;
   readonly port: number;
   readonly protocol: 'tcp' | 'udp';

@@ -202,6 +202,8 @@ export interface Processes {
    * Cancels a slow launch, such as an image pull. `started` is still called, with either result.
    */
   abandon?(sandbox: string): void;
+  /** `retain` removes all private networks but those with these keys, each once it is unused. */
+  readonly networks?: { retain(keys: readonly string[]): void } | undefined;
   /**
    * Calls `ended` once when the process has exited, even if a previous agent process started it or
    * it has already exited.

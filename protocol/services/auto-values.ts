@@ -45,7 +45,10 @@ export interface ResolvedSettings {
 
 export function resolveAuto({ request, settings }: WrittenService): ResolvedSettings {
   const { update, shutdown, healthCheck, volumes, singleton, traefik } = settings;
-  const maxSurge = resolve(update.maxSurge, volumes?.length || singleton ? 0 : 1);
+  const maxSurge = resolve(
+    update.maxSurge,
+    volumes?.length || singleton || settings.networks ? 0 : 1,
+  );
   const isChecked = request.readinessCheck !== undefined;
   const fullTrialSeconds = isChecked ? CHECKED_TRIAL_SECONDS : UNCHECKED_MIN_READY_SECONDS;
   // Half of a short deadline is left for the start.

@@ -18,6 +18,9 @@ export const SERVICE_DOMAIN = 'service.mesozoo';
 export const DEFAULT_DNS_PORT = 8600;
 /** An agent has this attribute if its proxy can listen on more than loopback. */
 export const PROXY_ATTRIBUTE = 'proxyReachable';
+export const DEFAULT_PROXY_HOST = '127.0.0.1';
+/** An agent's `--proxy-host`, unless that is the default. */
+export const PROXY_HOST_ATTRIBUTE = 'proxyHost';
 
 const endpoint = record({
   /** The id of the instance's task, so a restarted instance is a new endpoint. */
@@ -71,6 +74,8 @@ export const catalogEntry = record({
   portNames: optional(table(list(text(64)))),
   /** The services that this one refers to from a container with a network of its own. */
   bridgedLinks: optional(list(text(64))),
+  /** The keys of its private networks. Agents remove the networks that no entry has. */
+  networks: optional(list(anyText)),
   /** While this is set, the proxies count the requests to each version, from zero. */
   countsRequests: flag,
   /** Absent from a master of release 1.0. */

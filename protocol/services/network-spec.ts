@@ -1,7 +1,14 @@
 /** The fields of a service that say how it is reached: its ports, and its router in Traefik. */
+
 import { z } from 'zod';
 import { portNumber } from '../tasks/spec/container-info.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
+import {
+  findNetworkErrors,
+  joinsNetworks,
+  PRIVATE_NETWORK,
+  privateNetworkFields,
+} from './application/networks.ts';
 import { SERVICE_DOMAIN } from './catalog.ts';
 import {
   type PortSettings,
@@ -70,6 +77,7 @@ const traefik = z.strictObject({
 export type TraefikRouter = z.output<typeof traefik>;
 
 export const networkFields = {
+  ...privateNetworkFields,
   listen: portNumber
     .optional()
     .describe("The port on which every agent's proxy forwards to $PORT0 of the ready instances"),
@@ -94,10 +102,12 @@ type Probe = Pick<NonNullable<TaskRequest['readinessCheck']>, 'http' | 'tcp'>;
 type Checks = Partial<Record<'healthCheck' | 'readinessCheck', Probe>>;
 type PortRequest = Pick<TaskRequest, 'resources' | 'container'>;
 
-/** Returns the fields of the task that named ports change. */
+/** Returns the fields of the task that named ports and private networks change. */
 export function requestPorts(spec: NetworkSpec & PortRequest): Partial<PortRequest> {
-  const { ports, resources, container } = spec;
-  if (ports === undefined) return {};
+  const { ports, resources } = spec;
+  const isPrivate = joinsNetworks(spec);
+  const container = isPrivate ? { ...spec.container, network: PRIVATE_NETWORK } : spec.container;
+  if (ports === undefined) return isPrivate ? { container } : {};
   const publish = ports.flatMap(({ containerPort: port }) => (port ? { port } : []));
   return {
     resources: { ...resources, ports: Math.max(resources.ports, ports.length) },
@@ -154,6 +164,7 @@ export function* findPortConflicts(
   for (const field of ['healthCheck', 'readinessCheck'] as const)
     for (const kind of ['http', 'tcp'] as const)
       yield* checkName(spec[field]?.[kind]?.port, field, kind, 'port');
+  yield* findNetworkErrors(spec);
   const isMapped = ports.some(({ containerPort }) => containerPort !== undefined);
   for (const [index, port] of ports.entries()) {
     for (const field of ['name', 'listen'] as const)

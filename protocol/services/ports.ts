@@ -44,6 +44,14 @@ export function getTraefikPort(
   return ports.find(({ name }) => name === settings.traefik?.port) ?? ports[0]!;
 }
 
+/** Returns the n of each `$PORTn` to which a proxy or Traefik forwards, in ascending order. */
+export function listForwardedIndexes(settings: Parameters<typeof getTraefikPort>[0]): number[] {
+  const routed = settings.traefik && getTraefikPort(settings).index;
+  return listServicePorts(settings)
+    .filter(({ listen, index }) => listen !== undefined || index === routed)
+    .map(({ index }) => index);
+}
+
 /**
  * Returns the port of another version that stands for `port`: the one with its name, or else the
  * one with its `listen`. Two versions without names both use `$PORT0`.

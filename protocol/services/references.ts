@@ -1,6 +1,8 @@
 /** Checks the references `${{ … }}` of a service, and lists what they need. */
+
 import { limits } from '../core/limits.ts';
 import { countPorts, getNetwork } from '../tasks/spec/container-request.ts';
+import { isOnlyInternal } from './application/networks.ts';
 import { configKey } from './config-api.ts';
 import { type FieldPath, getTextKind, listStrings } from './interpolation/fields.ts';
 import { explainUnsafe, listContexts } from './interpolation/shell.ts';
@@ -102,6 +104,8 @@ function explainInvalid(spec: ServiceSpec, reference: Placeholder): string | und
       return explainInvalidPort(spec, reference.name);
     case 'service':
     case 'address':
+      if (isOnlyInternal(spec))
+        return "an internal network has no route to this address: use a service's name, such as db:5432";
       return getNetwork(spec) === 'none'
         ? 'no address works without a network: change container.network'
         : undefined;

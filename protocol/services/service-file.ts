@@ -2,10 +2,12 @@
  * The public schema of service files: one service or several, whose variables, secrets and files the
  * command line reads. `docs/reference/service.schema.json` is generated from it.
  */
+
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { extensionKey, jobSecrets, schemaLocation } from '../tasks/job-file.ts';
 import { applicationName, serviceName } from './application/names.ts';
+import { applicationNetworks } from './application/networks.ts';
 import { applicationVolumes } from './application/volumes.ts';
 import { serviceSpec } from './service-spec.ts';
 
@@ -53,6 +55,7 @@ export function buildApplicationSchema<Service extends z.ZodType>(service: Servi
       .optional()
       .describe('Scopes the services and volumes: `db` of `shop` is `shop-db` in the cluster'),
     volumes: applicationVolumes.optional(),
+    networks: applicationNetworks,
     services: z
       .record(serviceName, service, {
         error: (issue) =>

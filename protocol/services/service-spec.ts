@@ -19,6 +19,7 @@ import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
 import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
 import { runAs } from './application/container-user.ts';
 import { applicationName, findNameErrors, serviceName } from './application/names.ts';
+import { findNetworkOverlaps, type PrivateNetworkSettings } from './application/networks.ts';
 import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './application/volumes.ts';
 import { resolveAuto, type WrittenService } from './auto-values.ts';
 import { configKey } from './config-api.ts';
@@ -50,7 +51,7 @@ const seconds = z.number().min(0).max(86_400);
 
 const update = z.strictObject({
   maxSurge: orAuto(instances).describe(
-    'How many instances may run beyond `count`; `auto`: 1 and those that are slow to stop, or 0 with volumes or `singleton`',
+    'How many instances may run beyond `count`; `auto`: 1 and those that are slow to stop, or 0 with volumes, `networks` or `singleton`',
   ),
   maxUnavailable: orAuto(instances).describe(
     'How many instances of `count` may be missing; `auto`: 0, or 1 without surge or without room for it',
@@ -244,6 +245,7 @@ export const serviceSpec = fields
 export interface ServiceSettings
   extends PortSettings,
     LifecycleSettings,
+    PrivateNetworkSettings,
     Pick<ServiceSpec, 'name' | 'traefik' | 'config' | 'volumes'> {
   readonly application?: string | undefined;
   readonly singleton?: true;
@@ -260,7 +262,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
   const { application, beforeDeploy, interpolate, files, healthCheck, ...own } = spec;
   const { listen, protocol, ports, ...rest } = { ...own, ...requestPorts(spec) };
   const { count, traefik, config, volumes, update, shutdown, singleton, ...others } = rest;
-  const { restart, maxRestarts, imageHealthCheck, runAs, ...task } = others;
+  const { restart, maxRestarts, imageHealthCheck, runAs, networks, hostPorts, ...task } = others;
   const readinessCheck = resolveCheckPort(spec, spec.readinessCheck ?? buildDefaultReadiness(spec));
   const interpolation = describeInterpolation(spec);
   // A key that a reference names is pinned and rolled out like one that is mapped.
@@ -282,6 +284,8 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
       application,
       ...toPortSettings(spec, readinessCheck),
       traefik,
+      networks,
+      hostPorts,
       config: [...config, ...referenced],
       volumes,
       beforeDeploy,
@@ -315,8 +319,9 @@ function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck']
 
 /** Whether an index must never have two instances at once. */
 export function isExclusive(service: WrittenService): boolean {
-  const { singleton, volumes = [] } = service.settings;
-  return singleton === true || (volumes.length > 0 && resolveAuto(service).update.maxSurge === 0);
+  const { singleton, networks, volumes = [] } = service.settings;
+  if (singleton || networks) return true;
+  return volumes.length > 0 && resolveAuto(service).update.maxSurge === 0;
 }
 
 /** Yields the settings that would run two processes where only one may run. */
@@ -332,6 +337,7 @@ export function* findOverlaps(service: WrittenService, count?: InstanceCount) {
       yield { path: ['update', field], message: `${rule}: use 0` };
   if (singleton && (count === PER_AGENT || (count ?? 1) > 1))
     yield { path: ['count'], message: `${rule}: use 1` };
+  yield* findNetworkOverlaps(service.settings, update, count);
 }
 
 function* findConflicts(service: WrittenService) {

@@ -17,6 +17,12 @@ export async function findLocalIp(host: string, hostname: string): Promise<strin
   return named.find((address) => external.includes(address)) ?? external[0] ?? '127.0.0.1';
 }
 
+/** Whether a server can listen on the address. It cannot on the public address of a host behind NAT. */
+export function isLocalIp(ip: string): boolean {
+  const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses);
+  return ip.startsWith('127.') || own.some(({ address }) => address === ip);
+}
+
 /** Resolves with an empty list for an unknown name. */
 export async function resolveAddresses(name: string): Promise<readonly string[]> {
   const found = await lookup(name, { all: true }).catch(() => []);

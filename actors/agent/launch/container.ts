@@ -126,7 +126,8 @@ export function resolveAddress(
   // behind it.
   if (container.address !== undefined)
     return { host: container.address, port: published?.port ?? port };
-  return published && { host: '127.0.0.1', port: published.hostPort };
+  if (published === undefined || published.isUnbound) return undefined;
+  return { host: published.hostAddress ?? '127.0.0.1', port: published.hostPort };
 }
 
 export function getContainerStatus({ container }: ProcessIdentity): StatusUpdate['container'] {

@@ -2,6 +2,7 @@
  * Fills in the references `${{ … }}` of a service's task just before a process starts. The result is
  * never stored, so the values of secrets reach neither the journal nor the master.
  */
+
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { formatHostPort } from '#protocol/services/catalog.ts';
 import { findScript, renderScript } from '#protocol/services/interpolation/shell.ts';
@@ -22,8 +23,12 @@ import { isLoopback } from '../../shared/http/server.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { buildLaunchSpec, withVariables } from './launch-spec.ts';
+import { withServiceNetwork } from './service-network.ts';
 
-export type HostAddresses = Pick<AgentOptions, 'hostname' | 'ip' | 'proxyHost' | 'bridgeAddress'>;
+export type HostAddresses = Pick<
+  AgentOptions,
+  'hostname' | 'ip' | 'proxyHost' | 'bridgeAddress' | 'bindAddress'
+>;
 
 /** Docker resolves this name to the host's address on the container's network. */
 const GATEWAY_NAME = 'host.mesozoo.internal';
@@ -36,11 +41,13 @@ export function buildInterpolatedSpec(
   exec?: ExecSpec,
 ): { spec: LaunchSpec; exec?: ExecSpec } {
   const { sealed, secrets } = task.info.command!;
-  const references = sealed === undefined ? undefined : seal.unseal(sealed)?.references;
-  if (references === undefined) return { spec: buildLaunchSpec(task, host.hostname, seal), exec };
+  const { references, attachment } = (sealed === undefined ? undefined : seal.unseal(sealed)) ?? {};
+  const build = (filled: AssignedTask) =>
+    withServiceNetwork(buildLaunchSpec(filled, host.hostname, seal), host, attachment);
+  if (references === undefined) return { spec: build(task), exec };
   const secretValues = secrets === undefined ? {} : seal.unseal(secrets)!.variables;
   const interpolator = new Interpolator(task.info, host, references, secretValues);
-  const spec = buildLaunchSpec({ ...task, info: interpolator.fillTask() }, host.hostname, seal);
+  const spec = build({ ...task, info: interpolator.fillTask() });
   const check = exec?.isCheck ? { ...exec, argv: interpolator.fillArguments(exec.argv) } : exec;
   const files = exec ? spec.files : spec.files?.map((file) => interpolator.fillFile(file));
   const env = { ...spec.env, ...interpolator.variables };

@@ -24,6 +24,8 @@ export interface AgentOptions {
   readonly ip?: string;
   /** The address on which the host's service proxy listens. Defaults to 127.0.0.1. */
   readonly proxyHost?: string;
+  /** Where Docker binds the ports of services: `ip`, or behind NAT the host's own address. */
+  readonly bindAddress?: string;
   /** Where containers with a network of their own reach a proxy that is otherwise on loopback. */
   readonly bridgeAddress?: string | undefined;
   /** The readable prefix of a new agent's id. */

@@ -1,5 +1,7 @@
 /** The agent's copy of the service catalog. It confirms a revision once the proxy routes by it. */
+
 import type { MasterMessages } from '#protocol/agents/messages.ts';
+import type { Processes } from '../../ports/processes.ts';
 import {
   type CatalogVersion,
   EMPTY_CATALOG,
@@ -13,12 +15,18 @@ import type { Registration } from '../master/registration.ts';
 export class CatalogReplica {
   private readonly registration: Pick<Registration, 'sendToMaster'>;
   private readonly proxy: ServiceProxy | undefined;
+  private readonly networks: Processes['networks'];
   private catalog = EMPTY_CATALOG;
   private report = EMPTY_REPORT;
 
-  constructor(registration: Pick<Registration, 'sendToMaster'>, proxy: ServiceProxy | undefined) {
+  constructor(
+    registration: Pick<Registration, 'sendToMaster'>,
+    proxy: ServiceProxy | undefined,
+    networks?: Processes['networks'],
+  ) {
     this.registration = registration;
     this.proxy = proxy;
+    this.networks = networks;
     proxy?.watch((status) => this.confirm(status));
   }
 
@@ -26,6 +34,10 @@ export class CatalogReplica {
     const before = this.catalog;
     if (since <= getRevision(before, epoch))
       this.catalog = mergeCatalogs(before, { epoch, revision, names, entries: changed });
+    const { entries } = this.catalog;
+    // A large catalog arrives in pages.
+    if (this.catalog !== before && entries.length === names.length)
+      this.networks?.retain(entries.flatMap(({ networks = [] }) => networks));
     if (this.proxy === undefined) this.confirm({ ...this.catalog, report: EMPTY_REPORT });
     else if (this.catalog === before) this.proxy.requestStatus();
     else this.proxy.apply(this.catalog);

@@ -240,6 +240,8 @@ export interface ServiceHost {
   isDrainingWithWork(agentId: string, constraints?: readonly Constraint[]): boolean;
   /** Returns undefined for an agent that has left or was removed. */
   getAgent(agentId: string): AgentCondition | undefined;
+  /** Whether an operator has marked the agent as gone. */
+  isAgentGone(agentId: string): boolean;
   /** Whether the agent is connected, and has had time to report the tasks that ended in its absence. */
   isAgentReconciled(agentId: string): boolean;
   /** Replaces the service's claims, which the master does not store. Never change a passed list. */

@@ -66,6 +66,7 @@ export function createServiceHost(
       const isDrained = kernel.maintenance.getDrain(agentId as AgentId) !== undefined;
       return agent && { address, state: getAgentState(kernel, agent), isDrained };
     },
+    isAgentGone: (agentId) => kernel.maintenance.isGone(agentId as AgentId),
     isAgentReconciled(agentId) {
       const agent = agents.get(agentId as AgentId);
       if (agent === undefined || getAgentState(kernel, agent) === 'away') return false;

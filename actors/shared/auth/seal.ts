@@ -6,6 +6,7 @@
  * The agent of a joined host has only a derived per-host secret. The leader re-encrypts the
  * payloads that it sends there, and signs the grants for that host's files with the host's key.
  */
+
 import {
   createCipheriv,
   createDecipheriv,
@@ -17,12 +18,15 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { NetworkAttachment } from '#protocol/services/application/networks.ts';
 import type { Grant } from '#protocol/tasks/spec/task-files.ts';
 import type { Random } from '../../ports/actor.ts';
 
 export interface TaskPayload {
   readonly variables: Readonly<Record<string, string>>;
   readonly files: readonly PayloadFile[];
+  /** Set for a service's task on private networks. */
+  readonly attachment?: NetworkAttachment | undefined;
   /** Set if the agent is to fill in the references `${{ … }}` of a service's task. */
   readonly references?: {
     readonly index: number;

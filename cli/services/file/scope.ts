@@ -1,5 +1,10 @@
 /** Replaces the short names in a service of a named application by those of the cluster. */
+
 import { toFullName } from '#protocol/services/application/names.ts';
+import {
+  type ApplicationNetworks,
+  DEFAULT_NETWORK,
+} from '#protocol/services/application/networks.ts';
 import type { ApplicationVolumes, ServiceVolume } from '#protocol/services/application/volumes.ts';
 import { getField, getTextKind, listStrings } from '#protocol/services/interpolation/fields.ts';
 import { formatParts, type Part, parseText } from '#protocol/services/interpolation/syntax.ts';
@@ -11,6 +16,7 @@ export interface ApplicationScope {
   /** The keys of the file's `services`. Any other name is one of the cluster. */
   readonly services: readonly string[];
   readonly volumes: ApplicationVolumes;
+  readonly networks: ApplicationNetworks;
 }
 
 /** Returns a copy. Throws the result of `createError`. */
@@ -35,8 +41,32 @@ export function scopeService(
     typeof one === 'string' ? resolve(one) : { ...one, service: resolve(one.service) },
   );
   service.volumes &&= service.volumes.map(scopeVolume);
+  if (service.networks ?? application.networks)
+    service.networks = scopeNetworks(service, application.networks, createError);
   if (service.interpolate) scopeReferences(service, resolve);
   return service;
+}
+
+/** Returns the networks that the service joins, each with the application's settings. */
+function scopeNetworks(
+  { networks, image, container }: ServiceInput,
+  declared: ApplicationNetworks,
+  createError: (issues: readonly FieldIssue[]) => Error,
+): ServiceInput['networks'] {
+  const refuse = (message: string, ...path: string[]) =>
+    createError([{ path: ['networks', ...path], message }]);
+  if (declared === undefined)
+    throw refuse('the application has none: add networks beside services');
+  const joinsDefault = image !== undefined && container?.network === undefined;
+  const joined: typeof networks = networks ?? (joinsDefault ? { [DEFAULT_NETWORK]: {} } : {});
+  const entries = Object.entries(joined).map(([name, own]) => {
+    if (name !== DEFAULT_NETWORK && !Object.hasOwn(declared, name))
+      throw refuse('no such network: add it to networks beside services', name);
+    if (own.internal !== undefined)
+      throw refuse('move it to networks beside services', name, 'internal');
+    return [name, { ...own, ...declared[name] }];
+  });
+  return Object.fromEntries(entries);
 }
 
 function scopeReferences(service: ServiceInput, resolve: (name: string) => string): void {

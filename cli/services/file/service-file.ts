@@ -33,6 +33,7 @@ const applicationSchema = buildApplicationSchema(z.unknown());
 const unfilledSchema = applicationSchema.extend({
   name: z.unknown().optional(),
   volumes: z.unknown().optional(),
+  networks: z.unknown().optional(),
 });
 
 export class ServiceFile {
@@ -139,14 +140,16 @@ export class ServiceFile {
   private readScope(): ApplicationScope | undefined {
     const { application: name, document } = this;
     const volumes = this.isApplication ? this.readTopLevel('volumes') : undefined;
+    const networks = this.isApplication ? this.readTopLevel('networks') : undefined;
     if (name === undefined) {
-      if (volumes === undefined) return undefined;
-      const message = 'only a named application has volumes: add a name beside services';
-      throw this.createError([{ path: ['volumes'], message }]);
+      if ((volumes ?? networks) === undefined) return undefined;
+      const field = volumes ? 'volumes' : 'networks';
+      const message = `only a named application has ${field}: add a name beside services`;
+      throw this.createError([{ path: [field], message }]);
     }
     const services = Object.keys(document.services!);
     const tooLong = services.find((one) => !serviceNamePattern.test(toFullName(name, one)));
-    if (tooLong === undefined) return { name, services, volumes: volumes ?? {} };
+    if (tooLong === undefined) return { name, services, volumes: volumes ?? {}, networks };
     const message = `the full name ${toFullName(name, tooLong)} has more than 63 characters: shorten one of its parts`;
     throw this.createError([{ path: ['services', tooLong], message }]);
   }
@@ -215,6 +218,6 @@ export class ServiceFile {
 function explainHeaderIssue(issue: z.core.$ZodIssue): FieldIssue[] {
   if (issue.code !== 'unrecognized_keys') return [issue];
   const message =
-    'unknown field: beside services, a file has only name, volumes, variables and x-… keys';
+    'unknown field: beside services, a file has only name, volumes, networks, variables and x-… keys';
   return issue.keys.map((key) => ({ path: [key], message }));
 }

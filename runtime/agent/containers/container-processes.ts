@@ -42,12 +42,13 @@ import { findStarted, hasGrace, setGrace } from '../sandbox/runs.ts';
 import { buildExecSpec, findSandboxCommand, prepareSandbox, probeSandbox } from './bubblewrap.ts';
 import { findBridgeAddress } from './docker/bridge.ts';
 import { ContainerCheckpoint } from './docker/checkpoint.ts';
-import { Container, type ContainerDeps, maySignal } from './docker/container.ts';
+import { Container, maySignal } from './docker/container.ts';
 import { Engine } from './docker/engine.ts';
 import { DockerExec } from './docker/exec.ts';
 import { ContainerInventory } from './docker/inventory.ts';
+import { PrivateNetworks } from './docker/networks/private-networks.ts';
 import type { ListedMount } from './docker/permissions.ts';
-import { prepareContainer } from './docker/prepare.ts';
+import { type PreparationDeps, prepareContainer } from './docker/prepare.ts';
 import { fetchImage } from './image-inspection.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
@@ -68,8 +69,9 @@ export interface ContainerOptions {
 }
 
 export class ContainerProcesses extends LinuxProcesses {
+  readonly networks: PrivateNetworks;
   private readonly sandboxesRoot: string;
-  private readonly docker: ContainerDeps & { readonly listed: readonly ListedMount[] };
+  private readonly docker: PreparationDeps;
   private readonly closing = new AbortController();
   /** Both maps are keyed by sandbox. */
   private readonly preparing = new Map<string, AbortController>();
@@ -93,7 +95,17 @@ export class ContainerProcesses extends LinuxProcesses {
     this.sandboxesRoot = resolve(root);
     const engine = new Engine(dockerSocket);
     const inventory = new ContainerInventory(engine, `${hostname()}:${this.sandboxesRoot}`, log);
-    this.docker = { engine, inventory, log, listed, engineOutageMs, closed: this.closing.signal };
+    const networks = new PrivateNetworks(engine, inventory, log);
+    this.networks = networks;
+    this.docker = {
+      engine,
+      inventory,
+      networks,
+      log,
+      listed,
+      engineOutageMs,
+      closed: this.closing.signal,
+    };
   }
 
   /** Probes Docker and bubblewrap. */

@@ -5,7 +5,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { requireSupportedFields } from '#protocol/services/new-fields.ts';
-import { listProxiedPorts, type ServicePort } from '#protocol/services/ports.ts';
 import {
   findOverlaps,
   type InstanceCount,
@@ -27,6 +26,7 @@ import {
   listListeningVersions,
   type Service,
 } from '../model/records.ts';
+import { listHostPorts, type UsedPort, usesPort } from '../networks/host-ports.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
 import { checkReplacements, type ProposedVersion } from './capacity.ts';
@@ -69,13 +69,13 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
   requireSupportedFields(spec, deps.serviceHost.clusterVersion());
   const { task, settings } = splitSpec(spec);
   const current = service && getTargetVersion(service);
-  const privileged = listProxiedPorts(settings).find(
-    ({ listen }) => listen <= PRIVILEGED_PORT_MAX && !(current && hasListen(current, listen)),
+  const privileged = listHostPorts(settings).find(
+    (one) => one.port <= PRIVILEGED_PORT_MAX && !(current && usesPort(current.settings, one)),
   );
   if (privileged && !caller.may('operate'))
     throw new MesozooError(
       'NOT_ALLOWED',
-      `${formatListenField(privileged)}: only operators may use a port up to ${PRIVILEGED_PORT_MAX}: choose a higher one`,
+      `${privileged.field}: only operators may use a port up to ${PRIVILEGED_PORT_MAX}: choose a higher one`,
     );
   deps.tasks.authorize(task, owner);
   const definition: Definition = {
@@ -123,7 +123,7 @@ export function listObstacles(
     () => checkSize(definition, deps.getRecordBytesMax()),
     () => checkRelations(deps, definition, lookUp),
     () => checkConfigSize(deps, definition),
-    ...listProxiedPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
+    ...listHostPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
     () => count === PER_AGENT && checkAgents(deps, definition),
     () => checkCount(definition, count),
     () => deps.checkVolumes(listVolumesIn(definition.settings, 'external'), owner),
@@ -212,18 +212,10 @@ export function checkConfigSize(
     );
 }
 
-function hasListen({ settings }: Definition, port: number): boolean {
-  return listProxiedPorts(settings).some(({ listen }) => listen === port);
-}
-
-export function formatListenField({ name, index }: ServicePort): string {
-  return name === undefined ? 'listen' : `ports.${index}.listen`;
-}
-
-function checkPort({ store, serviceHost }: RolloutDeps, name: string, port: ServicePort): void {
-  const [listen, field] = [port.listen!, formatListenField(port)];
+function checkPort({ store, serviceHost }: RolloutDeps, name: string, port: UsedPort): void {
+  const { port: listen, field } = port;
   const holder = [...store.services.values()].find((service) =>
-    listListeningVersions(service).some((version) => hasListen(version, listen)),
+    listListeningVersions(service).some(({ settings }) => usesPort(settings, port)),
   );
   if (holder?.name === name) return;
   if (holder !== undefined)

@@ -5,14 +5,14 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { addResources, NOTHING } from '#protocol/resources/resources.ts';
 import { collectDependencies, sortByDependencies } from '#protocol/services/dependency-order.ts';
-import { listProxiedPorts } from '#protocol/services/ports.ts';
 import { type ServiceSpec, splitSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
 import { lookUpIn, type SettingsLookup } from '../application/links.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { getTargetVersion } from '../model/records.ts';
+import { listHostPorts, usesPort } from '../networks/host-ports.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
-import { collectErrors, formatListenField, listObstacles, readSpec } from './admission.ts';
+import { collectErrors, listObstacles, readSpec } from './admission.ts';
 import { checkVolumesTogether } from './volume-checks.ts';
 
 export type Payloads = ReadonlyMap<string, TaskTemplate['payload']>;
@@ -120,14 +120,12 @@ export class Application {
   private *findConflicts(spec: ServiceSpec): Generator<MesozooError> {
     const { services } = this.deps.store;
     const earlier = this.specs.slice(0, this.specs.indexOf(spec));
-    for (const port of listProxiedPorts(this.lookUp(spec.name)!)) {
-      const holder = earlier.find(({ name }) =>
-        listProxiedPorts(this.lookUp(name)!).some(({ listen }) => listen === port.listen),
-      );
+    for (const port of listHostPorts(this.lookUp(spec.name)!)) {
+      const holder = earlier.find(({ name }) => usesPort(this.lookUp(name)!, port));
       if (holder !== undefined)
         yield new MesozooError(
           'PORT_IN_USE',
-          `${formatListenField(port)}: the service ${holder.name} has port ${port.listen} too: choose another port`,
+          `${port.field}: the service ${holder.name} has port ${port.port} too: choose another port`,
         );
     }
     const added = earlier.filter(({ name }) => !services.has(name)).length;

@@ -1,11 +1,13 @@
 /** What a user should know about a version, although nothing is wrong. `apply` and `status` print it. */
+
 import type { Service, Version } from '../model/records.ts';
+import { listPortNotes } from '../networks/notes.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 
 /** Returns clauses without a final period. The version may not have its image yet. */
 type NoteSource = (version: Version, service: Service, deps: RolloutDeps) => readonly string[];
 
-const sources: readonly NoteSource[] = [listImageSourceNotes];
+const sources: readonly NoteSource[] = [listImageSourceNotes, listPortNotes];
 
 export function listNotes(deps: RolloutDeps, service: Service, version: Version): string[] {
   return sources.flatMap((list) => list(version, service, deps));

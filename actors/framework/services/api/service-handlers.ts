@@ -27,6 +27,7 @@ import {
   listLiveVersions,
   type Service,
 } from '../model/records.ts';
+import { explainBindingWait } from '../networks/binding.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import {
@@ -269,7 +270,7 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   const version = listLiveVersions(service)[0]!;
   const obstacle = version.isUnresolved
     ? 'its image has not been fetched: wait for its deployment, or apply it again'
-    : explainBrokenLink(deps.store, version);
+    : (explainBrokenLink(deps.store, version) ?? explainBindingWait(deps, version));
   if (obstacle !== undefined)
     throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);
   const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;

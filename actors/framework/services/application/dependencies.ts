@@ -1,4 +1,5 @@
 /** Enforces `dependsOn`: when a service may start an instance, and when it may stop its instances. */
+
 import { findDependents } from '#protocol/services/stop-policy.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
@@ -12,6 +13,7 @@ import {
   listLiveVersions,
   type Service,
 } from '../model/records.ts';
+import { explainBindingWait } from '../networks/binding.ts';
 import type { ServiceStore } from '../store/service-store.ts';
 import { explainBrokenLink } from './links.ts';
 
@@ -27,6 +29,8 @@ export function getDependencies({ services }: ServiceStore, name: string): reado
 
 /** Returns why no task of the version may start now, if none may. */
 export function explainWait(deps: ApplicationDeps, version: Definition): string | undefined {
+  const agentWait = explainBindingWait(deps, version);
+  if (agentWait !== undefined) return agentWait;
   for (const name of version.settings.dependsOn ?? []) {
     const dependency = deps.store.services.get(name);
     const waits = `it waits for the service ${name}`;

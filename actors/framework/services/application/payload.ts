@@ -1,22 +1,26 @@
 /** Builds the encrypted payload of one task of a version. */
+
 import type { TaskPayload } from '#actors/shared/auth/seal.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import type { Version } from '../model/records.ts';
+import { buildAttachment } from '../networks/attachment.ts';
 import type { ApplicationDeps } from './dependencies.ts';
 import { resolveLinks } from './links.ts';
 
 /**
  * Returns the version's payload, with the configuration as variables and files, and with the values
- * that the agent needs for references. Throws NO_CONFIG_KEY.
+ * that the agent needs for references and networks. A one-off command has no `index`.
+ * Throws NO_CONFIG_KEY.
  */
 export function buildPayload(
   deps: ApplicationDeps,
   version: Version,
-  index: number,
+  index?: number,
 ): TaskTemplate['payload'] {
   const { seal, ports, store } = deps;
   const { payload, settings, pins } = version;
-  if (settings.config.length === 0 && settings.interpolation === undefined) return payload;
+  const attachment = buildAttachment(store, version, index);
+  if (settings.config.length === 0 && !settings.interpolation && !attachment) return payload;
   const own = payload?.sealed === undefined ? undefined : seal.unseal(payload.sealed);
   const variables = Object.entries(own?.variables ?? {});
   const files = [...(own?.files ?? [])];
@@ -30,9 +34,9 @@ export function buildPayload(
         executable: false,
       });
   }
-  const references = collectReferences(deps, version, index);
+  const references = collectReferences(deps, version, index ?? 0);
   const sealed = seal.seal(
-    { variables: Object.fromEntries(variables), files, references },
+    { variables: Object.fromEntries(variables), files, references, attachment },
     ports.random,
   );
   return { files: [], ...payload, variables: variables.map(([name]) => name), sealed };

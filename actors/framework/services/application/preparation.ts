@@ -28,6 +28,7 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { listBindingConstraints } from '../networks/binding.ts';
 import {
   type ApplicationDeps,
   areDependenciesPublished,
@@ -122,6 +123,7 @@ export function toCommandDemand(
   definition: Definition,
 ): PlaceDemand {
   const request = buildCommandRequest(
+    deps,
     service,
     definition,
     'before-deploy',
@@ -169,11 +171,12 @@ export function submitCommand(
   purpose: Purpose,
   command: Command,
 ): string {
-  const request = buildCommandRequest(service, version, purpose, command);
-  return deps.tasks.submit({ request, payload: buildPayload(deps, version, 0) }, service.owner);
+  const request = buildCommandRequest(deps, service, version, purpose, command);
+  return deps.tasks.submit({ request, payload: buildPayload(deps, version) }, service.owner);
 }
 
 function buildCommandRequest(
+  deps: ApplicationDeps,
   { name }: Service,
   version: Definition,
   purpose: Purpose,
@@ -191,7 +194,11 @@ function buildCommandRequest(
     env: { ...base.env, MESOZOO_SERVICE: name },
     labels: { ...base.labels, service: name },
     volumes: shared.length > 0 ? shared : undefined,
-    constraints: [...base.constraints, ...listLinkConstraints(version)],
+    constraints: [
+      ...base.constraints,
+      ...listLinkConstraints(version),
+      ...listBindingConstraints(deps.store, version),
+    ],
   };
 }
 

@@ -1,4 +1,5 @@
 /** Decides what discovery and the proxies know about a service. */
+
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import type {
@@ -24,6 +25,7 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { listNetworks } from '../networks/attachment.ts';
 
 export function buildCatalogEntry(service: Service): CatalogEntry {
   const instances = listInstances(service).filter(({ location }) => location !== undefined);
@@ -44,6 +46,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     ports ? [[number, ports.map(({ name }) => name!)] as const] : [],
   );
   const bridgedLinks = [...new Set(versions.flatMap(listBridgedLinks))];
+  const networks = versions.flatMap((one) => listNetworks(service, one)).map(({ key }) => key);
   return {
     name: service.name,
     listeners: isServing(service) ? buildListeners(service, versions) : [],
@@ -51,6 +54,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     ...(unready.length > 0 && { unreadyPeers: unready }),
     ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
     ...(bridgedLinks.length > 0 && { bridgedLinks }),
+    ...(networks.length > 0 && { networks: [...new Set(networks)] }),
     unlisted: instances.flatMap(toUnlisted),
     ...(expectsInstance(service) && { expectsInstance: true }),
     countsRequests: hasCanaries(service),

@@ -98,7 +98,7 @@ function findHolders(
   const answers = inspectOnAll(deps, service, image.id, agentIds);
   if (answers === undefined) return { waitingFor: `it looks for the image ${request.image}` };
   const isMissingOn = (agentId: string) => answers.has(agentId) && !answers.get(agentId);
-  const isBound = service.count === PER_AGENT || settings.volumes?.length;
+  const isBound = service.count === PER_AGENT || settings.volumes?.length || settings.networks;
   for (const { location } of isBound ? listInstances(service) : [])
     if (location && isMissingOn(location.agentId))
       return { error: explainMissingImage(version, location.agentId) };

@@ -3,6 +3,7 @@
 import { getScope } from '#protocol/services/application/volumes.ts';
 import { resolveAuto, type WrittenService } from '#protocol/services/auto-values.ts';
 import { getDefaultRule } from '#protocol/services/network-spec.ts';
+import { listForwardedIndexes } from '#protocol/services/ports.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 
@@ -53,6 +54,7 @@ export function toComparableSettings(service: WrittenService) {
     },
     config: config.map((mapping) => ({ signal: 'SIGHUP', ...mapping })),
     dependsOn,
+    ...toComparableNetworks(settings),
     traefik: traefik && { rule: getDefaultRule(name), scheme: 'http', ...traefik },
     volumes: volumes.map((volume) => ({
       path: volume.name,
@@ -60,6 +62,21 @@ export function toComparableSettings(service: WrittenService) {
       scope: getScope(volume),
       readOnly: volume.readOnly || undefined,
     })),
+  };
+}
+
+/** Returns all that a task gets from `networks`, or undefined without them. */
+export function toComparableNetworks(settings: WrittenService['settings']) {
+  const { networks, hostPorts = [] } = settings;
+  if (networks === undefined) return undefined;
+  const entries = Object.entries(networks).map(([name, network]) => [
+    name,
+    { aliases: [], internal: false, ...network },
+  ]);
+  return {
+    networks: Object.fromEntries(entries),
+    hostPorts: hostPorts.map((port) => ({ protocol: 'tcp', ...port })),
+    boundPortIndexes: listForwardedIndexes(settings),
   };
 }
 

@@ -6,7 +6,7 @@ import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import type { FieldChange } from '#protocol/services/service-views.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import { toComparableRequest, toComparableSettings } from './comparable.ts';
+import { toComparableNetworks, toComparableRequest, toComparableSettings } from './comparable.ts';
 import type { Definition } from './records.ts';
 
 /** These bound the size of a service's record, which contains the changes of each deployment. */
@@ -51,6 +51,7 @@ export function hashTask(definition: Definition): string {
     volumes: volumes.map((one) => ({ ...one, sizeMiB: undefined })),
     portNames: ports?.map(({ name }) => name),
     interpolation,
+    ...toComparableNetworks(definition.settings),
   };
   return hashText(toCanonicalJson(parts));
 }

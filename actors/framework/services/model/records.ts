@@ -171,6 +171,12 @@ export interface Instance {
 /** Where an index with a volume has last run, with the ports that it gets again. */
 export type StableLocation = NonNullable<Instance['location']> & { readonly index: number };
 
+/** The agent of an application with networks. Of two choices, the higher generation is the later. */
+export interface AgentBinding {
+  readonly agentId: string;
+  readonly generation: number;
+}
+
 export interface Service {
   readonly name: string;
   readonly owner: string;
@@ -200,6 +206,10 @@ export interface Service {
   stableLocations?: readonly StableLocation[];
   /** The agents of the instances when all were last ready. A restarted cluster waits for them. */
   knownAgents?: string[];
+  /** Each service of the application has a copy (networks/agent-choice.ts). */
+  binding?: AgentBinding;
+  /** By instance index, its fixed address on the application's networks (networks/attachment.ts). */
+  addressIndexes?: readonly number[];
   /** A singleton's lost attempts, whose processes may still run. Never empty. */
   unconfirmed?: { readonly agentId: string; readonly attemptId: string }[];
   readonly volatile: {
@@ -224,6 +234,8 @@ export interface Service {
     yieldedIndexes?: readonly number[];
     /** The waiting instances have no places, because a dependency needs their room. */
     yieldsToDependency?: boolean;
+    /** Why no agent can be chosen for the application. */
+    bindingObstacle?: string;
     /** An earlier version whose `listen` ports other instances still use. */
     linkedVersion?: Version;
     /** The dependents that are still stopping. Until they have, the service keeps serving. */

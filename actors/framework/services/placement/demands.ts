@@ -2,10 +2,11 @@
 
 import type { PlaceDemand } from '#actors/client/system/service-host.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints } from '../application/links.ts';
 import { listImageConstraints } from '../images/placement.ts';
-import type { ServiceDeps } from '../model/contract.ts';
 import type { Definition, Instance, Service, Version } from '../model/records.ts';
+import { findBoundAgent, listBindingConstraints } from '../networks/binding.ts';
 import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 
 /** The next task of one index. */
@@ -26,7 +27,7 @@ export interface NextTask {
 export type DemandOptions = Pick<NextTask, 'predecessor' | 'avoided' | 'perAgentMax'>;
 
 export function toIndexDemand(
-  deps: ServiceDeps,
+  deps: ApplicationDeps,
   { owner, agentIndexes }: Service,
   index: number,
   definition: Version,
@@ -38,7 +39,7 @@ export function toIndexDemand(
 
 /** The demand includes the disk for the volumes that do not exist yet. */
 export function toPlaceDemand(
-  deps: ServiceDeps,
+  deps: ApplicationDeps,
   { owner, definition, index, agentId, predecessor, avoided = [], perAgentMax }: NextTask,
 ): PlaceDemand {
   const { tasks } = deps;
@@ -51,6 +52,7 @@ export function toPlaceDemand(
     const constraints: Constraint[] = request.constraints.concat(
       listLinkConstraints(definition),
       listImageConstraints(definition),
+      listBindingConstraints(deps.store, definition),
       agentId === undefined ? [] : { attribute: 'agentId', equals: agentId, because },
       avoided.map((not) => ({ attribute: 'agentId', not })),
       perAgentMax === undefined ? [] : { attribute: 'agentId', atMost: perAgentMax },
@@ -61,7 +63,7 @@ export function toPlaceDemand(
     return tasks.toResourceRequest({ ...request, resources, volumes: named, constraints }, owner);
   };
   return {
-    key: `${taskHash} ${agentId} ${volumeAgents} ${newVolumesMiB} ${avoided} ${perAgentMax} ${listImageConstraints(definition)[0]?.in}`,
+    key: `${taskHash} ${agentId ?? findBoundAgent(deps.store, definition)} ${volumeAgents} ${newVolumesMiB} ${avoided} ${perAgentMax} ${listImageConstraints(definition)[0]?.in}`,
     getRequest,
     newVolumesMiB,
     predecessor: predecessor?.taskId && tasks.get(predecessor.taskId)?.attempt?.attemptId,

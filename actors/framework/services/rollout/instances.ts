@@ -2,8 +2,9 @@
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
+import { joinsNetworks } from '#protocol/services/application/networks.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
-import { SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
+import { listForwardedIndexes, SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
@@ -122,7 +123,7 @@ export class InstanceController {
       volatile.withdrawnTaskId = instance.taskId;
       tasks.kill(instance.taskId!);
     }
-    this.recordLocation(instance, task);
+    if (!hasStaleAddress(this.deps, service, instance)) this.recordLocation(instance, task);
     volatile.isBusy = isBusy(task);
     const event = toCheckEvent(task, getVersion(service, instance.version));
     if (instance.location !== undefined && instanceChart.canHandle(instance.chart, event))
@@ -209,6 +210,22 @@ export class InstanceController {
   private hasLasted(service: Service, { volatile }: Instance, durationMs: number): boolean {
     return this.deps.timers.isDue(service, volatile.enteredAtMs + durationMs);
   }
+}
+
+/**
+ * Whether Docker has bound the instance's ports to an address that is no longer its agent's, as after
+ * a single host has opened its cluster to others. It serves there until it is replaced.
+ */
+export function hasStaleAddress(
+  { serviceHost }: ServiceDeps,
+  service: Service,
+  { location, version }: Instance,
+): boolean {
+  const { request, settings } = getVersion(service, version);
+  if (location === undefined || !request.container?.publish?.length) return false;
+  if (joinsNetworks(settings) && listForwardedIndexes(settings).length === 0) return false;
+  const address = serviceHost.getAgent(location.agentId)?.address;
+  return address !== undefined && address !== location.address;
 }
 
 /** Returns the event that the instance's state gets when it has lasted for `afterMs`. */

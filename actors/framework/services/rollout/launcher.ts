@@ -7,6 +7,7 @@ import { listLinkConstraints, resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
 import { pinImage } from '../images/placement.ts';
 import { getPlaceId, getVersion, type Instance, type Service } from '../model/records.ts';
+import { listBindingConstraints } from '../networks/binding.ts';
 import { toIndexDemand } from '../placement/demands.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { provideVolumes } from '../volumes/provisioning.ts';
@@ -38,6 +39,7 @@ export function submitInstanceTask(
     volumes: listVolumes(settings, index),
     constraints: base.constraints.concat(
       listLinkConstraints(version),
+      listBindingConstraints(deps.store, version),
       assigned === undefined ? [] : { attribute: 'agentId', equals: assigned, because },
     ),
   };

@@ -48,7 +48,8 @@ export function hasLostVolume(deps: RolloutDeps, service: Service, instance: Ins
 /** Returns the agents that must return, or be marked as gone, before the service can continue. */
 export function listAwaitedAgents(service: Service): string[] {
   const waits = listInstances(service).map(({ volatile }) => volatile.obstacle);
-  return [...waits, ...(service.unconfirmed ?? [])].flatMap((one) => one?.agentId ?? []);
+  const binding = service.chart.isActive ? service.binding : undefined;
+  return [...waits, binding, ...(service.unconfirmed ?? [])].flatMap((one) => one?.agentId ?? []);
 }
 
 function listOwnVolumes(deps: RolloutDeps, service: Service, { version, index }: Instance) {

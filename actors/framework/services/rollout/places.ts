@@ -300,9 +300,10 @@ export class PlacePlan {
    */
   private listAvoided(instance: Instance): string[] {
     const { deps, service } = this;
-    const { volumes = [] } = getVersion(service, instance.version).settings;
+    const { volumes = [], networks } = getVersion(service, instance.version).settings;
     const kept = deps.serviceHost.places.getKept(getPlaceId(service, instance));
-    if (kept === undefined || volumes.length > 0 || service.count === PER_AGENT) return [];
+    if (kept === undefined || volumes.length > 0 || networks || service.count === PER_AGENT)
+      return [];
     const suspects = weighSuspects(deps, service, instance.version);
     return suspects.has(kept.agentId) ? [...suspects.keys()] : [];
   }

@@ -33,12 +33,14 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { updateBinding } from '../networks/agent-choice.ts';
+import { mustLeaveAgent } from '../networks/binding.ts';
 import { confirmEnds } from '../placement/singleton.ts';
 import { retireForShutdown } from './agent-shutdown.ts';
 import { DeploymentController } from './deployments.ts';
 import { isLingering } from './draining.ts';
 import { explainRetirement } from './ends.ts';
-import { InstanceController, type RolloutDeps } from './instances.ts';
+import { hasStaleAddress, InstanceController, type RolloutDeps } from './instances.ts';
 import { selectSubmittable } from './obstacles.ts';
 import { assignAgentIndexes } from './placement.ts';
 import { PlacePlan } from './places.ts';
@@ -69,6 +71,7 @@ export class Reconciler {
     this.deployments.deployLinkChange(service);
     this.deployments.advanceResolution(service);
     observeImages(this.deps, service);
+    updateBinding(this.deps, service);
     const isPreparationTimed = advancePreparation(this.deps, service);
     service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
     confirmEnds(this.deps, service);
@@ -171,9 +174,13 @@ export class Reconciler {
   ): boolean {
     const { store } = this.deps;
     const { update } = resolveAuto(version);
+    // No successor can start until the whole application has left its agent.
+    const maxUnavailable = mustLeaveAgent(this.deps, version)
+      ? indexes.length
+      : update.maxUnavailable;
     for (const instance of instances) this.adopt(service, instance, version);
     const { start, retire, isComplete } = this.places.planStep(
-      { ...update, indexes, usedSurge, isExclusive: isExclusive(version) },
+      { ...update, maxUnavailable, indexes, usedSurge, isExclusive: isExclusive(version) },
       version,
       instances.map((instance) => ({ instance, ...this.assess(service, instance, version) })),
     );
@@ -201,12 +208,13 @@ export class Reconciler {
     // An agent that this leader has not heard from may have died with the previous one.
     else if (chart.value === 'available' && agent !== 'away') health = 'available';
 
-    const { volumes, singleton } = version.settings;
+    const { volumes, singleton, networks } = version.settings;
     const stopsFirst = resolveAuto(version).update.maxSurge === 0;
-    const isMovable = service.count !== PER_AGENT && !volumes?.length;
+    const isMovable = service.count !== PER_AGENT && !volumes?.length && !networks;
     const isOutdated =
       (instance.version !== version.number && !mayStayOutdated(service, instance)) ||
-      hasStaleLinks(this.deps.store, instance);
+      hasStaleLinks(this.deps.store, instance) ||
+      hasStaleAddress(this.deps, service, instance);
     // An instance from before a change to `per-agent` may have the index of another agent.
     const isMisplaced =
       location && service.agentIndexes.some(([id, at]) => at === index && id !== location.agentId);

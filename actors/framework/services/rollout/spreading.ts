@@ -83,8 +83,8 @@ export class RoomSearch {
     const hasMoved = instance.volatile.crowdedSinceMs && !this.getPerAgentMax(instance);
     // Its predecessor has stopped because this agent has the image.
     const hasImage = instance.taskId === undefined && wasProvided(service, version, before);
-    const isChosen =
-      hasMoved || hasImage || version.request.placement || service.count === PER_AGENT;
+    const isBound = service.count === PER_AGENT || version.settings.networks;
+    const isChosen = hasMoved || hasImage || version.request.placement || isBound;
     const preferred = isChosen ? undefined : chooseSpreadAgent(deps, service, instance);
     const agentId = places.secure(id, demand, preferred);
     if (agentId !== undefined && agentId !== before) this.crowding = undefined;
@@ -172,7 +172,7 @@ function maySpread(service: Service): boolean {
   const { request, settings } = getTargetVersion(service);
   const { count, volatile } = service;
   const isBound = count === PER_AGENT || request.placement || settings.volumes?.length;
-  return volatile.indexes.length > 1 && !isBound;
+  return volatile.indexes.length > 1 && !isBound && !settings.networks;
 }
 
 /** Remembers the agents of a healthy service. */

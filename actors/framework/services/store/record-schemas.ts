@@ -73,6 +73,8 @@ export const serviceRecord = z.object({
     )
     .optional(),
   imageCheck: z.object({ author: z.string(), after: z.array(z.string()) }).optional(),
+  binding: z.object({ agentId: z.string(), generation: z.int() }).optional(),
+  addressIndexes: z.array(z.int().min(0)).optional(),
   knownAgents: z.array(z.string()).optional(),
   unconfirmed: z
     .array(z.object({ agentId: z.string(), attemptId: z.string() }))

@@ -90,12 +90,16 @@ function buildEnvironment(env: LaunchSpec['env'], { image, account }: ResolvedLa
   }).map((pair) => pair.join('='));
 }
 
-function buildPortBindings({ published }: ImageSpec) {
-  const groups = Map.groupBy(published, ({ port, protocol }) => `${port}/${protocol}`);
+function buildPortBindings({ published, direct = [] }: ImageSpec) {
+  const bound = [...published.filter(({ isUnbound }) => !isUnbound), ...direct];
+  const groups = Map.groupBy(bound, ({ port, protocol }) => `${port}/${protocol}`);
   return Object.fromEntries(
     Array.from(groups, ([port, bindings]) => [
       port,
-      bindings.map(({ hostPort }) => ({ HostPort: String(hostPort) })),
+      bindings.map(({ hostAddress, hostPort }) => ({
+        HostIp: hostAddress,
+        HostPort: String(hostPort),
+      })),
     ]),
   );
 }

@@ -8,7 +8,7 @@ import { anyText, list, nullish, record } from '#protocol/core/checks.ts';
 import { type Engine, encodeFilters, objectId } from './engine.ts';
 
 const RETRY_MS = 5_000;
-const AGENT_LABEL = 'mesozoo.agent';
+export const AGENT_LABEL = 'mesozoo.agent';
 const containerList = nullish(list(record({ Id: objectId, Names: nullish(list(anyText)) })));
 
 export class ContainerInventory {

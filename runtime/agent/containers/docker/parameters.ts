@@ -9,7 +9,7 @@ import {
 } from '#protocol/tasks/spec/docker-parameters.ts';
 
 /** These networks support neither aliases nor static addresses. */
-const BUILT_IN_NETWORKS = ['host', 'none', 'bridge', 'default'];
+export const BUILT_IN_NETWORKS = ['host', 'none', 'bridge', 'default'];
 
 export class RunParameters {
   private readonly parameters: DockerParameters;

@@ -14,12 +14,18 @@ import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
 import type { ContainerDeps } from './container.ts';
 import { createBody } from './create-body.ts';
 import { ensureImage } from './images.ts';
+import type { PrivateNetworks } from './networks/private-networks.ts';
 import { checkContainerPermissions, isOperator, type ListedMount } from './permissions.ts';
 import { planStagedMounts } from './staged-mounts.ts';
 
+export interface PreparationDeps extends ContainerDeps {
+  readonly listed: readonly ListedMount[];
+  readonly networks: PrivateNetworks;
+}
+
 /** Rejects with LAUNCH_FAILED. */
 export async function prepareContainer(
-  { engine, inventory, listed }: ContainerDeps & { readonly listed: readonly ListedMount[] },
+  { engine, inventory, listed, networks }: PreparationDeps,
   spec: LaunchSpec,
   container: ImageSpec,
   context: LaunchContext & { readonly cgroupParent?: string },
@@ -61,7 +67,7 @@ export async function prepareContainer(
     mounts:
       stagedMounts === undefined ? mounts : mounts.filter(({ isAgentManaged }) => isAgentManaged),
   });
-  const id = await inventory.create(spec.sandbox, body);
+  const id = await networks.createContainer(spec.sandbox, body, container);
   const { network, published } = container;
   return {
     created: {

@@ -1,0 +1,31 @@
+/** Decides which networks a service's container joins, and where on the host its ports are bound. */
+import type { NetworkAttachment } from '#protocol/services/application/networks.ts';
+import { DEFAULT_PROXY_HOST } from '#protocol/services/catalog.ts';
+import type { LaunchSpec } from '../../ports/processes.ts';
+import type { AgentOptions } from '../model/options.ts';
+
+/** Returns the spec of any other task unchanged: its ports are bound on all addresses. */
+export function withServiceNetwork(
+  spec: LaunchSpec,
+  host: Pick<AgentOptions, 'bindAddress' | 'proxyHost'>,
+  attachment: NetworkAttachment | undefined,
+): LaunchSpec {
+  const { container, env } = spec;
+  if (container?.kind !== 'image') return spec;
+  if (attachment === undefined && env.MESOZOO_SERVICE === undefined) return spec;
+  const { bindAddress = '127.0.0.1', proxyHost = DEFAULT_PROXY_HOST } = host;
+  const allocated = container.published.map((port, index) =>
+    attachment === undefined || attachment.boundPortIndexes.includes(index)
+      ? { ...port, hostAddress: bindAddress }
+      : { ...port, isUnbound: true },
+  );
+  // The proxy on `::` accepts IPv4 too, which Docker does only without an address.
+  const defaultAddress = proxyHost === '::' ? undefined : proxyHost;
+  const direct = (attachment?.hostPorts ?? []).map((one) => ({
+    hostAddress: one.address ?? defaultAddress,
+    hostPort: one.port ?? 0,
+    port: one.containerPort,
+    protocol: one.protocol ?? 'tcp',
+  }));
+  return { ...spec, container: { ...container, attachment, published: allocated, direct } };
+}
