@@ -1,0 +1,156 @@
+/** An application with networks on a real master. Every launch checks that it is not split. */
+import { describe, expect, test } from 'vitest';
+import { serviceSpec } from '#protocol/services/service-spec.ts';
+import { ServiceCluster } from '../testing/service-cluster.ts';
+
+const define = (name: string, fields: object = {}) => ({
+  name: `shop-${name}`,
+  application: 'shop',
+  image: 'app',
+  command: name,
+  networks: { default: {} },
+  resources: { cpus: 1, mem: 64 },
+  update: { minReadySeconds: 1 },
+  ...fields,
+});
+const ports = [{ name: 'http', containerPort: 80, listen: 8080 }];
+
+class Shop extends ServiceCluster {
+  constructor(cpus = [4, 4]) {
+    super([]);
+    for (const count of cpus) {
+      const agent = this.addAgent({ docker: 'yes' }, { cpus: count });
+      const { onLaunch } = agent;
+      agent.onLaunch = (launch) => {
+        onLaunch(launch);
+        expect(this.usedAgents).toHaveLength(1);
+      };
+    }
+  }
+
+  get usedAgents(): string[] {
+    return [...new Set(this.running.map(({ agent }) => agent.agentId))];
+  }
+
+  get report(): string {
+    return JSON.stringify(this.call('service.status', { name: 'shop-web' }));
+  }
+
+  applyAll(db: object = {}, web: object = {}): this {
+    const services = [define('db', db), define('web', { count: 2, ports, ...web })];
+    expect(this.cluster.ask('service.applyAll', { services }).error).toBeUndefined();
+    this.run(10_000);
+    return this;
+  }
+
+  stopAll(): void {
+    for (const name of ['shop-db', 'shop-web']) this.call('service.stop', { name });
+    this.run(5_000);
+  }
+
+  expectOn(agentId: string): void {
+    expect([this.usedAgents, this.running.length]).toEqual([[agentId], 3]);
+  }
+}
+
+describe('the agent', () => {
+  test('has room for all services', () => {
+    const shop = new Shop([2, 2]).applyAll();
+    expect(shop.report).toContain('none has room for all its instances');
+    const { agentId } = shop.addAgent({ docker: 'yes' }, { cpus: 3 });
+    shop.run(5_000);
+    shop.expectOn(agentId);
+  });
+
+  test('satisfies the constraints of all, and stays through a failover and an update', () => {
+    const shop = new Shop([8, 4]);
+    const { agentId } = shop.agents[1]!;
+    shop.applyAll({}, { constraints: [{ attribute: 'agentId', equals: agentId }] });
+    shop.failOver();
+    shop.applyAll({ command: 'db2' }, { command: 'web2' }).run(10_000);
+    shop.expectOn(agentId);
+    expect([shop.commands, shop.bounds.runningMax]).toEqual([['db2', 'web2', 'web2'], 3]);
+  });
+
+  test('has the local images of all', () => {
+    const shop = new Shop([8, 4]);
+    shop.agents[1]!.engine.build('local', {});
+    shop.applyAll({}, { image: 'local' }).expectOn(shop.agents[1]!.agentId);
+  });
+
+  test('is awaited in an outage, until it is marked as gone', () => {
+    const shop = new Shop([8, 4]).applyAll();
+    const [lost, other] = shop.agents;
+    lost!.silent = true;
+    shop.run(60_000);
+    shop.failOver();
+    shop.stopAll();
+    shop.applyAll().run(30_000);
+    expect(shop.started).toHaveLength(3);
+    expect(shop.report).toContain('mesozoo agent gone');
+    lost!.attempts.clear();
+    shop.call('cluster.gone', { agentId: lost!.agentId });
+    shop.run(5_000);
+    shop.expectOn(other!.agentId);
+  });
+
+  test('is left in a drain only once all services have stopped', () => {
+    const shop = new Shop([8, 4]).applyAll();
+    shop.call('cluster.drain', { agentId: shop.agents[0]!.agentId });
+    shop.crash(shop.running.find(({ command }) => command === 'web')!);
+    shop.run(10_000);
+    expect(shop.commands).toEqual(['db', 'web']);
+    expect(shop.report).toContain('which is drained');
+    shop.stopAll();
+    shop.applyAll().expectOn(shop.agents[1]!.agentId);
+  });
+
+  test.each([
+    [{}, 3],
+    [{ volumes: [{ name: 'data', sizeMiB: 10 }] }, 0],
+    [{ container: { mounts: [{ source: '/srv', target: '/srv' }] } }, 0],
+  ])("is left at a drain's deadline, unless it has data: %j", (db, moved) => {
+    const shop = new Shop([8, 4]).applyAll(db);
+    shop.call('cluster.drain', { agentId: shop.agents[0]!.agentId, withinSeconds: 2 });
+    shop.run(20_000);
+    expect(shop.running.map(({ agent }) => agent.agentId)).toEqual(
+      Array(moved).fill(shop.agents[1]!.agentId),
+    );
+  });
+});
+
+test('a written default restarts nothing, but a newly published port does', () => {
+  const inner = { name: 'sql', containerPort: 5432 };
+  const shop = new Shop().applyAll({ ports: [inner], readinessCheck: { tcp: { port: 'sql' } } });
+  const db = {
+    networks: { default: { internal: false, aliases: [] } },
+    readinessCheck: { tcp: { port: 'sql' } },
+  };
+  expect(shop.applyAll({ ...db, ports: [inner] }).started).toHaveLength(3);
+  expect(shop.applyAll({ ...db, ports: [{ ...inner, listen: 5432 }] }).started).toHaveLength(4);
+});
+
+test('a port of hostPorts belongs to one service', () => {
+  const shop = new Shop().applyAll({ hostPorts: [{ containerPort: 1, port: 5432 }] });
+  const add = (port: number, protocol = 'tcp') =>
+    shop.call('service.apply', define('x', { hostPorts: [{ containerPort: 1, port, protocol }] }));
+  for (const port of [5432, 8080, 4222]) expect(() => add(port)).toThrow('PORT_IN_USE');
+  expect(add(8080, 'udp').changed).toBe(true);
+  expect(() => shop.call('service.scale', { name: 'shop-db', count: 2 })).toThrow('only one');
+});
+
+test.each([
+  [{ update: { maxSurge: 1 } }, 'update.maxSurge'],
+  [{ update: { canary: 1 } }, 'update.canary'],
+  [{ count: 'per-agent' }, 'count'],
+  [{ application: undefined }, 'networks'],
+  [{ image: undefined }, 'networks'],
+  [{ container: { network: 'host' } }, 'container.network'],
+  [{ container: { publish: [{ port: 80 }] } }, 'container.publish'],
+  [{ listen: 80, resources: { ports: 1 } }, 'ports'],
+  [{ ports, networks: { back: { internal: true } } }, 'networks'],
+  [{ hostPorts: [{ containerPort: 1 }], networks: {} }, 'hostPorts'],
+])('%o is refused', (fields, path) => {
+  const { error } = serviceSpec.safeParse(define('web', fields));
+  expect(error?.issues[0]?.path.join('.')).toBe(path);
+});
