@@ -104,3 +104,19 @@ test("another user's mapping cannot keep a key, and no stranger can take the rem
   expect(users.getErrorCode('eve', 'config.set', { key, value: 'b' })).toBe('NOT_ALLOWED');
   expect(users.do('ada', 'config.set', { key, value: 'c' }).owner).toBe('ada');
 });
+
+test("another user cannot join an application, and an operator's addition belongs to its owner", () => {
+  const member = (short: string) => ({
+    name: `shop-${short}`,
+    application: 'shop',
+    command: 'true',
+    count: 0,
+    queue: spec.queue,
+  });
+  users.do('ada', 'service.apply', member('db'));
+  expect(users.ask('eve', 'service.apply', member('web')).error.message).toContain(
+    'belongs to ada',
+  );
+  users.do('oli', 'service.apply', member('web'));
+  expect(users.do('ada', 'service.status', { name: 'shop-web' }).owner).toBe('ada');
+});

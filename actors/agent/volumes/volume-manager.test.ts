@@ -20,10 +20,10 @@ function started(failure?: string) {
   };
   world.lead('m1', 10);
   world.restart();
-  const runWithVolume = (attemptId: string, mustExist = false) => {
+  const runWithVolume = (attemptId: string, mustExist = false, sizeMiB = 1) => {
     world.sendFromMaster({
       ...launchMessage(attemptId),
-      volumes: [{ id, name: 'v', path: 'v', sizeMiB: 1, mustExist }],
+      volumes: [{ id, name: 'v', path: 'v', sizeMiB, mustExist }],
     });
     world.run(12_000);
     return world.updates(attemptId).at(-1);
@@ -39,6 +39,12 @@ test('a task that grows a volume beyond its size is killed; a cleanup task is no
   bytes.set(id, 2 ** 22);
   expect(world.states('a.1').at(-1)).toBe('TASK_FAILED');
   expect(runWithVolume('b.1')?.state).toBe('TASK_RUNNING');
+});
+
+test('a volume without a size may grow', () => {
+  const { bytes, runWithVolume } = started();
+  bytes.set(id, 2 ** 40);
+  expect(runWithVolume('a.1', false, 0)?.state).toBe('TASK_RUNNING');
 });
 
 test('a directory that cannot be created fails the launch', () => {

@@ -8,6 +8,7 @@ import { collectDependencies, sortByDependencies } from '#protocol/services/depe
 import { type ServiceSpec, splitSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
 import { lookUpIn, type SettingsLookup } from '../application/links.ts';
+import { checkUnlistedWriters } from '../application/membership.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { getTargetVersion } from '../model/records.ts';
 import { listHostPorts, usesPort } from '../networks/host-ports.ts';
@@ -68,7 +69,9 @@ export class Application {
       .slice(0, this.specs.indexOf(spec))
       .filter(({ volumes }) => volumes?.length)
       .map((one) => readSpec(this.deps, one, this.caller));
+    const listed = this.specs.map(({ name }) => name);
     return collectErrors([
+      () => checkUnlistedWriters(this.deps.store, definition.settings, listed),
       () => checkVolumesTogether(this.deps, earlier, { definition, owner, count }),
     ]);
   }

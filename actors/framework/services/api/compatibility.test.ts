@@ -81,3 +81,19 @@ test('a service with a listen port names the hosts whose proxy is that of an old
   world.deploy({ count: 2 });
   expect(world.status.warnings).toEqual([]);
 });
+
+test('applications and new kinds of volumes are refused at the cluster version 1.1', () => {
+  const readOnly = { volumes: [{ name: 'data', readOnly: true }] };
+  setClusterVersion('1.1');
+  for (const [endpoint, request] of [
+    ['service.apply', { ...web, name: 'shop-web', application: 'shop' }],
+    ['service.apply', { ...web, ...readOnly }],
+    ['service.apply', { ...web, volumes: [{ name: 'data', scope: 'instance' }] }],
+    ['service.apply', { ...web, volumes: [{ name: 'x'.repeat(60), sizeMiB: 1 }] }],
+    ['task.submit', { name: 'job', command: 'job', ...readOnly }],
+    ['volume.create', { name: 'data', sizeMiB: 0 }],
+    ['volume.create', { name: 'data', application: 'shop' }],
+    ['volume.create', { name: 'x'.repeat(64) }],
+  ] as const)
+    expect(() => world.call(endpoint, request), JSON.stringify(request)).toThrow('NOT_FINALIZED');
+});

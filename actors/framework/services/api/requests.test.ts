@@ -24,7 +24,7 @@ test('a bad request is refused with its field, and changes nothing', () => {
     [{ update: { maxSurge: 0, maxUnavailable: 0 } }, 'update.maxUnavailable'],
     [{ healthCheck: {} }, 'healthCheck'],
     [{ volumes: [{ name: 'v', sizeMiB: 1 }], update: { canary: 1 } }, 'update.canary'],
-    [{ volumes: [{ name: 'v'.repeat(57), sizeMiB: 1 }] }, 'too long'],
+    [{ volumes: [{ name: 'v'.repeat(122), sizeMiB: 1 }] }, 'too long'],
     [{ volumes: [{ name: 'v' }] }, 'NO_VOLUME'],
     [{ config: [{ key: 'k', env: 'K', onChange: 'signal' }] }, 'onChange'],
     [{ config: [{ key: 'k', file: '../x' }] }, 'file'],

@@ -30,6 +30,7 @@ import {
 import { explainBindingWait } from '../networks/binding.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
+import { provideCommandVolumes } from '../volumes/application-volumes.ts';
 import {
   checkCount,
   checkName,
@@ -270,7 +271,7 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   const version = listLiveVersions(service)[0]!;
   const obstacle = version.isUnresolved
     ? 'its image has not been fetched: wait for its deployment, or apply it again'
-    : (explainBrokenLink(deps.store, version) ?? explainBindingWait(deps, version));
+    : (explainBrokenLink(deps.store, version) ?? explainBindingWait(deps, version) ?? provideCommandVolumes(deps, version, service.owner));
   if (obstacle !== undefined)
     throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);
   const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;

@@ -29,6 +29,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import { listBindingConstraints } from '../networks/binding.ts';
+import { provideCommandVolumes } from '../volumes/application-volumes.ts';
 import {
   type ApplicationDeps,
   areDependenciesPublished,
@@ -89,7 +90,12 @@ export function advancePreparation(deps: ApplicationDeps, service: Service): boo
   }
   const version = getTargetVersion(service);
   if (service.beforeDeploy !== undefined) return explainCommand(deps, service);
-  const reason = explainWait(deps, version) ?? explainLostVolume(deps, service, version);
+  const reason =
+    explainWait(deps, version) ??
+    explainLostVolume(deps, service, version) ??
+    (deps.serviceHost.isSettled()
+      ? provideCommandVolumes(deps, version, service.owner)
+      : undefined);
   service.volatile.waitingFor = reason && `beforeDeploy cannot start: ${reason}`;
   if (!reason && deps.serviceHost.isSettled() && areDependenciesPublished(deps, version))
     startCommand(deps, service, version);

@@ -7,6 +7,7 @@ import { listLinkConstraints } from '../application/links.ts';
 import { listImageConstraints } from '../images/placement.ts';
 import type { Definition, Instance, Service, Version } from '../model/records.ts';
 import { findBoundAgent, listBindingConstraints } from '../networks/binding.ts';
+import { listNewVolumeConstraints } from '../volumes/application-volumes.ts';
 import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 
 /** The next task of one index. */
@@ -47,6 +48,8 @@ export function toPlaceDemand(
   const volumes = listInstanceVolumes(deps, definition, owner, index);
   const volumeAgents = volumes.map(({ existing }) => existing?.agentId);
   const newVolumesMiB = sumNewVolumesMiB(volumes);
+  const exclusions = listNewVolumeConstraints(deps, definition, owner);
+  const excluded = [...avoided, ...exclusions.map(({ not }) => not)];
   const getRequest = () => {
     const because = 'this instance belongs to another agent';
     const constraints: Constraint[] = request.constraints.concat(
@@ -54,6 +57,7 @@ export function toPlaceDemand(
       listImageConstraints(definition),
       listBindingConstraints(deps.store, definition),
       agentId === undefined ? [] : { attribute: 'agentId', equals: agentId, because },
+      exclusions,
       avoided.map((not) => ({ attribute: 'agentId', not })),
       perAgentMax === undefined ? [] : { attribute: 'agentId', atMost: perAgentMax },
     );
@@ -63,7 +67,7 @@ export function toPlaceDemand(
     return tasks.toResourceRequest({ ...request, resources, volumes: named, constraints }, owner);
   };
   return {
-    key: `${taskHash} ${agentId ?? findBoundAgent(deps.store, definition)} ${volumeAgents} ${newVolumesMiB} ${avoided} ${perAgentMax} ${listImageConstraints(definition)[0]?.in}`,
+    key: `${taskHash} ${agentId ?? findBoundAgent(deps.store, definition)} ${volumeAgents} ${newVolumesMiB} ${excluded} ${perAgentMax} ${listImageConstraints(definition)[0]?.in}`,
     getRequest,
     newVolumesMiB,
     predecessor: predecessor?.taskId && tasks.get(predecessor.taskId)?.attempt?.attemptId,

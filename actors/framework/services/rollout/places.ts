@@ -26,6 +26,7 @@ import {
 import { isLasting, isReplacing } from '../placement/blockage.ts';
 import { type DemandOptions, toIndexDemand } from '../placement/demands.ts';
 import { weighSuspects } from '../placement/suspects.ts';
+import { explainNoCommonAgent } from '../volumes/application-volumes.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { explainDrainedVolume, explainMissingDisk } from '../volumes/provisioning.ts';
 import type { RolloutDeps } from './instances.ts';
@@ -364,7 +365,8 @@ export class PlacePlan {
       const volumes = listInstanceVolumes(deps, version, service.owner, index);
       const isPending = instance.chart.value === 'pending';
       const disk = isPending ? explainMissingDisk(deps, service, instance) : undefined;
-      return `${prefix}${explainDrainedVolume(deps, volumes) ?? disk ?? summary}`;
+      const sharing = explainNoCommonAgent(deps, version, service.owner);
+      return `${prefix}${explainDrainedVolume(deps, volumes) ?? disk ?? sharing ?? summary}`;
     };
   }
 
