@@ -4,6 +4,7 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { formatMebibytes } from '#protocol/core/format.ts';
+import { sanitize } from './sanitize.ts';
 import { formatTable } from './table.ts';
 
 export function formatVolumesTable(volumes: readonly VolumeView[]): string {
@@ -25,6 +26,11 @@ export function formatVolumesTable(volumes: readonly VolumeView[]): string {
     ],
     volumes,
   );
+}
+
+export function formatDeletion({ name, state }: VolumeView): string {
+  const later = state === 'away' ? '; its files will be deleted when its agent returns' : '';
+  return `Deleted ${sanitize(name)}${later}\n`;
 }
 
 function formatUsage({ usedMiB, sizeMiB }: VolumeView): string | undefined {

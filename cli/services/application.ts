@@ -1,12 +1,12 @@
 /** The commands that act on all services of a file. */
 import { MesozooError } from '#protocol/core/errors.ts';
-import { sortByDependencies } from '#protocol/services/dependency-order.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { Context, Interrupt } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import type { ServiceFile } from './file/service-file.ts';
-import { type FollowOptions, followChange, followShutdown, printResult } from './follow.ts';
+import { type FollowOptions, followChange, printResult } from './follow.ts';
 import { formatMessage, formatPlan } from './format.ts';
+import { reportLeftovers } from './leftovers.ts';
 import { send } from './requests.ts';
 
 /** Like the other functions here, returns the exit code. */
@@ -20,6 +20,7 @@ export async function applyFile(
     const reply = await locateError(file, send(context, 'service.apply', services[0]!));
     return followChange(context, reply, options);
   }
+  await reportLeftovers(context, services);
   const reply = await locateError(file, send(context, 'service.applyAll', { services }));
   return followAll(context, reply.services, (own, change) => followChange(own, change, options));
 }
@@ -29,6 +30,7 @@ export async function planFile(
   file: ServiceFile,
   services: ServiceInput[],
 ): Promise<number> {
+  await reportLeftovers(context, services);
   const reply = file.isApplication
     ? await locateError(file, send(context, 'service.planAll', { services }))
     : await locateError(file, send(context, 'service.plan', services[0]!));
@@ -43,42 +45,8 @@ export async function planFile(
   return isDeployable ? exitCodes.ok : exitCodes.failed;
 }
 
-/**
- * Asks the dependents to stop first, which makes the master keep their dependencies running until
- * they have stopped. With `mayBeMissing`, a name without a service is no error.
- */
-export async function stopServices(
-  context: Context,
-  names: readonly string[],
-  state: 'stopping' | 'removing',
-  options: FollowOptions & { readonly mayBeMissing: boolean },
-): Promise<number> {
-  const { services } = await send(context, 'service.list', {});
-  const byName = new Map(services.map((service) => [service.name, service]));
-  for (const name of names.filter((one) => !byName.has(one))) {
-    if (!options.mayBeMissing) throw new MesozooError('NO_SERVICE', `there is no service ${name}`);
-    context.report(`mesozoo: there is no service ${name}`);
-  }
-  const existing = names.filter((name) => byName.has(name));
-  const ordered = sortByDependencies(
-    existing,
-    (name) => byName.get(name)?.dependsOn ?? [],
-  ).reverse();
-  for (const name of ordered) await requestStop(context, name, state);
-  return followAll(context, ordered, (own, name) => followShutdown(own, name, state, options));
-}
-
-/** A removal that is repeated after a lost reply finds no service, so check the name first. */
-export async function requestStop(context: Context, name: string, state: 'stopping' | 'removing') {
-  if (state === 'stopping') await send(context, 'service.stop', { name });
-  else
-    await send(context, 'service.remove', { name }).catch((error) => {
-      if (!(error instanceof MesozooError && error.code === 'NO_SERVICE')) throw error;
-    });
-}
-
 /** Follows all items at once. With `--json`, prints their results as `{services: […]}`. */
-async function followAll<Item>(
+export async function followAll<Item>(
   context: Context,
   items: readonly Item[],
   follow: (context: Context, item: Item) => Promise<number>,

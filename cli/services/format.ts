@@ -94,10 +94,16 @@ export function formatPromotionHint({ name, deployment }: ServiceStatus): string
   mesozoo service rollback ${name}`;
 }
 
-export function formatServices(services: readonly ServiceSummary[], coloured: boolean): string {
+export function formatServices(
+  services: readonly ServiceSummary[],
+  coloured: boolean,
+  application?: string,
+): string {
+  const scope = application === undefined ? '' : ` in ${sanitize(application)}`;
   if (services.length === 0)
-    return 'There are no services. Create one with: mesozoo service apply FILE\n';
+    return `There are no services${scope}. Create one with: mesozoo service apply FILE\n`;
   const hasUsers = services.some(({ owner }) => owner !== LOCAL_USER);
+  const hasApplications = services.some((one) => one.application);
   return formatTable<ServiceSummary>(
     [
       { title: 'NAME', value: ({ name }) => name },
@@ -107,6 +113,9 @@ export function formatServices(services: readonly ServiceSummary[], coloured: bo
       { title: 'VERSION', value: ({ version }) => version },
       { title: 'LISTEN', value: formatProxiedPorts },
       createStateColumn('DEPLOYMENT', ({ deploymentState }) => deploymentState, coloured),
+      ...(hasApplications
+        ? [{ title: 'APPLICATION', value: (one: ServiceSummary) => one.application }]
+        : []),
     ],
     services,
   );
@@ -126,6 +135,7 @@ export function formatStatus(status: ServiceStatus, nowMs: number, coloured: boo
   if (status.image) rows.push(['image', `${status.image.name} (${status.image.reference})`]);
   if (status.imageCheck?.message)
     rows.push(['last apply', formatMessage(status.imageCheck.message)]);
+  if (status.application) rows.push(['application', status.application]);
   if (listen !== undefined) rows.push(['listen', listen]);
   rows.push(['deployment', `${number} of version ${deployment.version}: ${formatState(state)}`]);
   if (status.dependsOn?.length) rows.push(['depends on', status.dependsOn.join(', ')]);

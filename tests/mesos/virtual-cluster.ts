@@ -20,6 +20,7 @@ import { type CoordNode, makeCoordNode } from '#simulation/nodes/coord.ts';
 import { CLUSTER, SYSTEM_DIGEST } from '#simulation/nodes/node.ts';
 import { LogOracle } from '#simulation/oracles/log-oracle.ts';
 import { HostProcesses } from '#simulation/processes/processes.ts';
+import { SimulatedVolumes } from '#simulation/processes/volumes.ts';
 import { SimulatedDisk } from '#simulation/world/disk.ts';
 import { SimulatedProcess } from '#simulation/world/process.ts';
 import { World } from '#simulation/world/world.ts';
@@ -198,6 +199,7 @@ export class VirtualCluster {
       listens: true,
       disk: new SimulatedDisk(scheduler, random.fork('disk')),
       processes: hostProcesses,
+      volumes: new SimulatedVolumes(scheduler, () => this.world.nowMs),
       create: (ports) =>
         new AgentActor(ports as AgentPorts, {
           ...common,

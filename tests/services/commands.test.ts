@@ -232,3 +232,63 @@ test.each(['restart', 'stop', 'rm'])('%s names an instance that needed SIGKILL',
   if (verb !== 'rm')
     expect((await run('service status db')).stdout).toMatch(/^An instance .* with "exec"/m);
 });
+
+function runApplication(line: string, name: string, keys = ['db', 'web']) {
+  const small = { ...web, name: undefined, count: 1 };
+  const all = {
+    db: {
+      ...small,
+      volumes: [{ name: 'data' }, { name: 'own', scope: 'instance' }],
+      ports: [{ name: 'sql', listen: 9000 + name.length }],
+      readinessCheck: { command: 'true' },
+    },
+    web: { ...small, dependsOn: ['db'], env: { DB: '${{ service.db.port }}' } },
+  };
+  const services = Object.fromEntries(Object.entries(all).filter(([key]) => keys.includes(key)));
+  client.stdin = JSON.stringify({ name: '${{ var.NAME }}', volumes: { data: null }, services });
+  return client.run(...line.split(' '), `--var=NAME=${name}`);
+}
+
+test('an application is applied, listed, stopped, started and removed as a whole', async () => {
+  const list = async (line: string, field = 'name') =>
+    JSON.parse((await run(`${line} --json`)).stdout).map(
+      (one: Record<string, string>) => one[field],
+    );
+  const succeeds = { exitCode: 0 };
+  ask('volume.create', { name: 'db-own-0', sizeMiB: 1 });
+  const first = await runApplication('service apply -', 'shop');
+  expect(first, first.stderr).toMatchObject(succeeds);
+  expect(first.stderr).toMatch(/shop-db does not get the data in db-own-0.*\n.*, and web stays/);
+  expect(await runApplication('service apply -', '1', ['db'])).toMatchObject(succeeds);
+  expect((await runApplication('service apply -', 'shop', ['db'])).stderr).toContain(
+    'shop-web is no longer in the file',
+  );
+  expect(await list('service ls -a shop')).toEqual(['shop-db', 'shop-web']);
+
+  await run('service rm --file -', { name: '1-db' });
+  await runApplication('service stop --file -', 'shop', ['db']);
+  expect(await list('service ls', 'state')).toEqual(['healthy', 'stopped', 'stopped', 'healthy']);
+  expect(await run('service restart -a shop')).toMatchObject(succeeds);
+  expect(await list('service ls -a shop', 'state')).toEqual(['healthy', 'healthy']);
+
+  for (const wrong of ['web --volumes', '-a shop --volumes -d', 'web -a shop'])
+    expect(await run(`service rm ${wrong}`)).toMatchObject({ exitCode: 2 });
+  expect(await run('service rm -a shop')).toMatchObject(succeeds);
+  expect(await run('service rm -a 1 --volumes')).toMatchObject(succeeds);
+  expect(await list('volume ls')).toEqual(['db-own-0', 'shop-data', 'shop-db-own-0']);
+  ask('task.submit', {
+    name: 'copy',
+    command: 'sleep 5',
+    resources: web.resources,
+    volumes: [{ name: 'shop-data' }],
+  });
+  expect(await run('service rm -a shop --volumes')).toMatchObject({
+    exitCode: 1,
+    stdout: 'Deleted shop-db-own-0\n',
+    stderr: expect.stringContaining('shop-data is kept'),
+  });
+  cluster.run(10_000);
+  expect(await run('service rm -a shop --volumes')).toMatchObject(succeeds);
+  expect([await list('service ls'), await list('volume ls')]).toEqual([['web'], ['db-own-0']]);
+  expect((await run('service rm -a shop')).stderr).toContain('no service of the application shop');
+});

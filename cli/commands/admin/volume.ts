@@ -5,17 +5,16 @@
 
 import type { Command } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
-import type { VolumeReplies, VolumeView } from '#protocol/cluster/volume-api.ts';
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
-import { limits } from '#protocol/core/limits.ts';
-import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
 import { parseSizeOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { formatVolumesTable } from '../../format/volumes.ts';
+import { formatDeletion, formatVolumesTable } from '../../format/volumes.ts';
+import { listVolumes } from '../../services/volumes.ts';
 
 const VOLUME_ARGUMENT = "volume name (NAME@USER for another user's) or id";
 
@@ -83,7 +82,7 @@ function addList(volume: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo volume ls');
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
-      const volumes = await listVolumes(context.connection);
+      const volumes = await listVolumes(context);
       if (context.json) context.printJson(volumes);
       else if (volumes.length > 0) context.print(formatVolumesTable(volumes));
       else context.print('There are no volumes. Create one with: mesozoo volume create NAME\n');
@@ -156,26 +155,11 @@ function addRemove(volume: Command, deps: CommandDeps): void {
         { name },
         { idempotent: false },
       );
-      const later =
-        removed.state === 'away' ? '; its files will be deleted when its agent returns' : '';
       if (context.json) context.printJson(removed);
-      else context.print(`Deleted ${sanitize(removed.name)}${later}\n`);
+      else context.print(formatDeletion(removed));
       return exitCodes.ok;
     }),
   );
-}
-
-async function listVolumes({ request, subjects }: Connection): Promise<readonly VolumeView[]> {
-  const all: VolumeView[] = [];
-  for (;;) {
-    const page = await request<VolumeReplies['list']>(
-      subjects.volume('list'),
-      { limit: limits.listPage, after: all.at(-1)?.id ?? '' },
-      { idempotent: true },
-    );
-    all.push(...page.volumes);
-    if (!page.more) return all;
-  }
 }
 
 function formatPlace({ name, sizeMiB, agentId }: VolumeView): string {

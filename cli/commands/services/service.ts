@@ -8,21 +8,29 @@ import { parseCount } from '../../core/arguments.ts';
 import type { Context, Platform } from '../../core/context.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { applyFile, planFile, requestStop, stopServices } from '../../services/application.ts';
+import { applyFile, planFile } from '../../services/application.ts';
 import type { VariableOptions } from '../../services/file/variables.ts';
-import {
-  type FollowOptions,
-  followChange,
-  followShutdown,
-  printResult,
-} from '../../services/follow.ts';
+import { type FollowOptions, followChange, printResult } from '../../services/follow.ts';
 import { formatHistory, formatServices, formatStatus } from '../../services/format.ts';
 import { printLogs } from '../../services/logs.ts';
 import { send } from '../../services/requests.ts';
 import { runOnce } from '../../services/run.ts';
+import {
+  removeWithVolumes,
+  restartServices,
+  type Selection,
+  stopServices,
+} from '../../services/selection.ts';
 import { addSubcommand, detachOption, parseNonNegative, setAction } from './subcommand.ts';
 
 const serviceArgument = ['<service>', 'service name'] as const;
+const applicationOption = ['-a, --application <name>', 'the services of this application'] as const;
+
+interface SelectionOptions extends FollowOptions, VariableOptions {
+  readonly file?: string;
+  readonly application?: string;
+  readonly volumes?: boolean;
+}
 
 export function addService(program: Command, deps: CommandDeps): void {
   const service = program
@@ -104,9 +112,13 @@ async function openFile(path: string, platform: Platform, options: VariableOptio
 }
 
 function addQueries(service: Command, deps: CommandDeps): void {
-  setAction(deps, addSubcommand(service, 'ls', 'list services', ['']), async (context) => {
-    const { services } = await send(context, 'service.list', {});
-    return printResult(context, services, formatServices(services, context.coloured));
+  const list = addSubcommand(service, 'ls', 'list services', ['', '--application shop']).option(
+    ...applicationOption,
+  );
+  setAction(deps, list, async (context, { application }: SelectionOptions) => {
+    const { services: all } = await send(context, 'service.list', {});
+    const services = all.filter((one) => one.application === (application ?? one.application));
+    return printResult(context, services, formatServices(services, context.coloured, application));
   });
 
   const status = addSubcommand(service, 'status', 'show the instances and the latest deployment', [
@@ -161,15 +173,13 @@ function addDeployments(service: Command, deps: CommandDeps): void {
   ]).argument('<count>', 'a number, or per-agent', parseInstanceCount);
   setAction(deps, scale, scaleService);
 
-  const restart = addChange(
+  const restart = addSubcommand(
     service,
     'restart',
-    'replace all instances, or start a stopped service',
+    'replace all instances, or start stopped services',
+    ['web', '--application shop'],
   );
-  setAction(deps, restart, async (context, name: string, options: FollowOptions) => {
-    const request = { name, idempotencyKey: randomUUID() };
-    return followChange(context, await send(context, 'service.restart', request), options);
-  });
+  setSelectionAction(deps, restart, restartServices);
 
   const promote = addChange(service, 'promote', 'continue a deployment after its canaries').option(
     '--if-version <number>',
@@ -200,31 +210,70 @@ function addDeployments(service: Command, deps: CommandDeps): void {
 }
 
 function addShutdowns(service: Command, deps: CommandDeps): void {
-  const commands = [
-    ['stop', 'stopping', 'stop services, dependents first; keep their history and ports'],
-    ['rm', 'removing', 'stop and remove services, dependents first; keep their volumes'],
-  ] as const;
-  for (const [name, state, description] of commands) {
-    const command = addSubcommand(service, name, description, ['web', '--file app.yaml'])
-      .argument('[service...]', 'service names')
-      .option('-f, --file <file>', 'all services of this file')
-      .option(...detachOption);
-    addClusterOptions(addVariableOptions(command)).action(
-      async (given: string[], options: FollowOptions & VariableOptions & { file?: string }) => {
-        const { file } = options;
-        if ((file === undefined) === (given.length === 0))
-          throw new MesozooError('BAD_ARGUMENT', 'give either the names of services or --file');
-        const names = file ? (await openFile(file, deps.platform, options)).listNames() : given;
-        await runWithCluster(deps, command, async (context) => {
-          if (given.length !== 1)
-            return stopServices(context, names, state, { ...options, mayBeMissing: Boolean(file) });
-          if (state === 'removing') await send(context, 'service.status', { name: given[0]! });
-          await requestStop(context, given[0]!, state);
-          return followShutdown(context, given[0]!, state, options);
-        });
-      },
+  const stop = addSubcommand(
+    service,
+    'stop',
+    'stop services, dependents first; keep their history and ports',
+    ['web', '--file app.yaml', '--application shop'],
+  );
+  setSelectionAction(deps, stop, (context, selection, options) =>
+    stopServices(context, selection, 'stopping', options),
+  );
+
+  const remove = addSubcommand(
+    service,
+    'rm',
+    'stop and remove services, dependents first; keep their volumes',
+    ['web', '--file app.yaml', '--application shop --volumes'],
+  ).addOption(
+    new Option('--volumes', "also delete the application's volumes, with their data").conflicts(
+      'detach',
+    ),
+  );
+  setSelectionAction(deps, remove, (context, selection, options) =>
+    options.volumes
+      ? removeWithVolumes(context, selection)
+      : stopServices(context, selection, 'removing', options),
+  );
+}
+
+/** Lets the command take the names of services, a file or an application. */
+function setSelectionAction(
+  deps: CommandDeps,
+  command: Command,
+  run: (context: Context, selection: Selection, options: SelectionOptions) => Promise<number>,
+): void {
+  command
+    .argument('[service...]', 'service names')
+    .option('-f, --file <file>', "the services of this file, or of the file's application")
+    .option(...applicationOption)
+    .option(...detachOption);
+  addClusterOptions(addVariableOptions(command)).action(
+    async (names: string[], options: SelectionOptions) => {
+      const selection = await readSelection(names, deps.platform, options);
+      await runWithCluster(deps, command, (context) => run(context, selection, options));
+    },
+  );
+}
+
+async function readSelection(
+  names: string[],
+  platform: Platform,
+  options: SelectionOptions,
+): Promise<Selection> {
+  const { file: path, application } = options;
+  if ([names[0], path, application].filter((one) => one !== undefined).length !== 1)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      'give either the names of services, --file or --application',
     );
-  }
+  if (path === undefined) return { names, application, isFromFile: false };
+  const file = await openFile(path, platform, options);
+  return {
+    names: file.application ? [] : file.listNames(),
+    application: file.application,
+    isFromFile: true,
+  };
 }
 
 function addChange(service: Command, name: string, description: string, examples = ['web']) {

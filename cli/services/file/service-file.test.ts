@@ -146,3 +146,16 @@ test('refuses a --var that the file does not know', async () => {
     stderr: expect.stringMatching(/--var TAG/),
   });
 });
+
+test.each([
+  ['name: My_App', /:1: name: an application name/],
+  [`name: ${'x'.repeat(61)}`, /:2: services.db: the full name .* more than 63/],
+  ['volumes: {data: {}}', /:1: volumes: .*add a name/],
+  ['name: a\nvolumes: [data]', /:2: volumes: expected a map/],
+  ['name: a\nvolumes: {data: {}}', /:3: services.db.volumes.0.sizeMiB: .*scope: instance/],
+])('refuses an application with %j', async (header, message) => {
+  const result = await apply(
+    `${header}\nservices: {db: {command: a, volumes: [{name: data, sizeMiB: 1}]}}`,
+  );
+  expect(result).toMatchObject({ exitCode: 2, sent: [], stderr: expect.stringMatching(message) });
+});

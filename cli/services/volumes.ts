@@ -1,0 +1,43 @@
+/** Lists volumes, and deletes those of an application. */
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { Context } from '../core/context.ts';
+import { formatDeletion } from '../format/volumes.ts';
+import { formatMessage } from './format.ts';
+import { send } from './requests.ts';
+
+/** Returns the existing and the lost volumes of all users. */
+export async function listVolumes(context: Context): Promise<VolumeView[]> {
+  const all: VolumeView[] = [];
+  for (;;) {
+    const request = { limit: limits.listPage, after: all.at(-1)?.id ?? '' };
+    const page = await send(context, 'volume.list', request, { idempotent: true });
+    all.push(...page.volumes);
+    if (!page.more) return all;
+  }
+}
+
+/** Returns the volumes that are deleted, and reports those that are in use. */
+export async function deleteVolumes(
+  context: Context,
+  volumes: readonly VolumeView[],
+): Promise<VolumeView[]> {
+  const deleted: VolumeView[] = [];
+  for (const volume of volumes) {
+    try {
+      // An id is never reused, so a repeated request cannot delete another volume.
+      await send(context, 'volume.remove', { name: volume.id });
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      if (error.code === 'VOLUME_IN_USE') {
+        context.report(`mesozoo: ${volume.name} is kept, since ${formatMessage(error.message)}`);
+        continue;
+      }
+      if (error.code !== 'NO_VOLUME') throw error;
+    }
+    deleted.push(volume);
+    if (!context.json) context.print(formatDeletion(volume));
+  }
+  return deleted;
+}
