@@ -1,4 +1,5 @@
 # yaml-language-server: $schema=../../docs/reference/service.schema.json
+name: hello
 variables:
   AUDIENCE: world
   COUNT: 1

@@ -1,4 +1,5 @@
 # stack.yaml in containers. The servers listen on their usual ports, each in a network of its own.
+name: shop
 variables:
   ACCOUNT: null
   IMAGE: shop

@@ -1,4 +1,5 @@
 # A shop: PostgreSQL and Redis on volumes, a web application with a migration, and a Celery worker.
+name: shop
 variables:
   ACCOUNT: null # The services run as this account. PostgreSQL refuses root.
   PACKAGES: null # The directory with the packages of requirements.txt.

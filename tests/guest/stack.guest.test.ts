@@ -11,7 +11,7 @@ const SHOP = 'curl -sf localhost:8710';
 
 test('a reboot lets the running job finish, stops the stores last, and loses no order', async () => {
   onTestFailed(async () => {
-    const report = `journalctl -b -1 -u mesozoo -n 40; for name in db queue web worker; do
+    const report = `journalctl -b -1 -u mesozoo -n 40; for name in shop-db shop-queue shop-web shop-worker; do
       mesozoo service status $name; mesozoo service logs --previous $name; done`;
     console.log(await guest.tryRun('root', report));
   });
@@ -41,7 +41,7 @@ test('a reboot lets the running job finish, stops the stores last, and loses no 
   await guest.waitUntil('root', `${SHOP}/orders`);
   const orders = await guest.waitUntil('root', `${SHOP}/orders | grep -v false`);
   expect(Object.keys(JSON.parse(orders))).toEqual(['1', '2', '3', '4', '5', '6', 'before']);
-  const log = await guest.run('root', 'mesozoo service logs db');
+  const log = await guest.run('root', 'mesozoo service logs shop-db');
   expect(log).toContain('database system was shut down at');
   expect(await guest.readJson('root', `${SHOP}/migrations`)).toEqual([1]);
 }, 3_600_000);

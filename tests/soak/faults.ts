@@ -286,7 +286,7 @@ export const faults: readonly Fault[] = [
     name: 'stack-restart-db',
     restartsStores: true,
     unaffected: workloads,
-    run: ({ host }) => host.runOk('mesozoo service restart db', TIMEOUT_MS).then(() => ({})),
+    run: ({ host }) => host.runOk('mesozoo service restart shop-db', TIMEOUT_MS).then(() => ({})),
   },
 ];
 

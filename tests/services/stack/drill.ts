@@ -43,7 +43,9 @@ export async function runDrill(file: string, variables: Record<string, string>):
     const beganMs = performance.now();
     await action();
     await customer.expectNothingLost().catch(async (error: unknown) => {
-      console.log(await run('mesozoo service status worker; mesozoo service logs worker'));
+      console.log(
+        await run('mesozoo service status shop-worker; mesozoo service logs shop-worker'),
+      );
       throw error;
     });
     for (const name of SERVICES)
@@ -75,8 +77,10 @@ export async function runDrill(file: string, variables: Record<string, string>):
   expect(await customer.get('/')).toEqual({ release: 2 });
   expect(await customer.get('/migrations')).toEqual([1, 2, 2]);
 
-  await plannedStep('a restart of the database', () => run('mesozoo service restart db'));
-  expect(await run('mesozoo service logs --previous db')).toContain('database system is shut down');
+  await plannedStep('a restart of the database', () => run('mesozoo service restart shop-db'));
+  expect(await run('mesozoo service logs --previous shop-db')).toContain(
+    'database system is shut down',
+  );
 
   await step('kill -9 of the database and of the leading master', async () => {
     const { state } = await readJson<{ state: ClusterState }>('status');
@@ -87,16 +91,16 @@ export async function runDrill(file: string, variables: Record<string, string>):
       [ -e "$(find .mesozoo/agent-*/volumes -samefile /proc/$pid/cwd/PG_VERSION)" ] && kill -9 $pid
     done; kill -9 ${leader.pid}`);
     await expect
-      .poll(() => getStatus('db'), PATIENT)
+      .poll(() => getStatus('shop-db'), PATIENT)
       .toMatchObject({ instances: [{ restarts: 1 }], lastEnds: [{ cause: 'exit' }] });
   });
 
   await plannedStep('a drain', async () => {
-    const withVolumes = await listAgents('db', 'queue');
-    const others = await listAgents('worker', 'web');
+    const withVolumes = await listAgents('shop-db', 'shop-queue');
+    const others = await listAgents('shop-worker', 'shop-web');
     const agentId = others.find((id) => !withVolumes.includes(id)) ?? others[0];
     await run(`mesozoo agent drain ${agentId}`);
-    await expect.poll(() => listAgents('worker', 'web'), PATIENT).not.toContain(agentId);
+    await expect.poll(() => listAgents('shop-worker', 'shop-web'), PATIENT).not.toContain(agentId);
     await run(`mesozoo agent undrain ${agentId}`);
   });
 
@@ -106,6 +110,6 @@ export async function runDrill(file: string, variables: Record<string, string>):
     await run(UP);
     await run('mesozoo submit -d --name more --array 1-100000 --cpus 0.2 --mem 16 -- sleep 10');
   });
-  expect(await run('mesozoo service logs db')).not.toContain('automatic recovery');
+  expect(await run('mesozoo service logs shop-db')).not.toContain('automatic recovery');
   await fail(`grep -rl ${PASSWORD} .mesozoo/coord-* .mesozoo/master-* .mesozoo/logs`);
 }

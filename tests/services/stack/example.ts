@@ -6,7 +6,7 @@ import { findPostgresDirectory, UNPACKED_ROOT } from '../../prerequisites/debian
 import { ensureStackPackages } from '../../support/python.ts';
 
 export const EXAMPLE = resolve(import.meta.dirname, '../../../examples/stack');
-export const SERVICES = ['db', 'queue', 'web', 'worker'];
+export const SERVICES = ['shop-db', 'shop-queue', 'shop-web', 'shop-worker'];
 
 /**
  * Copies the programs into `directory`, because the services' account may have no access to the
