@@ -29,7 +29,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import { listBindingConstraints } from '../networks/binding.ts';
-import { provideCommandVolumes } from '../volumes/application-volumes.ts';
+import { explainUnknownImage, provideCommandVolumes } from '../volumes/application-volumes.ts';
 import {
   type ApplicationDeps,
   areDependenciesPublished,
@@ -209,6 +209,11 @@ function buildCommandRequest(
 }
 
 function awaitDeployments(deps: ApplicationDeps, service: Service, names: readonly string[]) {
+  service.volatile.waitingFor ??= explainUnknownImage(
+    deps,
+    getTargetVersion(service),
+    service.owner,
+  );
   for (const name of names) {
     const dependency = deps.store.services.get(name);
     const chart = dependency && getDeployment(dependency).chart;

@@ -29,6 +29,7 @@ import {
   type VersionImage,
 } from '../model/records.ts';
 import { AGENTS_REGISTER_MS, isBlockedForGood } from '../placement/blockage.ts';
+import { needsNewVolume } from '../volumes/application-volumes.ts';
 import { MESSAGE_MAX } from './ends.ts';
 import { isNewVersion, reviewProbation } from './health.ts';
 import type { RolloutDeps } from './instances.ts';
@@ -71,7 +72,10 @@ export class DeploymentController {
     const live = listInstances(service).filter((one) => !isRetired(one));
     const keptCount = Math.max(0, ...live.map(({ index }) => index + 1));
     const preparation =
-      needsImage || runsBeforeDeploy || after.length > 0
+      needsImage ||
+      runsBeforeDeploy ||
+      after.length > 0 ||
+      needsNewVolume(this.deps, version, service.owner)
         ? { after, awaitsImage: needsImage, runsBeforeDeploy, usesCanaries, keptCount }
         : undefined;
     if (previous) this.end(service, 'SUPERSEDED', `deployment ${number} superseded it`);

@@ -82,6 +82,14 @@ test.each<[string, Partial<ServiceInput>]>([
   ]);
 });
 
+test('a volume is created where the local image of a later service is', () => {
+  world.addAgent({ docker: 'yes' }, { cpus: 8 });
+  world.addAgent({ docker: 'yes' }, { cpus: 1 }).engine.build('app');
+  world.run(1_000);
+  apply('shop', { db: {}, web: { image: 'app', dependsOn: ['shop-db'] } });
+  expect(listAgents()).toEqual(['a4', 'a4']);
+});
+
 test('services that no agent can run together create no volume, and say why', () => {
   apply('shop', { db: { resources: { cpus: 3, mem: 1 } }, web: { resources: { mem: 1000 } } });
   expect(listVolumes()).toEqual([]);

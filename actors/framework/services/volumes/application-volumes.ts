@@ -17,7 +17,8 @@ import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints } from '../application/links.ts';
 import { listMembers } from '../application/membership.ts';
-import { type Definition, getTargetVersion, listInstances } from '../model/records.ts';
+import { listImageConstraints } from '../images/placement.ts';
+import { awaitsImage, type Definition, getTargetVersion, listInstances } from '../model/records.ts';
 import { findVolumeAgent, listInstanceVolumes, sumNewVolumesMiB } from './claims.ts';
 import { provideVolumes } from './provisioning.ts';
 
@@ -96,6 +97,27 @@ export function provideCommandVolumes(
   }
 }
 
+export function needsNewVolume(
+  deps: ApplicationDeps,
+  definition: Definition,
+  owner: string,
+): boolean {
+  return listMissing(deps, definition, owner).length > 0;
+}
+
+/** A local image limits the agents of its service, so a new volume waits until all images are known. */
+export function explainUnknownImage(
+  deps: ApplicationDeps,
+  definition: Definition,
+  owner: string,
+): string | undefined {
+  if (!needsNewVolume(deps, definition, owner)) return undefined;
+  const name = collectGroup(deps, definition)
+    .map(({ settings }) => settings.name)
+    .find((one) => awaitsImage(deps.store.get(one)));
+  return name && `it waits for the image of ${name}, which must run on the same agent`;
+}
+
 function listMissing(deps: ApplicationDeps, definition: Definition, owner: string) {
   return listInstanceVolumes(deps, definition, owner, 0).filter(
     ({ scope, existing }) => scope === 'application' && existing === undefined,
@@ -130,7 +152,12 @@ function listEligibleAgents(
   const boundTo = findVolumeAgent(volumes);
   const newVolumesMiB = sumNewVolumesMiB(volumes);
   return deps.serviceHost
-    .listAgents([...demand.constraints, ...listLinkConstraints(definition), ...constraints])
+    .listAgents([
+      ...demand.constraints,
+      ...listLinkConstraints(definition),
+      ...listImageConstraints(definition),
+      ...constraints,
+    ])
     .filter(({ agentId }) => agentId === (boundTo ?? agentId))
     .filter(
       ({ total }) => total.disk >= newVolumesMiB && fits(total, resolveDefaults(total, demand)),
