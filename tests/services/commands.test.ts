@@ -240,7 +240,7 @@ function runApplication(line: string, name: string, keys = ['db', 'web']) {
       ...small,
       volumes: [{ name: 'data' }, { name: 'own', scope: 'instance' }],
       ports: [{ name: 'sql', listen: 9000 + name.length }],
-      command: "trap '' TERM; sleep 0.1; listen; sleep 86400",
+      command: 'listen; sleep 100000',
     },
     web: { ...small, dependsOn: ['db'], env: { DB: '${{ service.db.port }}' } },
   };

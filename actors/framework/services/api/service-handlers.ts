@@ -271,7 +271,9 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   const version = listLiveVersions(service)[0]!;
   const obstacle = version.isUnresolved
     ? 'its image has not been fetched: wait for its deployment, or apply it again'
-    : (explainBrokenLink(deps.store, version) ?? explainBindingWait(deps, version) ?? provideCommandVolumes(deps, version, service.owner));
+    : (explainBrokenLink(deps.store, version) ??
+      explainBindingWait(deps, version) ??
+      provideCommandVolumes(deps, version, service.owner));
   if (obstacle !== undefined)
     throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);
   const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;

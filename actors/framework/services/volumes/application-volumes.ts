@@ -19,6 +19,7 @@ import { listLinkConstraints } from '../application/links.ts';
 import { listMembers } from '../application/membership.ts';
 import { listImageConstraints } from '../images/placement.ts';
 import { awaitsImage, type Definition, getTargetVersion, listInstances } from '../model/records.ts';
+import { listBindingConstraints } from '../networks/binding.ts';
 import { findVolumeAgent, listInstanceVolumes, sumNewVolumesMiB } from './claims.ts';
 import { provideVolumes } from './provisioning.ts';
 
@@ -29,7 +30,8 @@ export function listNewVolumeConstraints(
   owner: string,
 ): Constraint[] {
   const [missing] = listMissing(deps, definition, owner);
-  if (missing === undefined) return [];
+  // An application with networks has one agent already.
+  if (missing === undefined || definition.settings.networks !== undefined) return [];
   const group = collectGroup(deps, definition);
   const agents = deps.serviceHost.listAgents([]);
   const reasons = new Map<string, string>();
@@ -156,6 +158,7 @@ function listEligibleAgents(
       ...demand.constraints,
       ...listLinkConstraints(definition),
       ...listImageConstraints(definition),
+      ...listBindingConstraints(deps.store, definition),
       ...constraints,
     ])
     .filter(({ agentId }) => agentId === (boundTo ?? agentId))
