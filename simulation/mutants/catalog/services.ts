@@ -55,8 +55,8 @@ export const serviceMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/services/rollout/places.ts',
-        find: "'available') && wanted.has(index)",
-        replace: "'available') && false",
+        find: 'isServingOutdated(one) && wanted.has(one.index)',
+        replace: 'false',
       },
     ],
   },

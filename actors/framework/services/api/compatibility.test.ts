@@ -97,3 +97,17 @@ test('applications and new kinds of volumes are refused at the cluster version 1
   ] as const)
     expect(() => world.call(endpoint, request), JSON.stringify(request)).toThrow('NOT_FINALIZED');
 });
+
+test('a version of release 1.1 keeps its tag until its task changes', () => {
+  world.addAgent({ docker: 'yes' });
+  setClusterVersion('1.1');
+  world.deploy({ image: 'app' });
+  setClusterVersion(LATEST_CLUSTER_VERSION);
+  expect(world.apply({ image: 'app' }).changed).toBe(false);
+  world.deploy({ image: 'app', update: { deadlineSeconds: 99 } });
+  expect(world.started).toHaveLength(3);
+  expect(world.status.image).toBeUndefined();
+  const reference = world.cluster.registry.push('app');
+  world.deploy({ image: 'app', command: 'v2' });
+  expect(world.status.image).toEqual({ name: 'app', reference });
+});
