@@ -13,6 +13,7 @@ import type { InstanceCount, ServiceSpec } from '#protocol/services/service-spec
 import type { InstanceOutput, ServiceChangeReply } from '#protocol/services/service-views.ts';
 import { explainBrokenLink } from '../application/links.ts';
 import { submitCommand } from '../application/preparation.ts';
+import { provideCommandVolumes } from '../application/shared-volumes.ts';
 import { serviceChart } from '../model/charts.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
@@ -30,7 +31,6 @@ import {
 import { explainBindingWait } from '../networks/binding.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
-import { provideCommandVolumes } from '../volumes/application-volumes.ts';
 import {
   checkCount,
   checkName,

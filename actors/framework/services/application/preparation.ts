@@ -29,7 +29,6 @@ import {
   type Version,
 } from '../model/records.ts';
 import { listBindingConstraints } from '../networks/binding.ts';
-import { explainUnknownImage, provideCommandVolumes } from '../volumes/application-volumes.ts';
 import {
   type ApplicationDeps,
   areDependenciesPublished,
@@ -38,6 +37,7 @@ import {
 } from './dependencies.ts';
 import { listLinkConstraints } from './links.ts';
 import { buildPayload } from './payload.ts';
+import { explainUnknownImage, provideCommandVolumes } from './shared-volumes.ts';
 
 const MESSAGE_MAX = 400;
 const TASK_NAME_LENGTH_MAX = 63;

@@ -4,10 +4,10 @@ import type { PlaceDemand } from '#actors/client/system/service-host.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints } from '../application/links.ts';
+import { listNewVolumeConstraints } from '../application/shared-volumes.ts';
 import { listImageConstraints } from '../images/placement.ts';
 import type { Definition, Instance, Service, Version } from '../model/records.ts';
 import { findBoundAgent, listBindingConstraints } from '../networks/binding.ts';
-import { listNewVolumeConstraints } from '../volumes/application-volumes.ts';
 import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 
 /** The next task of one index. */

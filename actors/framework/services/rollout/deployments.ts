@@ -5,6 +5,7 @@ import { listProxiedPorts } from '#protocol/services/ports.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import { hasStaleLinks } from '../application/links.ts';
 import { explainPreparation, needsBeforeDeploy } from '../application/preparation.ts';
+import { needsNewVolume } from '../application/shared-volumes.ts';
 import { resolveImage } from '../images/resolution.ts';
 import { deploymentChart } from '../model/charts.ts';
 import type { InstanceTasks } from '../model/contract.ts';
@@ -29,7 +30,6 @@ import {
   type VersionImage,
 } from '../model/records.ts';
 import { AGENTS_REGISTER_MS, isBlockedForGood } from '../placement/blockage.ts';
-import { needsNewVolume } from '../volumes/application-volumes.ts';
 import { MESSAGE_MAX } from './ends.ts';
 import { isNewVersion, reviewProbation } from './health.ts';
 import type { RolloutDeps } from './instances.ts';

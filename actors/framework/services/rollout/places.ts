@@ -10,6 +10,7 @@ import { collectDependencies } from '#protocol/services/dependency-order.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { explainWait, getDependencies } from '../application/dependencies.ts';
 import { findCommandObstacle } from '../application/preparation.ts';
+import { explainNoCommonAgent } from '../application/shared-volumes.ts';
 import { isImageProvided } from '../images/placement.ts';
 import {
   getDeployment,
@@ -26,7 +27,6 @@ import {
 import { isLasting, isReplacing } from '../placement/blockage.ts';
 import { type DemandOptions, toIndexDemand } from '../placement/demands.ts';
 import { weighSuspects } from '../placement/suspects.ts';
-import { explainNoCommonAgent } from '../volumes/application-volumes.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { explainDrainedVolume, explainMissingDisk } from '../volumes/provisioning.ts';
 import type { RolloutDeps } from './instances.ts';

@@ -14,14 +14,14 @@ import {
   type Resources,
 } from '#protocol/resources/resources.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
-import type { ApplicationDeps } from '../application/dependencies.ts';
-import { listLinkConstraints } from '../application/links.ts';
-import { listMembers } from '../application/membership.ts';
 import { listImageConstraints } from '../images/placement.ts';
 import { awaitsImage, type Definition, getTargetVersion, listInstances } from '../model/records.ts';
 import { listBindingConstraints } from '../networks/binding.ts';
-import { findVolumeAgent, listInstanceVolumes, sumNewVolumesMiB } from './claims.ts';
-import { provideVolumes } from './provisioning.ts';
+import { findVolumeAgent, listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
+import { provideVolumes } from '../volumes/provisioning.ts';
+import type { ApplicationDeps } from './dependencies.ts';
+import { listLinkConstraints } from './links.ts';
+import { listMembers } from './membership.ts';
 
 /** Excludes the agents that are unsuitable for the application's volumes that do not exist yet. */
 export function listNewVolumeConstraints(
