@@ -164,6 +164,8 @@ async function reportFailure(
     lines.push(`${name} starts no instance until beforeDeploy has succeeded; apply the file again`);
   else if (state === 'failed' && failure?.isImage && status.instances.length === 0)
     lines.push(`${name} starts no instance without its image; apply the file again`);
+  else if (state === 'failed' && status.state === 'failed')
+    lines.push(`${name} is not restarted; apply a correction, or the same file to try again`);
   else if (state === 'failed') {
     const mayRollBack = (status.stableVersion ?? deployment.version) !== deployment.version;
     const remedy = `mesozoo service ${mayRollBack ? 'rollback' : 'stop'} ${name}`;

@@ -30,6 +30,7 @@ const stateColours: Partial<Record<State, Parameters<typeof styleText>[0]>> = {
   healthy: 'green',
   available: 'green',
   succeeded: 'green',
+  completed: 'green',
   degraded: 'yellow',
   unready: 'yellow',
   unreachable: 'yellow',
@@ -72,8 +73,9 @@ export function formatChange({ field, from, to }: FieldChange): string {
   return sanitize(`${field}: ${values}`);
 }
 
-export function formatReadiness({ ready, desired }: ServiceSummary): string {
-  return `${ready} of ${desired} instances ready`;
+export function formatReadiness({ ready, completed, desired }: ServiceSummary): string {
+  if (completed && ready === 0) return `${completed} of ${desired} instances completed`;
+  return `${ready} of ${desired} instances ready${completed ? `, ${completed} completed` : ''}`;
 }
 
 export function formatFailure({

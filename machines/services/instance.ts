@@ -30,6 +30,8 @@ export const instanceMachine = setup({
       | { type: 'STABILIZED' }
       | { type: 'AGENT_UNREACHABLE' }
       | { type: 'CRASHED' }
+      | { type: 'COMPLETED' }
+      | { type: 'FAILED' }
       | { type: 'TASK_ENDED' }
       | { type: 'BACKOFF_ELAPSED' }
       | { type: 'RETIRED' }
@@ -53,11 +55,20 @@ export const instanceMachine = setup({
         pending: { on: { SUBMITTED: '#instance.active', CRASHED: crashed } },
         backoff: { on: { BACKOFF_ELAPSED: 'pending' } },
         crashLoop: { on: { BACKOFF_ELAPSED: 'pending' } },
+        /** In these two, the instance is not restarted, and only keeps others from its index. */
+        completed: { entry: 'resetCrashes' },
+        failed: { entry: 'resetCrashes' },
       },
     },
     active: {
       initial: 'starting',
-      on: { CRASHED: crashed, TASK_ENDED: 'waiting', RETIRED: 'draining' },
+      on: {
+        CRASHED: crashed,
+        COMPLETED: 'waiting.completed',
+        FAILED: 'waiting.failed',
+        TASK_ENDED: 'waiting',
+        RETIRED: 'draining',
+      },
       states: {
         /** The task has never been in discovery, so it has no connections to drain. */
         starting: { on: { CHECKS_PASSED: 'ready', RETIRED: '#instance.stopping' } },

@@ -4,6 +4,8 @@
  */
 import { setup } from 'xstate';
 
+const ended = { ALL_COMPLETED: 'completed', ALL_ENDED: 'failed' } as const;
+
 export const serviceMachine = setup({
   types: {
     events: {} as
@@ -11,6 +13,8 @@ export const serviceMachine = setup({
       | { type: 'ALL_READY' }
       | { type: 'INSTANCE_MISSING' }
       | { type: 'CRASH_LOOP_DETECTED' }
+      | { type: 'ALL_COMPLETED' }
+      | { type: 'ALL_ENDED' }
       | { type: 'STOP_REQUESTED' }
       | { type: 'REMOVE_REQUESTED' }
       | { type: 'ALL_STOPPED' },
@@ -32,11 +36,17 @@ export const serviceMachine = setup({
             ALL_READY: 'healthy',
             INSTANCE_MISSING: 'degraded',
             CRASH_LOOP_DETECTED: 'crashLoop',
+            ...ended,
           },
         },
-        healthy: { on: { INSTANCE_MISSING: 'degraded', CRASH_LOOP_DETECTED: 'crashLoop' } },
-        degraded: { on: { ALL_READY: 'healthy', CRASH_LOOP_DETECTED: 'crashLoop' } },
-        crashLoop: { on: { ALL_READY: 'healthy', INSTANCE_MISSING: 'degraded' } },
+        healthy: {
+          on: { INSTANCE_MISSING: 'degraded', CRASH_LOOP_DETECTED: 'crashLoop', ...ended },
+        },
+        degraded: { on: { ALL_READY: 'healthy', CRASH_LOOP_DETECTED: 'crashLoop', ...ended } },
+        crashLoop: { on: { ALL_READY: 'healthy', INSTANCE_MISSING: 'degraded', ...ended } },
+        /** With `count: per-agent`, a new agent adds an instance to these two. */
+        completed: { on: { INSTANCE_MISSING: 'degraded' } },
+        failed: { on: { INSTANCE_MISSING: 'degraded' } },
       },
     },
     stopping: {

@@ -8,6 +8,7 @@ import { countPorts } from '../tasks/spec/container-request.ts';
 import { CHECK_DELAY_SECONDS, CHECK_GRACE_SECONDS } from '../tasks/spec/health.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
 import type { ContainerUser } from './application/container-user.ts';
+import { getReadinessCheck } from './lifecycle/image-health-check.ts';
 import type { ServiceSettings } from './service-spec.ts';
 
 const MIN_READY_SECONDS = 1;
@@ -23,6 +24,7 @@ const TRAEFIK_DELAY_SECONDS = 3;
 export interface WrittenService {
   readonly request: TaskRequest;
   readonly settings: ServiceSettings;
+  readonly writesNoCheck?: true;
   readonly containerUser?: ContainerUser;
   readonly image?: ResolvedImage;
 }
@@ -43,13 +45,14 @@ export interface ResolvedSettings {
   readonly outageDelaySeconds: number;
 }
 
-export function resolveAuto({ request, settings }: WrittenService): ResolvedSettings {
+export function resolveAuto(service: WrittenService): ResolvedSettings {
+  const { request, settings } = service;
   const { update, shutdown, healthCheck, volumes, singleton, traefik } = settings;
   const maxSurge = resolve(
     update.maxSurge,
     volumes?.length || singleton || settings.networks ? 0 : 1,
   );
-  const isChecked = request.readinessCheck !== undefined;
+  const isChecked = getReadinessCheck(service) !== undefined;
   const fullTrialSeconds = isChecked ? CHECKED_TRIAL_SECONDS : UNCHECKED_MIN_READY_SECONDS;
   // Half of a short deadline is left for the start.
   const trialSeconds = resolve(

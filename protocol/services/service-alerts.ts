@@ -35,11 +35,18 @@ const FAILURE_SHOWN_MS = 3_600_000;
 
 /** Returns the service's most severe condition, or undefined if it needs no attention. */
 export function assessService(
-  { state, ready, desired, deploymentState, deploymentEndedAtMs = 0 }: ServiceSummary,
+  {
+    state,
+    ready,
+    completed = 0,
+    desired,
+    deploymentState,
+    deploymentEndedAtMs = 0,
+  }: ServiceSummary,
   nowMs: number,
 ): ServiceCondition | undefined {
   if (state === 'crashLoop') return 'crashLoop';
-  if (ready < desired) {
+  if (ready + completed < desired) {
     if (state === 'deploying') return 'waiting';
     return ready === 0 ? 'down' : 'degraded';
   }

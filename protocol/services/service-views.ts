@@ -12,6 +12,8 @@ export type ServiceState =
   | 'healthy'
   | 'degraded'
   | 'crashLoop'
+  | 'completed'
+  | 'failed'
   | 'stopping'
   | 'stopped'
   | 'removing'
@@ -34,6 +36,8 @@ export type InstanceState =
   | 'pending'
   | 'backoff'
   | 'crashLoop'
+  | 'completed'
+  | 'failed'
   | 'starting'
   | 'ready'
   | 'available'
@@ -175,7 +179,9 @@ export interface ServiceSummary
   readonly desired: number;
   /** The instances that pass their checks. */
   readonly ready: number;
-  /** The available instances of `version`. */
+  /** The instances that have exited with 0 and are not restarted, if there are any. */
+  readonly completed?: number;
+  /** The available or completed instances of `version`. */
   readonly updated: number;
   readonly deploymentState: DeploymentState;
   /** Set once the latest deployment has ended. */

@@ -42,7 +42,7 @@ files: [{path: run}, {path: a/b, source: logo}, {path: empty, data: ''}]`);
 });
 
 test.each([
-  ['retry: {attempts: 3}', /web.yaml:3: retry: only tasks .* always restarted/],
+  ['retry: {attempts: 3}', /web.yaml:3: retry: only tasks .* use restart/],
   ['held: true\nreplicas: 2', /:3: held: only tasks .*\n.*:4: replicas: unknown field: use count/],
   ['listen: [9000, 9001]', /:3: listen: .*its own listen, in ports/],
   ['ports: ["8080:80"]', /:3: ports.0: .*containerPort: 80/],
@@ -131,7 +131,7 @@ test.each([
   ['depends_on: [db]', /:6: services.web.depends_on: .*use dependsOn/],
   ['name: other', /:6: services.web.name: the key is the name/],
   ['count: 1\n  Bad: {}', /:7: services.Bad: a service name/],
-  ['count: 1\nnetworks: {}', /:7: networks: unknown field/],
+  ['count: 1\nlinks: {}', /:7: links: unknown field/],
 ])('refuses an application whose last service has %j', async (fields, message) => {
   const first = 'variables: {N: null, TOKEN: x}\nservices:\n  db: {command: a}\n';
   const result = await apply(`${first}  web:\n    command: b\n    ${fields}`, 'app.yaml');

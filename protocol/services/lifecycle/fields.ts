@@ -28,7 +28,9 @@ const imageHealthCheck = z
     intervalSeconds: check.intervalSeconds.unwrap(),
     startIntervalSeconds: check.startIntervalSeconds.unwrap(),
     timeoutSeconds: check.timeoutSeconds.unwrap(),
-    startPeriodSeconds: check.delaySeconds.unwrap().describe('Added to `update.deadlineSeconds`'),
+    startPeriodSeconds: check.delaySeconds
+      .unwrap()
+      .describe('The part of a start that does not count toward `update.deadlineSeconds`'),
     consecutiveFailures: z.int().min(1).max(1_000_000),
   })
   .partial()

@@ -12,9 +12,11 @@ type Appearance = readonly [icon: StatusKind, label: string];
 
 export const serviceStates: Readonly<Record<ServiceState, Appearance>> = {
   crashLoop: ['fail', 'Crash loop'],
+  failed: ['fail', 'Failed'],
   degraded: ['warn', 'Degraded'],
   deploying: ['wait', 'Deploying'],
   healthy: ['run', 'Healthy'],
+  completed: ['done', 'Completed'],
   stopping: ['wait', 'Stopping'],
   stopped: ['ended', 'Stopped'],
   removing: ['wait', 'Removing'],
@@ -44,6 +46,8 @@ export const instanceStates: Readonly<Record<InstanceState, Appearance>> = {
   backoff: ['warn', 'Restarting'],
   crashLoop: ['fail', 'Crash loop'],
   unreachable: ['fail', 'Unreachable'],
+  failed: ['fail', 'Failed'],
+  completed: ['done', 'Completed'],
   draining: ['ended', 'Draining'],
   stopping: ['ended', 'Stopping'],
   stopped: ['ended', 'Stopped'],

@@ -83,6 +83,7 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
     settings,
     pins: deps.store.config.pin(settings.config),
     restartedBy: current?.restartedBy,
+    ...(spec.image && !spec.healthCheck && !spec.readinessCheck && { writesNoCheck: true }),
   };
   const count = spec.count ?? service?.count ?? 1;
   return { service, owner, task, definition: markUnresolved(deps, service, definition), count };

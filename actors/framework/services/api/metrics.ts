@@ -4,6 +4,7 @@ import type { MetricFamily } from '#actors/shared/prometheus.ts';
 import type { DeploymentState } from '#protocol/services/service-views.ts';
 import {
   getDeployment,
+  hasCompleted,
   isInCrashLoop,
   isReady,
   listInstances,
@@ -29,8 +30,9 @@ export function buildServiceMetrics(services: readonly Service[]): MetricFamily[
   return [
     family(
       'desired_instances',
-      'The instances that the service should have; 0 while it is stopped',
-      ({ volatile }) => volatile.indexes.length,
+      'The instances that the service should have, except completed ones; 0 while it is stopped',
+      (one) =>
+        Math.max(0, one.volatile.indexes.length - listInstances(one).filter(hasCompleted).length),
     ),
     family(
       'ready_instances',

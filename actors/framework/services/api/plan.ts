@@ -3,8 +3,16 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import { listAutoFields, resolveAuto } from '#protocol/services/auto-values.ts';
 import type { ServiceSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
-import { listChanges } from '../model/definitions.ts';
-import { getTargetVersion, type Instance, isRetired, listInstances } from '../model/records.ts';
+import { isSameDefinition, listChanges } from '../model/definitions.ts';
+import {
+  getTargetVersion,
+  getVersion,
+  hasCompleted,
+  hasEnded,
+  type Instance,
+  isRetired,
+  listInstances,
+} from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { disambiguate, listVersionsOfTask } from '../store/versions-v1-1.ts';
 import { listObstacles, readSpec } from './admission.ts';
@@ -29,7 +37,10 @@ export function planService(
   const indexes = listIndexes(deps, proposal);
   const live = (service ? listInstances(service) : []).filter((one) => !isRetired(one));
   const unchanged = service ? listVersionsOfTask(service, definition) : [];
-  const isCurrent = ({ version }: Instance) => unchanged.includes(version);
+  const isCurrent = (one: Instance) =>
+    hasEnded(one)
+      ? hasCompleted(one) && isSameDefinition(getVersion(service!, one.version), definition)
+      : unchanged.includes(one.version);
   const byIndex = Map.groupBy(live, ({ index }) => index);
   const {
     start = [],
@@ -72,7 +83,7 @@ function checkCapacity(
   { start, replace, stop, keep }: ServicePlan['instances'],
 ): Pick<ServicePlan, 'fits' | 'capacity'> {
   const { definition, owner, live } = proposal;
-  const waiting = live.filter(({ index, location }) => !location && keep.includes(index));
+  const waiting = live.filter((one) => !one.location && !hasEnded(one) && keep.includes(one.index));
   const added = start.length + waiting.length;
   if (added + replace.length === 0) return { fits: true, capacity: 'no new instance is needed' };
   const { update, mayStopFirst } = resolveAuto(definition);

@@ -23,6 +23,7 @@ import {
   getDeployment,
   getTargetVersion,
   getVersion,
+  hasFailed,
   isRetired,
   listInstances,
   listLiveVersions,
@@ -177,7 +178,8 @@ function isApplied(service: Service, definition: Definition): boolean {
   const keepsOutdated =
     cause === 'scale' &&
     listInstances(service).some((one) => one.version !== target.number && !isRetired(one));
-  const isOnCourse = service.chart.isActive && (chart.isActive || chart.value === 'succeeded');
+  const hasSucceeded = chart.value === 'succeeded' && !listInstances(service).some(hasFailed);
+  const isOnCourse = service.chart.isActive && (chart.isActive || hasSucceeded);
   return isOnCourse && !keepsOutdated && isSameDefinition(target, definition);
 }
 
@@ -233,7 +235,7 @@ function getRollbackVersion(service: Service, requested: number | undefined): De
     (version !== stableVersion && chart.value !== 'rolledBack') ||
     listInstances(service).some((one) => one.version !== stableVersion);
   const found = volatile.versions.get(
-    requested ?? (isOnTrial ? stableVersion : previousVersion) ?? 0,
+    requested ?? (isOnTrial ? stableVersion : undefined) ?? previousVersion ?? 0,
   );
   if (found !== undefined) return found;
   throw createNoVersionError(name, requested ? `version ${requested}` : 'earlier good version');

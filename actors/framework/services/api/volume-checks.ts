@@ -15,8 +15,7 @@ import { hashTask } from '../model/definitions.ts';
 import {
   type Definition,
   getTargetVersion,
-  isReady,
-  listInstances,
+  hasWorked,
   listLiveVersions,
   type Version,
 } from '../model/records.ts';
@@ -84,7 +83,7 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
   const service = deps.store.services.get(definition.settings.name);
   if (service === undefined) return;
   // A first version that has never worked has no data worth keeping.
-  if (service.stableVersion === undefined && !listInstances(service).some(isReady)) return;
+  if (!hasWorked(service)) return;
   const current = listLiveVersions(service)[0]!;
   if (!current.settings.volumes?.length) return;
   checkPathsKept(current, definition);

@@ -20,6 +20,12 @@ export function checkRelations(
         'NO_SERVICE',
         `dependsOn.${index}: there is no service ${dependency}: apply it, or correct the name`,
       );
+  for (const { service, condition } of definition.settings.conditions ?? [])
+    if (condition === 'completed' && lookUp(service)!.restart === undefined)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `dependsOn.${dependsOn.indexOf(service)}: the service ${service} is always restarted, so it never completes: set its restart to on-failure or never`,
+      );
   const cycle = findCycle(name, (one) => lookUp(one)?.dependsOn ?? []);
   if (cycle !== undefined)
     throw new MesozooError(

@@ -1,5 +1,7 @@
 /** Enforces `dependsOn`: when a service may start an instance, and when it may stop its instances. */
 
+import { collectDependencies } from '#protocol/services/dependency-order.ts';
+import { type DependencyCondition, getCondition } from '#protocol/services/lifecycle/fields.ts';
 import { findDependents } from '#protocol/services/stop-policy.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
@@ -7,8 +9,11 @@ import {
   getDeployment,
   getTargetVersion,
   getVersion,
+  hasEnded,
   type Instance,
+  isPreparing,
   isReady,
+  isResolvingImage,
   listInstances,
   listLiveVersions,
   type Service,
@@ -21,6 +26,12 @@ export interface ApplicationDeps extends ServiceDeps {
   readonly store: ServiceStore;
 }
 
+const unmetConditions: Readonly<Record<DependencyCondition, string>> = {
+  started: 'has not started',
+  ready: 'has no ready instance',
+  completed: 'has not completed',
+};
+
 /** Returns the dependencies of the service's target version, or none for an unknown name. */
 export function getDependencies({ services }: ServiceStore, name: string): readonly string[] {
   const service = services.get(name);
@@ -31,14 +42,13 @@ export function getDependencies({ services }: ServiceStore, name: string): reado
 export function explainWait(deps: ApplicationDeps, version: Definition): string | undefined {
   const agentWait = explainBindingWait(deps, version);
   if (agentWait !== undefined) return agentWait;
-  for (const name of version.settings.dependsOn ?? []) {
-    const dependency = deps.store.services.get(name);
+  for (const { name, dependency, condition } of listUnmet(deps, version)) {
     const waits = `it waits for the service ${name}`;
     if (dependency === undefined) return `${waits}, which does not exist: apply it`;
     if (!dependency.chart.isActive)
       return `${waits}, which is ${dependency.chart.value}: start it again`;
-    if (!listInstances(dependency).some((one) => isKnownReady(deps, one)))
-      return `${waits}, which has no ready instance`;
+    if (dependency.chart.value === 'failed') return `${waits}, which has failed: apply it again`;
+    return `${waits}, which ${unmetConditions[condition]}`;
   }
   return explainBrokenLink(deps.store, version);
 }
@@ -48,7 +58,9 @@ export function areDependenciesPublished(
   { serviceHost }: ApplicationDeps,
   { settings }: Definition,
 ): boolean {
-  return (settings.dependsOn ?? []).every((name) => serviceHost.catalog.isApplied(name));
+  return (settings.dependsOn ?? []).every(
+    (name) => getCondition(settings, name) === 'completed' || serviceHost.catalog.isApplied(name),
+  );
 }
 
 /**
@@ -75,13 +87,44 @@ export function selectStartable(deps: ApplicationDeps, service: Service): Instan
   });
 }
 
-/** Whether a dependency that is not ready has a deployment in progress, which has its own deadline. */
+/** Whether a dependency that it waits for has a deployment in progress, which has its own deadline. */
 export function awaitsDeployment(deps: ApplicationDeps, service: Service): boolean {
-  return getDependencies(deps.store, service.name).some((name) => {
-    const dependency = deps.store.services.get(name);
-    if (dependency === undefined || getDeployment(dependency).chart.isFinal) return false;
-    return !listInstances(dependency).some((one) => isKnownReady(deps, one));
-  });
+  return listUnmet(deps, getTargetVersion(service)).some(
+    ({ dependency }) => dependency && !getDeployment(dependency).chart.isFinal,
+  );
+}
+
+/** Whether a dependency is on its way to completion, which only its own `timeoutSeconds` limits. */
+export function awaitsCompletion(deps: ApplicationDeps, service: Service): boolean {
+  return listIncomplete(deps, service).some(
+    (one) => one.chart.value === 'deploying' || listInstances(one).some(({ location }) => location),
+  );
+}
+
+/** Returns why the deployment fails, if a dependency that must complete has failed instead. */
+export function explainFailedDependency(
+  deps: ApplicationDeps,
+  service: Service,
+): string | undefined {
+  const failed = listIncomplete(deps, service).find(
+    ({ chart }) => chart.value === 'failed' || chart.value === 'crashLoop',
+  );
+  return failed && `its dependency ${failed.name} has failed`;
+}
+
+/**
+ * Whether the service needs only the start of this direct or indirect dependency, whose deployment
+ * has got that far. That deployment may be unable to succeed until the service runs.
+ */
+export function mayOvertake(deps: ApplicationDeps, service: Service, dependency: Service): boolean {
+  const listAwaited = (name: string) =>
+    getDependencies(deps.store, name).filter(
+      (one) => getCondition(getTargetVersion(deps.store.get(name)).settings, one) !== 'started',
+    );
+  if (collectDependencies(service.name, listAwaited).has(dependency.name)) return false;
+  if (isPreparing(dependency) || dependency.imageCheck !== undefined) return false;
+  const { version } = getDeployment(dependency);
+  return listInstances(dependency).some((one) => one.version === version && hasStarted(deps, one));
 }
 
 /**
@@ -105,11 +148,48 @@ export function listStoppingDependents(deps: ApplicationDeps, service: Service):
   return findDependents(service.name, stopping, listDirect);
 }
 
-/** After a reboot, an instance is still stored as ready until its agent has reported its end. */
-function isKnownReady({ tasks, serviceHost }: ApplicationDeps, instance: Instance): boolean {
+/** Returns the dependencies that keep the tasks of the version from starting. */
+function listUnmet(deps: ApplicationDeps, version: Definition) {
+  const { settings } = version;
+  return (settings.dependsOn ?? []).flatMap((name) => {
+    const dependency = deps.store.services.get(name);
+    const condition = getCondition(settings, name);
+    if (condition === 'completed' && hasServed(deps.store.get(settings.name), version)) return [];
+    const isMet = dependency?.chart.isActive && meetsCondition(deps, dependency, condition);
+    return isMet ? [] : { name, dependency, condition };
+  });
+}
+
+function listIncomplete(deps: ApplicationDeps, service: Service): Service[] {
+  return listUnmet(deps, getTargetVersion(service)).flatMap(({ dependency, condition }) =>
+    dependency && condition === 'completed' ? dependency : [],
+  );
+}
+
+/** Such a version must be able to restart while the migration for a later one runs, or has failed. */
+function hasServed(service: Service, version: Definition): boolean {
+  const { isResuming, stableVersion = 0, volatile } = service;
+  const isRollback = getDeployment(service).cause === 'rollback';
+  return isRollback || (!isResuming && version === volatile.versions.get(stableVersion));
+}
+
+function meetsCondition(deps: ApplicationDeps, service: Service, condition: DependencyCondition) {
+  if (condition === 'completed')
+    return service.chart.value === 'completed' && !isResolvingImage(service);
+  return listInstances(service).some((one) =>
+    condition === 'started' ? hasStarted(deps, one) : isReady(one) && isKnownRunning(deps, one),
+  );
+}
+
+/** A program may crash at once for as long as its dependent is missing. */
+function hasStarted(deps: ApplicationDeps, instance: Instance): boolean {
+  return hasEnded(instance) || instance.chart.context.crashes > 0 || isKnownRunning(deps, instance);
+}
+
+/** After a reboot, an instance is still stored as running until its agent has reported its end. */
+function isKnownRunning({ tasks, serviceHost }: ApplicationDeps, instance: Instance): boolean {
   const { location, taskId } = instance;
   return (
-    isReady(instance) &&
     tasks.get(taskId!)?.state === 'TASK_RUNNING' &&
     location !== undefined &&
     serviceHost.isAgentReconciled(location.agentId)

@@ -34,6 +34,7 @@ import {
   areDependenciesPublished,
   awaitsDeployment,
   explainWait,
+  mayOvertake,
 } from './dependencies.ts';
 import { listLinkConstraints } from './links.ts';
 import { buildPayload } from './payload.ts';
@@ -216,6 +217,7 @@ function awaitDeployments(deps: ApplicationDeps, service: Service, names: readon
   );
   for (const name of names) {
     const dependency = deps.store.services.get(name);
+    if (dependency && mayOvertake(deps, service, dependency)) continue;
     const chart = dependency && getDeployment(dependency).chart;
     if (chart?.value === 'succeeded' && dependency!.imageCheck === undefined) continue;
     if (chart?.isActive || (dependency && isResolvingImage(dependency)))

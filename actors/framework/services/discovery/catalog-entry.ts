@@ -15,6 +15,7 @@ import {
   getTargetVersion,
   getVersion,
   hasCanaries,
+  hasEnded,
   type Instance,
   isReady,
   isRetired,
@@ -72,7 +73,7 @@ function expectsInstance(service: Service): boolean {
   if (service.stableVersion === undefined || service.volatile.indexes.length === 0) return false;
   const isPromising = ({ chart }: Instance) =>
     chart.value !== 'unready' && chart.context.crashes < CRASH_LOOP_THRESHOLD;
-  return listInstances(service).some(isPromising);
+  return listInstances(service).some((one) => isPromising(one) && !hasEnded(one));
 }
 
 /** An instance that is shutting down keeps the name of its index until it has a successor. */

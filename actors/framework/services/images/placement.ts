@@ -129,8 +129,8 @@ export function observeImages(deps: ImageDeps, service: Service): void {
 
 function updateHolders(deps: ImageDeps, service: Service, version: Version): void {
   const image = version.image!;
-  const ageMaxMs =
-    service.chart.value === 'healthy' ? HEALTHY_ANSWER_AGE_MAX_MS : ANSWER_AGE_MAX_MS;
+  const isSettled = service.chart.value === 'healthy' || service.chart.value === 'completed';
+  const ageMaxMs = isSettled ? HEALTHY_ANSWER_AGE_MAX_MS : ANSWER_AGE_MAX_MS;
   const holders = new Set(image.holders);
   const request = { name: image.id, pull: 'never' } as const;
   for (const agentId of listEngineAgents(deps, version)) {

@@ -1,8 +1,10 @@
 /** Builds and compares the definitions of a service's versions. */
+
 import { createHash } from 'node:crypto';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
+import { getReadinessCheck } from '#protocol/services/lifecycle/image-health-check.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import type { FieldChange } from '#protocol/services/service-views.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
@@ -40,7 +42,8 @@ export function hashTask(definition: Definition): string {
   const { request, digests, pins, restartedBy } = definition;
   const { healthCheck, config, volumes, ports, interpolation } = toComparableSettings(definition);
   const parts = {
-    request: toComparableRequest(request),
+    request: toComparableRequest({ ...request, readinessCheck: getReadinessCheck(definition) }),
+    imageHealthCheck: definition.settings.imageHealthCheck || undefined,
     healthCheck,
     digests,
     imageId: definition.image?.id,

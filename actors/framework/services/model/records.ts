@@ -32,6 +32,8 @@ export interface Definition extends TaskTemplate {
   readonly isUnresolved?: true;
   /** Set if the image runs as it declares. Otherwise it runs like a batch task's, as in release 1.1. */
   readonly containerUser?: ContainerUser;
+  /** `request.readinessCheck` is only a default, which the image's `HEALTHCHECK` replaces. */
+  readonly writesNoCheck?: true;
   /** The number of the last `restart` deployment, which replaces instances that are otherwise equal. */
   readonly restartedBy?: number;
   /** The other value that the file may have, where a record of release 1.0 or 1.1 does not tell. */
@@ -134,6 +136,8 @@ export interface Instance {
   lastFailure?: InstanceFailure;
   /** Its latest consecutive crashes, counted from the start of the deployment with this number. */
   tries?: Readonly<Record<'deployment' | 'crashes' | 'firstAtMs' | 'lastAtMs', number>>;
+  /** The failures of its program that count toward `maxRestarts`. */
+  failures?: number;
   /** The instance was available when it last crashed. */
   hasCrashedLate?: boolean;
   /** Set while the cluster stops the current task. It becomes part of the index's last end. */
@@ -192,6 +196,8 @@ export interface Service {
   previousVersion?: number;
   /** Set until an instance of a new last good version is stable. Has the former `previousVersion`. */
   probation?: { readonly version: number; readonly previousVersion?: number };
+  /** Set from the start of a stopped service until all its instances have been available. */
+  isResuming?: true;
   /** Configuration changes up to this sequence number have had their deployment. */
   configSequence: number;
   /** The task of `beforeDeploy` until it has ended, even if its deployment was superseded. */
@@ -287,6 +293,12 @@ export function listInstances(service: Service): Instance[] {
   return [...service.volatile.instances];
 }
 
+/** A service whose ended version is being replaced has only a previous good version. */
+export function hasWorked(service: Service): boolean {
+  const goodVersion = service.stableVersion ?? service.previousVersion;
+  return goodVersion !== undefined || listInstances(service).some(isReady);
+}
+
 export function hasCanaries(service: Service): boolean {
   const { value } = getDeployment(service).chart;
   return value === 'canary' || value === 'awaitingPromotion';
@@ -331,6 +343,19 @@ export function isReady({ chart }: Instance): boolean {
   return chart.value === 'ready' || chart.value === 'available';
 }
 
+export function hasCompleted({ chart }: Instance): boolean {
+  return chart.value === 'completed';
+}
+
+export function hasFailed({ chart }: Instance): boolean {
+  return chart.value === 'failed';
+}
+
+/** Whether the instance's program has ended, and is not restarted. */
+export function hasEnded(instance: Instance): boolean {
+  return hasCompleted(instance) || hasFailed(instance);
+}
+
 export function isRetired({ chart }: Instance): boolean {
   return chart.value === 'draining' || chart.value === 'stopping';
 }
@@ -345,10 +370,10 @@ export function countEvent({ volatile }: Service, event: 'restarts' | Deployment
   volatile.counts[event] = (volatile.counts[event] ?? 0) + 1;
 }
 
-/** Counts the available instances of the target version. */
+/** Counts the available or completed instances of the target version. */
 export function countUpdated(service: Service): number {
   const { number } = getTargetVersion(service);
   return listInstances(service).filter(
-    ({ version, chart }) => version === number && chart.value === 'available',
+    (one) => one.version === number && (one.chart.value === 'available' || hasCompleted(one)),
   ).length;
 }

@@ -3,10 +3,12 @@
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
+import { explainFailedDependency } from '../application/dependencies.ts';
 import { hasStaleLinks } from '../application/links.ts';
 import { explainPreparation, needsBeforeDeploy } from '../application/preparation.ts';
 import { needsNewVolume } from '../application/shared-volumes.ts';
 import { resolveImage } from '../images/resolution.ts';
+import { findFailedInstance } from '../lifecycle/restart-policy.ts';
 import { deploymentChart } from '../model/charts.ts';
 import type { InstanceTasks } from '../model/contract.ts';
 import { isSameDefinition, listChanges, listImageChange } from '../model/definitions.ts';
@@ -19,6 +21,8 @@ import {
   getTargetVersion,
   getVersion,
   hasCanaries,
+  hasCompleted,
+  hasFailed,
   type Instance,
   isPreparing,
   isReady,
@@ -31,7 +35,7 @@ import {
 } from '../model/records.ts';
 import { AGENTS_REGISTER_MS, isBlockedForGood } from '../placement/blockage.ts';
 import { MESSAGE_MAX } from './ends.ts';
-import { isNewVersion, reviewProbation } from './health.ts';
+import { isInStartPeriod, isNewVersion, reviewProbation } from './health.ts';
 import type { RolloutDeps } from './instances.ts';
 
 export interface DeploymentRequest extends Pick<Deployment, 'cause' | 'author' | 'idempotencyKey'> {
@@ -80,6 +84,7 @@ export class DeploymentController {
         : undefined;
     if (previous) this.end(service, 'SUPERSEDED', `deployment ${number} superseded it`);
     service.count = count;
+    if (!service.chart.isActive) service.isResuming = true;
     service.configSequence = store.config.sequence;
     service.volatile.imageFetches.clear();
     if (origin.cause === 'apply' || origin.cause === 'rollback' || service.imageCheck?.error)
@@ -176,6 +181,10 @@ export class DeploymentController {
     const { store } = this.deps;
     const deployment = getDeployment(service);
     const { value, isFinal } = deployment.chart;
+    if (isComplete && service.isResuming) {
+      service.isResuming = undefined;
+      store.saveService(service);
+    }
     if (isFinal) {
       if (service.stableVersion === undefined) this.reviewFailedFirstVersion(service, isComplete);
       else this.rollBackLateCrash(service);
@@ -263,7 +272,9 @@ export class DeploymentController {
     // After a restart, a rollback must still leave the definition that was restarted.
     const isRestart = isSameDefinition({ ...stable, restartedBy: next.restartedBy }, next);
     const { previousVersion } = service;
-    service.probation = isNewVersion(service) ? { version, previousVersion } : undefined;
+    const hasPredecessor = service.stableVersion !== undefined;
+    service.probation =
+      hasPredecessor && isNewVersion(service) ? { version, previousVersion } : undefined;
     if (!isRestart || service.previousVersion === undefined)
       service.previousVersion = service.stableVersion;
     service.stableVersion = version;
@@ -277,6 +288,13 @@ export class DeploymentController {
     const { crashes, chart } = deployment;
     if (chart.isActive && crashes >= CRASH_LOOP_THRESHOLD)
       return `an instance of version ${number} has crashed ${crashes} times in a row`;
+    const failed = findFailedInstance(service);
+    if (failed !== undefined) {
+      deployment.failure ??= failed.lastFailure;
+      return `an instance of version ${number} has failed, and is not restarted`;
+    }
+    const failedDependency = explainFailedDependency(this.deps, service);
+    if (failedDependency !== undefined) return failedDependency;
     if (chart.value === 'awaitingPromotion') return undefined;
     const { imageFailure, imageWait } = service.volatile;
     if (imageFailure !== undefined) return recordImageFailure(service, imageFailure);
@@ -292,7 +310,7 @@ export class DeploymentController {
       return `beforeDeploy could not run for ${settings.update.deadlineSeconds} s`;
     }
     const stuck = listInstances(service).find((one) =>
-      one.version === number ? !isReady(one) : one.volatile.explainWait,
+      one.version === number ? !isReady(one) && !hasCompleted(one) : one.volatile.explainWait,
     );
     if (stuck !== undefined) {
       const message = explainInstance(this.deps.tasks, stuck) ?? `it is ${stuck.chart.value}`;
@@ -312,7 +330,9 @@ export class DeploymentController {
     const updated = Math.max(best, countUpdated(service));
     const isShuttingDown = (one: Instance) =>
       isRetired(one) && tasks.get(one.taskId!)?.state !== 'TASK_UNREACHABLE';
-    if (updated > best || listInstances(service).some(isShuttingDown))
+    const isExcused = (one: Instance) =>
+      isShuttingDown(one) || isInStartPeriod(service, one, ports.clock.monotonicMs());
+    if (updated > best || listInstances(service).some(isExcused))
       volatile.progress = { updated, atMs: ports.clock.monotonicMs() };
     const { deadlineSeconds } = getTargetVersion(service).settings.update;
     return timers.isDue(service, volatile.progress!.atMs + deadlineSeconds * 1000);
@@ -360,7 +380,7 @@ export function explainInstance(tasks: InstanceTasks, instance: Instance): strin
   const current =
     task?.state === 'TASK_QUEUED' ? tasks.explain(taskId!) : task?.attempt?.checkMessage;
   if (current !== undefined) return current.slice(0, MESSAGE_MAX);
-  if (chart.context.crashes > 0) return lastFailure?.message;
+  if (chart.context.crashes > 0 || hasFailed(instance)) return lastFailure?.message;
   // As in Mesos, the agent sends no update while a check has only timed out or failed to connect.
   return task?.state === 'TASK_RUNNING' && task.attempt?.ready === false
     ? 'its readiness check gets no answer: nothing listens on its port yet, or the check times out'

@@ -73,7 +73,7 @@ export function describeEnd(instance: Instance, task: InstanceTask, nowMs: numbe
   };
 }
 
-function toCause({ state, reason }: InstanceTask): EndCause {
+export function toCause({ state, reason }: InstanceTask): EndCause {
   const known = reason && causesByReason[reason];
   if (known !== undefined) return known;
   if (state === 'TASK_LOST') return 'agentLost';

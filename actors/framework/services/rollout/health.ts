@@ -1,6 +1,11 @@
 /** Decides from checks, time and crashes whether an instance and its version are good (decision 92). */
+
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
+import {
+  findImageHealthCheck,
+  getReadinessCheck,
+} from '#protocol/services/lifecycle/image-health-check.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
 import type { HealthView } from '#protocol/tasks/check-results.ts';
 import type { InstanceTask } from '../model/contract.ts';
@@ -28,9 +33,13 @@ export const STABLE_AFTER_MS = 60_000;
 const TRIES_SPAN_MS = 7_000;
 const TRIES_MAX = 5;
 
-export function passesChecks({ state, attempt }: InstanceTask, { request }: Version): boolean {
+export function passesChecks({ state, attempt }: InstanceTask, version: Version): boolean {
   if (state !== 'TASK_RUNNING' || attempt === undefined) return false;
-  const { healthy = true, ready = request.readinessCheck === undefined, suspendedAtMs } = attempt;
+  const {
+    healthy = true,
+    ready = getReadinessCheck(version) === undefined,
+    suspendedAtMs,
+  } = attempt;
   // Whether a slow instance gets requests is left to the readiness check, which has a threshold.
   return ready && (healthy || mayBeTimingOut(attempt)) && suspendedAtMs === undefined;
 }
@@ -65,12 +74,32 @@ export function getMinReadyMs(service: Service, { chart, volatile }: Instance): 
   return Math.max(minReadyMs, trialSeconds * 1000 - leadMs);
 }
 
+/** Whether the instance is starting, within the time that its image's check allows for that. */
+export function isInStartPeriod(service: Service, instance: Instance, nowMs: number): boolean {
+  const { chart, location, version, volatile } = instance;
+  if (chart.value !== 'starting' || location === undefined) return false;
+  const { startPeriodSeconds = 0 } = findImageHealthCheck(getVersion(service, version)) ?? {};
+  return nowMs - volatile.enteredAtMs < startPeriodSeconds * 1000;
+}
+
 /** Whether the deployment in progress brings a task that differs from that of the last good version. */
 export function isNewVersion(service: Service): boolean {
   const { chart, cause, version } = getDeployment(service);
   const stable = service.volatile.versions.get(service.stableVersion ?? 0);
   const isChange = cause === 'apply' || cause === 'config';
   return chart.isActive && isChange && getVersion(service, version).taskHash !== stable?.taskHash;
+}
+
+/** Whether a rollback may need the resources that an instance of a new version leaves unused. */
+export function mayBeRolledBack(service: Service, { chart, version }: Instance): boolean {
+  const deployment = getDeployment(service);
+  return (
+    deployment.chart.isActive &&
+    deployment.version === version &&
+    chart.value !== 'available' &&
+    chart.value !== 'completed' &&
+    resolveAuto(getVersion(service, version)).update.maxSurge === 0
+  );
 }
 
 /** Must be called before the instance's chart gets the crash. */
@@ -125,6 +154,7 @@ function lacksDependency(store: ServiceStore, service: Service): boolean {
   const { dependsOn = [] } = getTargetVersion(service).settings;
   return dependsOn.some((name) => {
     const dependency = store.services.get(name);
+    if (dependency?.chart.value === 'completed') return false;
     return dependency === undefined || !listInstances(dependency).some(isReady);
   });
 }

@@ -7,6 +7,7 @@ import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listForwardedIndexes, SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
+import { takeRestart } from '../lifecycle/restart-policy.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
 import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
 import {
@@ -22,7 +23,7 @@ import { recordUnconfirmedEnd } from '../placement/singleton.ts';
 import { recordCrash } from '../placement/suspects.ts';
 import type { ServiceStore } from '../store/service-store.ts';
 import { getShutdownDelayMs } from './draining.ts';
-import { describeEnd, formatOutcome, MESSAGE_MAX } from './ends.ts';
+import { describeEnd, formatOutcome, MESSAGE_MAX, toCause } from './ends.ts';
 import {
   countCrash,
   getMinReadyMs,
@@ -182,16 +183,27 @@ export class InstanceController {
     // The next submission is no restart, not even for a later leader.
     if (instance.taskId === instance.volatile.withdrawnTaskId) store.setTask(instance, undefined);
     instance.location = instance.stopReason = instance.volatile.crowdedSinceMs = undefined;
-    if (task === undefined || isRetired(instance) || !hasCrashed(task))
+    const { restart } = getVersion(service, instance.version).settings;
+    if (task === undefined || isRetired(instance) || !hasEndedByItself(task))
       store.sendToInstance(instance, 'TASK_ENDED');
+    else if (task.state === 'TASK_FINISHED' && restart !== undefined)
+      store.sendToInstance(instance, 'COMPLETED');
     else {
       if (task.attempt) recordCrash(this.deps, service, instance, task.attempt.agentId);
       const cause = formatOutcome(task);
-      this.onCrash(service, instance, `its task ended: ${cause}`, instance.taskId);
+      const hasRun = task.attempt !== undefined && toCause(task) !== 'launch';
+      const event = !hasRun || takeRestart(service, instance) ? 'CRASHED' : 'FAILED';
+      this.onCrash(service, instance, `its task ended: ${cause}`, instance.taskId, event);
     }
   }
 
-  private onCrash(service: Service, instance: Instance, message: string, taskId?: string): void {
+  private onCrash(
+    service: Service,
+    instance: Instance,
+    message: string,
+    taskId?: string,
+    event: InstanceEvent = 'CRASHED',
+  ): void {
     const { store } = this.deps;
     instance.lastFailure = {
       index: instance.index,
@@ -199,7 +211,7 @@ export class InstanceController {
       message: message.slice(0, MESSAGE_MAX),
     };
     countCrash(service, instance, this.deps.ports.clock.wallMs());
-    store.sendToInstance(instance, 'CRASHED');
+    store.sendToInstance(instance, event);
     const deployment = getDeployment(service);
     if (!deployment.chart.isActive || deployment.version !== instance.version) return;
     if (hasUsedItsTries(instance)) deployment.crashes = instance.tries!.crashes;
@@ -253,7 +265,6 @@ function toCheckEvent(task: InstanceTask, version: Version): InstanceEvent {
   return passesChecks(task, version) ? 'CHECKS_PASSED' : 'CHECKS_FAILED';
 }
 
-/** A service must not exit, so exit code 0 is a crash too. */
-function hasCrashed({ state }: InstanceTask): boolean {
+function hasEndedByItself({ state }: InstanceTask): boolean {
   return state !== 'TASK_LOST' && state !== 'TASK_KILLED';
 }

@@ -2,6 +2,7 @@
 
 import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { getReadinessCheck } from '#protocol/services/lifecycle/image-health-check.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints, resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
@@ -36,6 +37,7 @@ export function submitInstanceTask(
     env: { ...base.env, MESOZOO_SERVICE: name, MESOZOO_INSTANCE: String(index) },
     labels: { ...base.labels, service: name, instance: String(index) },
     healthCheck: resolveAuto(version).healthCheck,
+    readinessCheck: getReadinessCheck(version),
     volumes: listVolumes(settings, index),
     constraints: base.constraints.concat(
       listLinkConstraints(version),

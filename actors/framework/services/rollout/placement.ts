@@ -4,11 +4,13 @@ import { limits } from '#protocol/core/limits.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { addResources, fits } from '#protocol/resources/resources.ts';
 import { pinImage } from '../images/placement.ts';
+import { isDueForRetry } from '../lifecycle/restart-policy.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,
   getPlaceId,
   getVersion,
+  hasEnded,
   type Instance,
   isRetired,
   listInstances,
@@ -115,6 +117,16 @@ export function assignAgentIndexes(
     const state = agentId && serviceHost.getAgent(agentId)?.state;
     if (state === 'away' || state === 'unhealthy') wanted.add(agentId!);
   }
+  // An ended instance outlasts the absence of its agent, on whose return it would otherwise run again.
+  const ended = instances.filter(
+    (one) =>
+      hasEnded(one) &&
+      getVersion(service!, one.version) === definition &&
+      !isDueForRetry(service!, one),
+  );
+  const endedIndexes = new Set(ended.map(({ index }) => index));
+  for (const [agentId, index] of service?.agentIndexes ?? [])
+    if (endedIndexes.has(index)) wanted.add(agentId);
   const occupied = new Set(instances.map(({ index }) => index));
   // The index names the volumes on the agent, so it is reserved for the agent's return.
   const assigned = new Map(

@@ -17,6 +17,8 @@ import {
   getPlaceId,
   getTargetVersion,
   getVersion,
+  hasCompleted,
+  hasEnded,
   type Instance,
   isPreparing,
   isRetired,
@@ -29,6 +31,7 @@ import { type DemandOptions, toIndexDemand } from '../placement/demands.ts';
 import { weighSuspects } from '../placement/suspects.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { explainDrainedVolume, explainMissingDisk } from '../volumes/provisioning.ts';
+import { mayBeRolledBack } from './health.ts';
 import type { RolloutDeps } from './instances.ts';
 import { findAgent } from './placement.ts';
 import {
@@ -75,7 +78,9 @@ export class PlacePlan {
 
   /** Like the planner's `planStep`, but it retires no instance whose successor lacks room. */
   planStep(goal: RolloutGoal, version: Version, planned: Planned[]): RolloutStep<Planned> {
-    const placed = planned.filter((one) => one.intent === 'keep' && this.hasAgent(one.instance));
+    const placed = planned.filter(
+      (one) => one.intent === 'keep' && (this.hasAgent(one.instance) || hasCompleted(one.instance)),
+    );
     const wanted = new Set(goal.indexes).difference(new Set(placed.map(({ index }) => index)));
     const isServingOutdated = ({ intent, health }: Planned) =>
       intent === 'replace' && (health === 'ready' || health === 'available');
@@ -165,7 +170,12 @@ export class PlacePlan {
     service.volatile.blockedSinceMs = this.isBlocked() ? blockedSinceMs : undefined;
     for (const instance of instances) {
       const id = getPlaceId(service, instance);
-      if (demands.get(id) !== undefined || isRetired(instance)) continue;
+      if (
+        demands.get(id) !== undefined ||
+        isRetired(instance) ||
+        (hasEnded(instance) && !mayBeRolledBack(service, instance))
+      )
+        continue;
       const version = getVersion(service, instance.version);
       if (instance.volatile.waitingFor !== undefined && yieldsToDependency) continue;
       if (this.needsRoom(instance)) {
@@ -177,7 +187,7 @@ export class PlacePlan {
           (instance.volatile.waitingFor ?? instance.volatile.obstacle) !== undefined;
         if (instance.chart.value === 'pending' && !isExplained)
           this.explainLater(instance, version, demand);
-      } else if (!this.hasAgent(instance) || (!hasQueued && this.mayBeRolledBack(instance)))
+      } else if (!this.hasAgent(instance) || (!hasQueued && mayBeRolledBack(service, instance)))
         demands.set(id, undefined);
     }
     // The planner adds the successor of a retired or stopped instance in a later pass.
@@ -233,7 +243,7 @@ export class PlacePlan {
     if (isPreparing(service)) return isLasting(findCommandObstacle(deps, service));
     const target = getTargetVersion(service);
     const missing = instances.filter(
-      ({ version, chart }) => version === target.number && chart.value !== 'available',
+      (one) => one.version === target.number && one.chart.value !== 'available' && !hasEnded(one),
     );
     if (this.awaitsSuccessor || (missing.length === 0 && !this.hasSkipped)) return false;
     return (
@@ -267,6 +277,7 @@ export class PlacePlan {
     const { chart, index, version, volatile } = instance;
     // A new leader first returns to each place what it had, and only then places any task.
     if (chart.isActive) return !serviceHost.isSettled() && !this.hasAgent(instance);
+    if (hasEnded(instance)) return false;
     if (volatile.obstacle === undefined) return true;
     const isLost = listVolumes(getVersion(service, version).settings, index)?.some(({ name }) =>
       serviceHost.volumes.explainLoss(name, service.owner),
@@ -287,7 +298,9 @@ export class PlacePlan {
       if (dependency && isBlocking(findCommandObstacle(this.deps, dependency))) return true;
       if (dependency === undefined) return false;
       // Its instances that have an agent may not get ready without the others.
-      const missing = listInstances(dependency).filter((one) => !this.hasAgent(one));
+      const missing = listInstances(dependency).filter(
+        (one) => !this.hasAgent(one) && !hasEnded(one),
+      );
       const version = missing[0] && getVersion(dependency, missing[0].version);
       return (
         version !== undefined && this.listObstacles(missing, version, dependency).some(isBlocking)
@@ -368,17 +381,6 @@ export class PlacePlan {
       const sharing = explainNoCommonAgent(deps, version, service.owner);
       return `${prefix}${explainDrainedVolume(deps, volumes) ?? disk ?? sharing ?? summary}`;
     };
-  }
-
-  /** A new version that needs less leaves resources that a rollback would need again. */
-  private mayBeRolledBack({ chart, version }: Instance): boolean {
-    const deployment = getDeployment(this.service);
-    return (
-      deployment.chart.isActive &&
-      deployment.version === version &&
-      chart.value !== 'available' &&
-      resolveAuto(getVersion(this.service, version)).update.maxSurge === 0
-    );
   }
 
   private hasAgent({ chart, taskId }: Instance): boolean {

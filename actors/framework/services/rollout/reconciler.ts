@@ -6,6 +6,7 @@
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { isExclusive, PER_AGENT } from '#protocol/services/service-spec.ts';
 import {
+  awaitsCompletion,
   awaitsDeployment,
   listStoppingDependents,
   selectStartable,
@@ -16,12 +17,15 @@ import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
 import { updateStablePorts } from '../discovery/stable-ports.ts';
 import { buildTraefikRoute } from '../discovery/traefik.ts';
 import { observeImages } from '../images/placement.ts';
+import { isDueForRetry, releaseEndedVersion } from '../lifecycle/restart-policy.ts';
 import { type ServiceEvent, serviceChart } from '../model/charts.ts';
 import {
   getDeployment,
   getTargetVersion,
   getVersion,
   hasCanaries,
+  hasCompleted,
+  hasEnded,
   type Instance,
   isInCrashLoop,
   isPreparing,
@@ -76,6 +80,7 @@ export class Reconciler {
     service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
     confirmEnds(this.deps, service);
     retireForShutdown(this.deps, service);
+    releaseEndedVersion(store, service);
     this.updateIndexes(service);
     yieldRoomToCommand(this.deps, service);
     updateStablePorts(this.deps, service);
@@ -84,7 +89,11 @@ export class Reconciler {
     const startable = selectStartable(this.deps, service);
     const isWaiting = listInstances(service).some(({ volatile }) => volatile.waitingFor);
     // The deadline is paused during a wait that has a time limit of its own.
-    if (isPreparationTimed || (isWaiting && awaitsDeployment(this.deps, service)))
+    if (
+      isPreparationTimed ||
+      awaitsCompletion(this.deps, service) ||
+      (isWaiting && awaitsDeployment(this.deps, service))
+    )
       service.volatile.progress = undefined;
     // Otherwise all instances would start on the first agent that registers.
     const pending = haveAgentsRegistered(this.deps, service) ? startable : [];
@@ -193,12 +202,13 @@ export class Reconciler {
   /** Moves an instance to `version` without a restart, if that version runs the same task. */
   private adopt(service: Service, instance: Instance, version: Version): void {
     const own = getVersion(service, instance.version);
-    if (own === version || own.taskHash !== version.taskHash) return;
+    if (own === version || own.taskHash !== version.taskHash || hasEnded(instance)) return;
     instance.version = version.number;
     this.deps.store.saveInstance(instance);
   }
 
   private assess(service: Service, instance: Instance, version: Version): PlannedInstance {
+    if (hasEnded(instance)) return assessEnded(service, instance, version);
     const { index, chart, location, taskId } = instance;
     const { state: agent, isDrained } =
       (location && this.deps.serviceHost.getAgent(location.agentId)) ?? {};
@@ -253,6 +263,14 @@ function listInState(service: Service, state: Instance['chart']['value']): Insta
   return listInstances(service).filter(({ chart }) => chart.value === state);
 }
 
+/** An instance that has completed has reached its goal. One that is replaced has nothing to hand over. */
+function assessEnded(service: Service, instance: Instance, version: Version): PlannedInstance {
+  const { index } = instance;
+  if (instance.version !== version.number || isDueForRetry(service, instance))
+    return { index, intent: 'replace', health: 'down' };
+  return { index, intent: 'keep', health: hasCompleted(instance) ? 'available' : 'down' };
+}
+
 /** A member of a replicated store may fail its check only because the update has stopped a peer. */
 function mayLackPeer(service: Service, { chart, sinceMs }: Instance, next: Version): boolean {
   const deployment = getDeployment(service);
@@ -277,6 +295,9 @@ function toServiceEvent(service: Service): ServiceEvent | undefined {
   if (!getDeployment(service).chart.isFinal) return undefined;
   const instances = listInstances(service).filter((one) => !isRetired(one));
   if (instances.some(isInCrashLoop)) return 'CRASH_LOOP_DETECTED';
-  const isComplete = instances.filter(isReady).length >= service.volatile.indexes.length;
+  const desired = service.volatile.indexes.length;
+  if (desired > 0 && instances.length >= desired && instances.every(hasEnded))
+    return instances.every(hasCompleted) ? 'ALL_COMPLETED' : 'ALL_ENDED';
+  const isComplete = instances.filter((one) => isReady(one) || hasCompleted(one)).length >= desired;
   return isComplete ? 'ALL_READY' : 'INSTANCE_MISSING';
 }

@@ -44,6 +44,7 @@ import type { DeferredPut } from './write-order.ts';
 
 /** The records of versions from releases 1.0 and 1.1 have no `format`. */
 const VERSION_FORMAT = 2;
+const TASK_END_EVENTS: readonly InstanceEvent[] = ['TASK_ENDED', 'CRASHED', 'COMPLETED', 'FAILED'];
 
 export class ServiceStore {
   readonly config = new ConfigStore();
@@ -285,7 +286,7 @@ export class ServiceStore {
   sendToInstance(instance: Instance, event: InstanceEvent): void {
     const { clock } = this.deps.ports;
     const before = instance.chart.value;
-    if (event === 'TASK_ENDED' || event === 'CRASHED')
+    if (TASK_END_EVENTS.includes(event))
       this.withEndedTask.set(`${treePaths.serviceInstances}/${instance.id}`, instance);
     instance.chart = instanceChart.advance(instance.chart, event).next;
     if (instance.chart.value !== before) {
