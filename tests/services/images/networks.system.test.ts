@@ -1,9 +1,11 @@
 /** Private networks and port bindings on a real engine, with two agents. The cases build on each other. */
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { HOST_ADDRESS, ImageHost } from './host.ts';
+
+vi.setConfig({ testTimeout: 300_000 });
 
 const SERVE = `#!/bin/sh
 echo "$MESOZOO_SERVICE$VERSION" >/tmp/index.html
@@ -44,14 +46,14 @@ let host: ImageHost;
 let printed: string;
 beforeAll(async () => {
   host = await ImageHost.open({ agents: 2, up: ['--proxy-host=0.0.0.0'] });
-  await host.build('server', ['CMD ["serve"]'], { 'bin/serve': SERVE });
+  await host.build('server', ['CMD ["/serve"]'], { serve: SERVE });
   await host.request('service.apply', { ...common, name: 'plain', ports: publish(8082) });
   [printed] = await Promise.all([apply(defineShop()), apply(blog)]);
 }, 300_000);
 afterAll(() => host?.close(), 300_000);
 
 const poll = <Value>(read: () => Promise<Value>) =>
-  expect.poll(read, { timeout: 120_000, interval: 1000 });
+  expect.poll(read, { timeout: 60_000, interval: 1000 });
 const getStatus = (name: string) => host.request<ServiceStatus>('service.status', { name });
 const listNetworks = async (prefix: string) =>
   (await host.docker('network', 'ls', '-q', `--filter=name=mesozoo-${prefix}`)).match(/\w+/g) ?? [];
@@ -106,11 +108,13 @@ test('only published ports are bound, each to its address', async () => {
 
 test('a task cannot join a network by naming it', async () => {
   const [network] = await listNetworks('blog');
-  const task = { image: 'server', resources: common.resources, container: { network } };
-  const { taskId } = await host.request('task.submit', task);
-  await poll(async () => JSON.stringify(await host.request('task.get', { taskId }))).toContain(
-    'is private to an application',
-  );
+  expect(network).toBeDefined();
+  const task = { image: 'server', command: 'true', resources: common.resources };
+  const reply = await host.request('task.submit', { ...task, container: { network } });
+  expect(reply.error).toBeUndefined();
+  await poll(() => host.request('task.get', { taskId: reply.taskId })).toMatchObject({
+    message: expect.stringContaining('is private to an application'),
+  });
 });
 
 test('an instance keeps its address through a crash and an update', async () => {
