@@ -64,6 +64,7 @@ export class FakeAgent {
   /** Tests change it to simulate an agent of another version. */
   protocolVersion: number | undefined = formatVersions.agentProtocol;
   version = '1';
+  ip: string | undefined;
   /** If set, every launch is rejected with this reason. */
   refusal: TaskReason | undefined;
   withdrawal: Withdrawal = {};
@@ -146,6 +147,7 @@ export class FakeAgent {
       epoch: this.leaderEpoch,
       info: {
         hostname: `${this.agentId}.host`,
+        ip: this.ip,
         total: this.total,
         attributes: this.attributes,
         account: this.account,

@@ -109,7 +109,7 @@ test('only published ports are bound, each to its address', async () => {
 test('a task cannot join a network by naming it', async () => {
   const [network] = await listNetworks('blog');
   expect(network).toBeDefined();
-  const task = { image: 'server', command: 'true', resources: common.resources };
+  const task = { name: 'intruder', image: 'server', command: 'true', resources: common.resources };
   const reply = await host.request('task.submit', { ...task, container: { network } });
   expect(reply.error).toBeUndefined();
   await poll(() => host.request('task.get', { taskId: reply.taskId })).toMatchObject({
@@ -151,16 +151,11 @@ test('an address outlasts kill -9 of the agents and a restart of the engine', as
   expect(await listNetworks('blog')).toHaveLength(1);
 });
 
-test('ports move to the address that the host gets when another joins', async () => {
-  const invitation = await host.mesozoo('host', 'invite', '--json', '--address', HOST_ADDRESS);
-  const data = `--data ${host.directory}/other`;
-  await host.outside(`ip link set lo up
-    mesozoo join ${JSON.parse(invitation).token} ${data} --name other --docker-socket off`);
-  try {
-    await poll(() => listBindings('plain')).toContain(`-> ${HOST_ADDRESS}:`);
-    await poll(() => host.outside('curl -sSm5 127.0.0.1:8082')).toBe('plain\n');
-    expect(await host.shell('curl -sS 127.0.0.1:8082')).toBe('plain\n');
-  } finally {
-    await host.outside(`mesozoo down ${data}`);
-  }
+test("down removes the networks, and ports follow the agent's address", async () => {
+  await host.mesozoo('down');
+  expect(await listNetworks('')).toEqual([]);
+  await host.startCluster({ agents: 2, env: { MESOZOO_IP: HOST_ADDRESS } });
+  await poll(() => listBindings('plain')).toContain(`-> ${HOST_ADDRESS}:`);
+  await poll(() => host.shell('curl -sSm5 127.0.0.1:8082')).toBe('plain\n');
+  await poll(() => fetchFrom('blog-db', 'db')).toEqual(['blog-db']);
 });

@@ -3,7 +3,7 @@
 import type { TaskPayload } from '#actors/shared/auth/seal.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import type { Version } from '../model/records.ts';
-import { buildAttachment } from '../networks/attachment.ts';
+import { buildAttachment } from './attachment.ts';
 import type { ApplicationDeps } from './dependencies.ts';
 import { resolveLinks } from './links.ts';
 

@@ -10,6 +10,7 @@ import type {
   UnlistedEndpoint,
 } from '#protocol/services/catalog.ts';
 import { findSamePort, listProxiedPorts } from '#protocol/services/ports.ts';
+import { listNetworks } from '../application/attachment.ts';
 import { listBridgedLinks } from '../application/links.ts';
 import {
   getTargetVersion,
@@ -26,7 +27,6 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import { listNetworks } from '../networks/attachment.ts';
 
 export function buildCatalogEntry(service: Service): CatalogEntry {
   const instances = listInstances(service).filter(({ location }) => location !== undefined);

@@ -212,9 +212,9 @@ export interface Service {
   stableLocations?: readonly StableLocation[];
   /** The agents of the instances when all were last ready. A restarted cluster waits for them. */
   knownAgents?: string[];
-  /** Each service of the application has a copy (networks/agent-choice.ts). */
+  /** Each service of the application has a copy (placement/application-agent.ts). */
   binding?: AgentBinding;
-  /** By instance index, its fixed address on the application's networks (networks/attachment.ts). */
+  /** By instance index, its fixed address on the application's networks (application/attachment.ts). */
   addressIndexes?: readonly number[];
   /** A singleton's lost attempts, whose processes may still run. Never empty. */
   unconfirmed?: { readonly agentId: string; readonly attemptId: string }[];

@@ -1,4 +1,4 @@
-/** Keeps the tasks of an application with networks on its agent, which agent-choice.ts chooses. */
+/** Keeps the tasks of an application with networks on its agent (placement/application-agent.ts). */
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import type { Definition } from '../model/records.ts';

@@ -130,6 +130,22 @@ test('a written default restarts nothing, but a newly published port does', () =
   expect(shop.applyAll({ ...db, ports: [{ ...inner, listen: 5432 }] }).started).toHaveLength(4);
 });
 
+test.each([undefined, { default: {} }])(
+  "an instance with a bound port serves at its agent's old address until it is replaced: %j",
+  (networks) => {
+    const shop = new Shop([8]).applyAll({ networks }, { networks });
+    const agent = shop.agents[0]!;
+    const listAddresses = () => agent.catalog.get('shop-web')!.endpoints.map((one) => one.address);
+    agent.ip = '10.0.0.1';
+    agent.register();
+    shop.run(1_500);
+    expect(listAddresses()).toContain('a1.host');
+    shop.run(15_000);
+    expect(listAddresses()).toEqual(['10.0.0.1', '10.0.0.1']);
+    expect(shop.started.slice(3).map(({ command }) => command)).toEqual(['web', 'web']);
+  },
+);
+
 test('a port of hostPorts belongs to one service', () => {
   const shop = new Shop().applyAll({ hostPorts: [{ containerPort: 1, port: 5432 }] });
   const add = (port: number, protocol = 'tcp') =>

@@ -37,8 +37,8 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import { updateBinding } from '../networks/agent-choice.ts';
 import { mustLeaveAgent } from '../networks/binding.ts';
+import { updateBinding } from '../placement/application-agent.ts';
 import { confirmEnds } from '../placement/singleton.ts';
 import { retireForShutdown } from './agent-shutdown.ts';
 import { DeploymentController } from './deployments.ts';
@@ -218,9 +218,9 @@ export class Reconciler {
     // An agent that this leader has not heard from may have died with the previous one.
     else if (chart.value === 'available' && agent !== 'away') health = 'available';
 
-    const { volumes, singleton, networks } = version.settings;
+    const { volumes, singleton } = version.settings;
     const stopsFirst = resolveAuto(version).update.maxSurge === 0;
-    const isMovable = service.count !== PER_AGENT && !volumes?.length && !networks;
+    const isMovable = service.count !== PER_AGENT && !volumes?.length && !version.settings.networks;
     const isOutdated =
       (instance.version !== version.number && !mayStayOutdated(service, instance)) ||
       hasStaleLinks(this.deps.store, instance) ||

@@ -14,8 +14,8 @@ import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
 import type { ContainerDeps } from './container.ts';
 import { createBody } from './create-body.ts';
 import { ensureImage } from './images.ts';
-import type { PrivateNetworks } from './networks/private-networks.ts';
 import { checkContainerPermissions, isOperator, type ListedMount } from './permissions.ts';
+import type { PrivateNetworks } from './private-networks.ts';
 import { planStagedMounts } from './staged-mounts.ts';
 
 export interface PreparationDeps extends ContainerDeps {

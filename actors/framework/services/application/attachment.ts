@@ -7,9 +7,9 @@ import {
   type NetworkAttachment,
 } from '#protocol/services/application/networks.ts';
 import { listForwardedIndexes } from '#protocol/services/ports.ts';
-import { listMembers } from '../application/membership.ts';
 import { type Definition, getTargetVersion, type Service } from '../model/records.ts';
 import type { ServiceStore } from '../store/service-store.ts';
+import { listMembers } from './membership.ts';
 
 /** `index` is that of an instance. A one-off command has none, and gets no names and no ports. */
 export function buildAttachment(
