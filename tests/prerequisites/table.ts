@@ -300,7 +300,7 @@ const table = {
     download: ['Snakemake, submitit and dask-jobqueue from PyPI', ensurePythonTools],
   },
   PyTorch: {
-    suites: ['tests/workloads/training/guide.', 'tests/workloads/training/lightning.'],
+    suites: ['tests/workloads/training/lightning.'],
     explainMissing: () => explainMissingProgram('torchrun'),
     download: ['PyTorch and Lightning from conda-forge', () => ensureCondaProgram('torchrun')],
   },

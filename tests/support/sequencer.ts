@@ -10,6 +10,7 @@ const LONG_FILES = [
   'actors/coord/paxos/explore.',
   'tests/hosts/hosts.',
   'tests/operations/upgrade/drill.',
+  'tests/workloads/training/drill.',
   'tests/executors/conformance.',
   'tests/workloads/kubernetes/kubernetes.',
   'tests/cluster/web-ui.',

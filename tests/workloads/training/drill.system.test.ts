@@ -1,0 +1,19 @@
+/** The short form of lightning.workload.test.ts, without PyTorch. */
+import { test } from 'vitest';
+import { TrainingDrill } from './drill.ts';
+import { createTrainingHosts } from './hosts.ts';
+
+const lab = createTrainingHosts({ upOptions: '--coords 1 --masters 2' });
+
+test('a job of several processes on two hosts keeps its work through all events', async () => {
+  const drill = new TrainingDrill(lab, 'imitation');
+  await lab.run('mkdir bin; ln -s "$(command -v python3)" bin/python');
+  await drill.start(lab.getPath('bin'));
+  await drill.preempt();
+  await drill.drain(1);
+  // This is longer than the master waits for the agent of a service.
+  await drill.cut(1, 45);
+  await drill.failOver();
+  await drill.reachTimeLimit();
+  await drill.finish();
+}, 900_000);
