@@ -43,6 +43,10 @@ export const searchRequest = z.strictObject({
     .boolean()
     .default(false)
     .describe('With `limit` 0: also counts the waiting tasks per role'),
+  withoutServices: z
+    .boolean()
+    .default(false)
+    .describe('Omits the tasks of services from the rows and from `found`, but not from `counts`'),
   offset: z.int().min(0).default(0).describe('The first row to return, from 0'),
   limit: z
     .int()

@@ -28,6 +28,8 @@ export interface Query {
    */
   readonly states: ReadonlySet<TaskState> | undefined;
   readonly evaluate: Predicate;
+  /** Matches that are counted, but not found. Unlike `evaluate`, it may read a task's record. */
+  readonly isOmitted?: (row: Columns) => boolean;
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = {

@@ -41,10 +41,25 @@ export class ScanResult {
     this.query = query;
   }
 
+  /** Returns the mask of a block's matches, without the tasks that the query omits. */
+  *select(block: Block): Steps<Uint8Array> {
+    const { states, isOmitted, evaluate } = this.query;
+    const mask = evaluate(block);
+    if (isOmitted === undefined) return mask;
+    for (const [at, row] of block.rows.entries()) {
+      if (mask[at] === 0 || row.array !== '' || states?.has(row.state) === false) continue;
+      if (isOmitted(row)) {
+        mask[at] = 0;
+        this.counts[groupOfState[row.state]] += 1;
+      }
+      yield;
+    }
+    return mask;
+  }
+
   /** Adds the matches of a block of tasks and elements. */
-  addBlock(block: Block): void {
+  addBlock(block: Block, mask = this.query.evaluate(block)): void {
     const { rows, kinds, kindIndices, numbers, positions } = block;
-    const mask = this.query.evaluate(block);
     const counts = new Uint32Array(kinds.length);
     for (let row = 0; row < mask.length; row++) counts[kindIndices[row]!]! += mask[row]!;
     const isFound = kinds.map((kind, at) => counts[at]! > 0 && this.addKind(kind, counts[at]!));
@@ -151,7 +166,7 @@ export function* scan(
   const archivedArrays = [...archived.arrays];
   const found = new ScanResult(query);
   for (const block of [...archived.tasks.blocks(), ...live.blocks]) {
-    found.addBlock(block());
+    found.addBlock(block(), yield* found.select(block()));
     yield;
   }
   const arrays = new BlockTable();

@@ -5,12 +5,14 @@
 
 import { catchErrors, TimeSlicer } from '#actors/core/time-slicer.ts';
 import type { Random, Timer } from '#actors/ports/actor.ts';
+import type { Columns } from '#actors/ports/history-store.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { listRolePath } from '#protocol/resources/role-names.ts';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { SearchReply, SearchRequest } from '#protocol/tasks/task-search.ts';
 import { generateId } from '../model/identity.ts';
 import { HistoryIndex } from './history-index.ts';
@@ -43,6 +45,8 @@ export class SearchService {
   private readonly work: TimeSlicer;
   /** An LRU cache of result lists by id. */
   private readonly lists = new Map<string, CachedList>();
+  /** No column marks the task of a service, so its record is read once. */
+  private readonly serviceVerdicts = new WeakMap<Columns, boolean>();
   private running = 0;
   private nextId = 0;
   private release: Timer | undefined;
@@ -61,11 +65,9 @@ export class SearchService {
     respond: (reply: SearchReply) => void,
     refuse: Refuse,
   ): void {
-    this.run(
-      this.replyTo(request, this.parse(request.search, caller.name), caller),
-      respond,
-      refuse,
-    );
+    const query = this.parse(request.search, caller.name);
+    const isOmitted = request.withoutServices ? (row: Columns) => this.isOfService(row) : undefined;
+    this.run(this.replyTo(request, { ...query, isOmitted }, caller), respond, refuse);
   }
 
   /** Runs an action on the tasks that match a query, including archived ones. Fails like a search. */
@@ -84,6 +86,14 @@ export class SearchService {
 
   parse(terms: string, me: string): Query {
     return parseQuery(terms, { me, nowMs: this.deps.clock.wallMs() });
+  }
+
+  private isOfService(row: Columns): boolean {
+    if (!this.serviceVerdicts.has(row)) {
+      const task = this.deps.taskStore.findIfReadable(row.id as TaskId);
+      this.serviceVerdicts.set(row, (task && findServiceName(task.request)) !== undefined);
+    }
+    return this.serviceVerdicts.get(row)!;
   }
 
   private run<Result>(steps: Steps<Result>, done: (result: Result) => void, refuse: Refuse): void {
@@ -134,7 +144,7 @@ export class SearchService {
   private *listFor(request: SearchRequest, query: Query, me: string): Steps<[string, CachedList]> {
     const { clock, random } = this.deps;
     const { listId = '', sort, reverse, renew } = request;
-    const cacheKey = JSON.stringify([me, query.terms, sort, reverse]);
+    const cacheKey = JSON.stringify([me, query.terms, sort, reverse, request.withoutServices]);
     const cached = this.lists.get(listId);
     if (cached?.cacheKey === cacheKey && !renew) {
       this.cache(listId, cached);
