@@ -2,9 +2,14 @@
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import {
-  formatCondition,
+  type AssessedService,
+  attachIncidents,
+  formatAffected,
   formatEnd,
-  groupByCondition,
+  formatIncident,
+  type Incident,
+  listIncidents,
+  listServices,
   selectEnds,
 } from '#protocol/services/service-alerts.ts';
 import type {
@@ -42,15 +47,30 @@ export function formatLastEnds({ name, lastEnds = [] }: ServiceStatus, nowMs: nu
   return `\nLast ends${part} (their output: mesozoo service logs --previous ${name})\n${table}${hint}`;
 }
 
-/** Returns one line for each service that needs attention, the most severe first. */
-export function listServiceAlerts(services: readonly ServiceSummary[], nowMs: number): string[] {
-  const lines = groupByCondition(services, nowMs).flatMap(([condition, found]) =>
-    found.map(
-      ({ name, ready, desired }) =>
-        `the service ${name} ${formatCondition(condition)} (${ready} of ${desired} ready); see: mesozoo service status ${name}`,
-    ),
-  );
-  if (lines.length <= ALERTS_MAX) return lines;
-  const rest = `${lines.length - ALERTS_MAX} more services need attention; see: mesozoo service ls`;
-  return [...lines.slice(0, ALERTS_MAX), rest];
+/** A problem of the cluster, which may be the cause of services' problems. */
+export interface ClusterAlert {
+  readonly message: string;
+  readonly covers?: (incident: Incident) => boolean;
+}
+
+/** Returns one line for each cause: the cluster's, and then the services', the most severe first. */
+export function listAlerts(
+  alerts: readonly ClusterAlert[],
+  services: readonly ServiceSummary[],
+  nowMs: number,
+): string[] {
+  const { attached, remaining } = attachIncidents(alerts, listIncidents(services, nowMs));
+  const formatEffects = (affected: readonly AssessedService[]) =>
+    affected.length === 0 ? '' : `; affected services: ${formatAffected(affected)}`;
+  const lines = attached.map(({ message, affected }) => message + formatEffects(affected));
+  for (const incident of remaining.slice(0, ALERTS_MAX)) {
+    const { service, affected } = incident;
+    const counts = service ? ` (${service.ready} of ${service.desired} ready)` : '';
+    const hint = `see: mesozoo service status ${(service ?? affected[0]!).name}`;
+    const cause = replaceIds(formatIncident(incident), []);
+    lines.push(`the ${cause}${counts}${formatEffects(affected)}; ${hint}`);
+  }
+  const rest = remaining.slice(ALERTS_MAX).flatMap(listServices).length;
+  if (rest > 0) lines.push(`${rest} more services need attention; see: mesozoo service ls`);
+  return lines;
 }

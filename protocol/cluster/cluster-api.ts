@@ -1,8 +1,10 @@
 /** Cluster state and metrics (public API): `mz.cluster.state` and `mz.metrics.get`. */
+
 import { z } from 'zod';
 import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import type { Resources } from '../resources/resources.ts';
 import type { TaskState } from '../tasks/task-states.ts';
+import type { VolumeAlert } from './volume-usage.ts';
 
 /**
  * A drain in progress. Wall-clock times of its start, and of the deadline at which remaining tasks
@@ -70,6 +72,8 @@ export interface ClusterState {
   readonly warnings?: readonly string[];
   /** Volumes that are lost or nearly full. They concern their owners, not the cluster's health. */
   readonly volumeWarnings?: readonly string[];
+  /** The same warnings, with their volumes. Since 1.2. */
+  readonly volumeAlerts?: readonly VolumeAlert[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

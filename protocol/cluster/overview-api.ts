@@ -2,6 +2,7 @@
  * Cluster summaries (public API): `mz.cluster.overview`, `search`, `frameworks` and `quorum`. The
  * size of a reply does not grow with the cluster. Times are milliseconds since 1970.
  */
+
 import { z } from 'zod';
 import {
   defineEndpoint,
@@ -13,6 +14,7 @@ import { limits } from '../core/limits.ts';
 import type { AgentEntry, AgentState } from './agent-api.ts';
 import type { ClusterState, LendingView, Ratios } from './cluster-api.ts';
 import type { Amounts } from './role-api.ts';
+import type { VolumeAlert } from './volume-usage.ts';
 
 /** In sort order: states that need attention come first. */
 export const agentStates: readonly AgentState[] = [
@@ -167,12 +169,15 @@ export interface Overview {
   readonly removedAgents: readonly { agentId: string; hostname: string; lastHeartbeatMs: number }[];
   /**
    * The first few requests that would not fit on any agent even if it were empty, each with the
-   * number of equivalent requests.
+   * number of equivalent requests. For the instances of services, see `service.list`.
    */
   readonly unschedulable: readonly {
     readonly frameworkId: string;
     /** Set if the request belongs to a submitted task. */
     readonly taskId?: string | undefined;
+    /** The name and number of that task. Since 1.2. */
+    readonly name?: string;
+    readonly number?: number;
     readonly role: string;
     readonly resources: Amounts;
     readonly count: number;
@@ -180,6 +185,8 @@ export interface Overview {
   /** The first few disconnected frameworks that still have tasks. */
   readonly disconnectedFrameworks: readonly FrameworkRow[];
   readonly warnings: readonly string[];
+  /** Those of the warnings that are about a volume. Since 1.2. */
+  readonly volumeAlerts?: readonly VolumeAlert[];
   /**
    * The last hour, oldest first; the last minute is incomplete. Null values are unknown, or 0 ÷ 0.
    */

@@ -1,9 +1,10 @@
 /** Decides which services and which ends of instances need attention, for the web UI and the CLI. */
-import type { EndCause, InstanceEnd, ServiceSummary } from './service-views.ts';
+import type { Blocker, EndCause, InstanceEnd, ServiceSummary } from './service-views.ts';
 
 /** Most severe first. */
 export const serviceConditions = {
   crashLoop: { severity: 'fail', text: 'in a crash loop' },
+  ended: { severity: 'fail', text: 'failed' },
   down: { severity: 'fail', text: 'down' },
   degraded: { severity: 'warn', text: 'degraded' },
   waiting: { severity: 'warn', text: 'waiting for instances' },
@@ -14,20 +15,99 @@ export type ServiceCondition = keyof typeof serviceConditions;
 
 /** Returns what follows "the service" or "3 services": `is down`, `have a failed deployment`. */
 export function formatCondition(condition: ServiceCondition, count = 1): string {
-  const [singular, plural] = condition === 'failed' ? ['has', 'have'] : ['is', 'are'];
+  const [singular, plural] =
+    condition === 'failed' || condition === 'ended' ? ['has', 'have'] : ['is', 'are'];
   return `${count === 1 ? singular : plural} ${serviceConditions[condition].text}`;
 }
 
-/** Returns the services that need attention by their condition, the most severe first. */
-export function groupByCondition(
-  services: readonly ServiceSummary[],
-  nowMs: number,
-): [ServiceCondition, ServiceSummary[]][] {
+export type AssessedService = ServiceSummary & { readonly condition: ServiceCondition };
+
+/** One cause, with all the services that need attention because of it. */
+export interface Incident {
+  readonly cause: Blocker;
+  /** Set if the cause is a service that needs attention itself. */
+  readonly service: AssessedService | undefined;
+  /** The other services, the most severe first. */
+  readonly affected: readonly AssessedService[];
+}
+
+const AFFECTED_NAMED_MAX = 5;
+
+/** Groups the services that need attention by their first cause, the most severe first. */
+export function listIncidents(services: readonly ServiceSummary[], nowMs: number): Incident[] {
   const groups = Map.groupBy(services, (service) => assessService(service, nowMs));
-  return (Object.keys(serviceConditions) as ServiceCondition[]).map((one) => [
-    one,
-    groups.get(one) ?? [],
-  ]);
+  const assessed = (Object.keys(serviceConditions) as ServiceCondition[]).flatMap((condition) =>
+    (groups.get(condition) ?? []).map((service) => ({ ...service, condition })),
+  );
+  const byName = new Map(assessed.map((one) => [one.name, one]));
+  const findService = ({ kind, name }: Blocker) =>
+    kind === 'service' ? byName.get(name) : undefined;
+  const findCause = ({ name }: ServiceSummary) => {
+    let cause: Blocker = { kind: 'service', name };
+    // Rollbacks can leave the dependencies of different versions in a cycle.
+    for (const seen = new Set<Blocker>(); !seen.has(cause); ) {
+      seen.add(cause);
+      cause = findService(cause)?.blockedBy ?? cause;
+    }
+    return cause;
+  };
+  const byCause = Map.groupBy(assessed, (one) => formatCause(findCause(one)));
+  return Array.from(byCause.values(), (group) => {
+    const cause = findCause(group[0]!);
+    const service = findService(cause);
+    return { cause, service, affected: group.filter((one) => one !== service) };
+  });
+}
+
+/** Returns a key, such as `volume db-data-0`. */
+function formatCause({ kind, name }: Blocker): string {
+  return `${kind} ${name}`;
+}
+
+/**
+ * Adds the affected services to the first alert that reports their cause.
+ * `remaining` has the incidents that still need an alert.
+ */
+export function attachIncidents<
+  Alert extends { readonly covers?: (incident: Incident) => boolean },
+>(
+  alerts: readonly Alert[],
+  incidents: readonly Incident[],
+): { attached: (Alert & { affected: AssessedService[] })[]; remaining: Incident[] } {
+  const groups = Map.groupBy(incidents, (one) => alerts.find(({ covers }) => covers?.(one)));
+  const attached = alerts.map((alert) => ({
+    ...alert,
+    affected: (groups.get(alert) ?? []).flatMap(listServices),
+  }));
+  return { attached, remaining: groups.get(undefined) ?? [] };
+}
+
+export function isCausedBy(kind: Blocker['kind'], ...names: readonly string[]) {
+  return ({ cause }: Incident) => cause.kind === kind && names.includes(cause.name);
+}
+
+export function listServices({ service, affected }: Incident): readonly AssessedService[] {
+  return service ? [service, ...affected] : affected;
+}
+
+/** Returns what follows "the": `service db is down`, `agent a1 is unavailable`, with the agent's id. */
+export function formatIncident({ cause: { kind, name }, service }: Incident): string {
+  if (kind === 'agent') return `agent ${name} is unavailable`;
+  if (kind === 'volume') return `volume ${name} is lost or full`;
+  if (service === undefined) return `service ${name} blocks its dependents`;
+  const { isUnschedulable, ready, condition } = service;
+  if (isUnschedulable && ready === 0 && condition !== 'crashLoop')
+    return `service ${name} cannot be scheduled`;
+  return `service ${name} ${formatCondition(condition)}`;
+}
+
+/** `db is down, web is degraded` */
+export function formatAffected(services: readonly AssessedService[]): string {
+  const named = services
+    .slice(0, AFFECTED_NAMED_MAX)
+    .map(({ name, condition }) => `${name} ${formatCondition(condition)}`);
+  const rest = services.length - named.length;
+  return `${named.join(', ')}${rest > 0 ? `, and ${rest} more` : ''}`;
 }
 
 /** As for failed tasks. */
@@ -46,6 +126,7 @@ export function assessService(
   nowMs: number,
 ): ServiceCondition | undefined {
   if (state === 'crashLoop') return 'crashLoop';
+  if (state === 'failed') return 'ended';
   if (ready + completed < desired) {
     if (state === 'deploying') return 'waiting';
     return ready === 0 ? 'down' : 'degraded';

@@ -12,6 +12,7 @@ import type {
   DeploymentView,
   InstanceOutput,
   ServiceChangeReply,
+  ServiceDefinition,
   ServicePlan,
   ServiceStatus,
   ServiceSummary,
@@ -97,6 +98,13 @@ export const serviceEndpoints = {
     description: 'Lists the retained deployments of a service, newest first.',
     request: z.strictObject({ name }),
     reply: replyType<{ deployments: DeploymentView[] }>(),
+  }),
+  'service.definition': defineEndpoint({
+    ...read,
+    description: "Returns the settings of a service's current version, without encrypted values.",
+    request: z.strictObject({ name }),
+    reply: replyType<ServiceDefinition>(),
+    permission: 'object',
   }),
   'service.logs': defineEndpoint({
     ...read,

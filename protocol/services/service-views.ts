@@ -164,6 +164,13 @@ export interface InstanceView {
   readonly message?: string;
 }
 
+/** Something outside a service that keeps its instances or its deployment from succeeding. */
+export interface Blocker {
+  readonly kind: 'agent' | 'volume' | 'service';
+  /** The id of an unavailable agent, or the name of a lost or full volume, or of a dependency. */
+  readonly name: string;
+}
+
 export interface ServiceSummary
   extends Pick<ServiceSettings, 'name' | 'application' | 'listen' | 'protocol' | 'ports'> {
   readonly owner: string;
@@ -186,6 +193,10 @@ export interface ServiceSummary
   readonly deploymentState: DeploymentState;
   /** Set once the latest deployment has ended. */
   readonly deploymentEndedAtMs?: number;
+  /** Since 1.2, like the next field. */
+  readonly blockedBy?: Blocker;
+  /** A missing instance fits on no active agent even if that is idle, or alone exceeds a quota. */
+  readonly isUnschedulable?: true;
 }
 
 export interface ServiceStatus extends ServiceSummary, Pick<ResolvedSettings, 'update'> {
@@ -195,6 +206,8 @@ export interface ServiceStatus extends ServiceSummary, Pick<ResolvedSettings, 'u
   readonly imageCheck?: ImageCheck;
   /** What the service waits for before it starts, replaces or stops instances. */
   readonly waitingFor?: string;
+  /** The sums over the running instances that their agents have measured, if any. Since 1.2. */
+  readonly usage?: Readonly<Record<'allocated' | 'used', { cpus: number; mem: number }>>;
   /** By index, then by age. */
   readonly instances: readonly InstanceView[];
   /** By index. Absent in the reply of a 1.0 master. */
@@ -207,6 +220,15 @@ export interface ServiceStatus extends ServiceSummary, Pick<ResolvedSettings, 'u
   readonly notes?: readonly string[];
   /** For example, that an agent's proxy cannot bind the port. */
   readonly warnings: readonly string[];
+}
+
+export interface ServiceDefinition {
+  readonly version: number;
+  /**
+   * The fields of `service.apply`, with their defaults. It is for reading, not for applying:
+   * `secrets`, `sealedEnv` and `files` are lists of names.
+   */
+  readonly fields: Readonly<Record<string, unknown>>;
 }
 
 export interface ServiceChangeReply {

@@ -113,7 +113,7 @@ const rows: readonly Row[] = [
   ]),
   ['service.run', 'ownerOrOperator', { name: 'web', argv: ['true'] }],
   ['service.scale', 'owner', { name: 'web', count: 2 }],
-  ...['logs', 'promote', 'restart', 'rollback', 'stop', 'remove'].map(
+  ...['definition', 'logs', 'promote', 'restart', 'rollback', 'stop', 'remove'].map(
     (name): Row => [`service.${name}`, 'owner', { name: 'web' }],
   ),
   ['config.set', 'submitters', { key: 'new', value: 'x' }],

@@ -43,7 +43,7 @@ test('secrets, sealed variables and files appear in no reply and no znode', () =
     expect.arrayContaining([{ field: 'secrets' }, { field: 'files' }]),
   );
   users.cluster.run(5_000);
-  for (const verb of ['status', 'history', 'logs'])
+  for (const verb of ['status', 'history', 'definition', 'logs'])
     replies.push(users.do('ada', `service.${verb}`, { name }));
   for (const endpoint of ['service.list', 'task.list', 'user.audit'])
     replies.push(users.do('local', endpoint));

@@ -182,6 +182,8 @@ export interface BundledFramework {
   readonly handlers: EndpointHandlers<BundledEndpoint>;
   /** Returns the id for a task's number, and any other text unchanged. Throws NO_HISTORY. */
   resolveTaskId(text: string): string;
+  /** Returns undefined for a task that is unknown or archived. */
+  identifyTask(taskId: string): { readonly name: string; readonly number: number } | undefined;
   /** Loads the state that the previous leader left, and calls `ready` once. */
   recover(launches: LaunchRecovery, ready: () => void): void;
   /** Called periodically. */

@@ -7,6 +7,7 @@ import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { VolumeScope } from '#protocol/services/application/volumes.ts';
 import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
+import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 
 /** An agent that accepts tasks. */
@@ -240,6 +241,8 @@ export interface ServiceHost {
   isDrainingWithWork(agentId: string, constraints?: readonly Constraint[]): boolean;
   /** Returns undefined for an agent that has left or was removed. */
   getAgent(agentId: string): AgentCondition | undefined;
+  /** Returns undefined before the attempt's first sample, and while its agent is unreachable. */
+  getUsage(agentId: string, attemptId: string): ServiceStatus['usage'];
   /** Whether an operator has marked the agent as gone. */
   isAgentGone(agentId: string): boolean;
   /** Whether the agent is connected, and has had time to report the tasks that ended in its absence. */

@@ -8,6 +8,7 @@
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { taskBuckets } from '#protocol/znodes/paths.ts';
@@ -222,6 +223,11 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   resolveTaskId(text: string): string {
     return resolveTaskId(this.taskStore, text);
+  }
+
+  identifyTask(taskId: string) {
+    const task = this.taskStore.get(taskId as TaskId);
+    return task && { name: task.request.name, number: task.order };
   }
 
   recover(launches: LaunchRecovery, ready: () => void): void {

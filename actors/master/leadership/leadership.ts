@@ -236,6 +236,7 @@ export class Leadership implements ServingLeadership {
   }
 
   clusterState(): Omit<ClusterState, 'coords'> {
+    const volumeAlerts = this.kernel.volumeController.listAlerts();
     return {
       cluster: this.deps.options.cluster,
       clusterVersion: this.kernel.clusterVersion.current,
@@ -243,7 +244,8 @@ export class Leadership implements ServingLeadership {
       agents: this.kernel.agents.listViews(),
       frameworks: this.kernel.frameworks.listViews(),
       warnings: this.warnings(),
-      volumeWarnings: this.kernel.volumeController.listWarnings(),
+      volumeWarnings: volumeAlerts.map(({ message }) => message),
+      volumeAlerts,
       tasks: this.bundled.countByState(),
     };
   }

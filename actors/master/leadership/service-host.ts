@@ -66,6 +66,13 @@ export function createServiceHost(
       const isDrained = kernel.maintenance.getDrain(agentId as AgentId) !== undefined;
       return agent && { address, state: getAgentState(kernel, agent), isDrained };
     },
+    getUsage(agentId, attemptId) {
+      const agent = agents.get(agentId as AgentId);
+      const launch = agent?.attempts.get(attemptId as AttemptId);
+      if (agent?.chart.state !== 'active' || launch?.measured === undefined) return undefined;
+      const { cpus = 0, memMiB } = launch.measured;
+      return { allocated: launch.resources, used: { cpus, mem: memMiB } };
+    },
     isAgentGone: (agentId) => kernel.maintenance.isGone(agentId as AgentId),
     isAgentReconciled(agentId) {
       const agent = agents.get(agentId as AgentId);

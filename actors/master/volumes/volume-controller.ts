@@ -3,7 +3,12 @@
 import type { z } from 'zod';
 import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
 import type { VolumeReplies, VolumeView, volumeRequests } from '#protocol/cluster/volume-api.ts';
-import { formatVolumeName, UNLIMITED_SIZE, warnIfFilling } from '#protocol/cluster/volume-usage.ts';
+import {
+  formatVolumeName,
+  UNLIMITED_SIZE,
+  type VolumeAlert,
+  warnIfFilling,
+} from '#protocol/cluster/volume-usage.ts';
 import {
   isFeatureEnabled,
   isOlderMinorRelease,
@@ -110,10 +115,18 @@ export class VolumeController {
   }
 
   /** Describes the first few volumes that are lost or nearly full. */
-  listWarnings(): string[] {
+  listAlerts(): VolumeAlert[] {
     const lost = this.deps.ledger.reservations.listLostVolumes().slice(0, WARNINGS_MAX);
-    const filling = this.listUsage().flatMap((one) => warnIfFilling(one) ?? []);
-    return [...lost.map((one) => this.explainLoss(one)), ...filling.slice(0, WARNINGS_MAX)];
+    const filling = this.listUsage().flatMap((one) => {
+      const message = warnIfFilling(one);
+      return message ? { name: formatVolumeName(one), isLost: false, message } : [];
+    });
+    const losses = lost.map((one) => ({
+      name: formatVolumeName(this.toView(one, new Map())),
+      isLost: true,
+      message: this.explainLoss(one),
+    }));
+    return [...losses, ...filling.slice(0, WARNINGS_MAX)];
   }
 
   /** Says how the volume was lost, and what its owner can do. */

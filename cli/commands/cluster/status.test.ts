@@ -87,6 +87,25 @@ describe('status', () => {
     });
   });
 
+  test('names the services that a lost volume affects in its line', async () => {
+    const cluster = new FakeCluster();
+    const down = { state: 'degraded', ready: 0, desired: 1 };
+    const db = { ...down, name: 'db', blockedBy: { kind: 'volume', name: 'data' } };
+    const web = { ...down, name: 'web', blockedBy: { kind: 'service', name: 'db' } };
+    const message = 'the volume data is lost';
+    const volumeAlerts = [{ name: 'data', isLost: true, message }];
+    cluster.replies['cluster.state'] = () => ({
+      ...state,
+      volumeWarnings: [message],
+      volumeAlerts,
+    });
+    cluster.replies['znode.children'] = () => ({ children: [] });
+    cluster.replies['service.list'] = () => ({ services: [db, web] });
+    expect((await cluster.run('status')).stderr).toBe(
+      `mesozoo: ${message}; affected services: db is down, web is down\n`,
+    );
+  });
+
   test('lists the masters and exits with 1 if none leads', async () => {
     const cluster = new FakeCluster();
     cluster.coords = [coord];

@@ -6,6 +6,7 @@ import { deriveAgentState, formatAgentReason } from '#protocol/cluster/agent-api
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import { type CoordReport, listSilentCoords } from '#protocol/cluster/health.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { isCausedBy } from '#protocol/services/service-alerts.ts';
 import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { taskStates } from '#protocol/tasks/task-states.ts';
 import {
@@ -23,7 +24,7 @@ import { listLendingColumns } from '../../format/lending.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatPairs, formatPercent, formatTable } from '../../format/table.ts';
 import { formatMessage, formatState as formatServiceState } from '../../services/format.ts';
-import { listServiceAlerts } from '../../services/health.ts';
+import { type ClusterAlert, listAlerts } from '../../services/health.ts';
 import { send } from '../../services/requests.ts';
 import { defineHistory } from '../tasks/history.ts';
 import { formatLogFailure, queryProcesses } from './process-query.ts';
@@ -78,19 +79,33 @@ Examples:
           `mesozoo: no master or coord of the cluster "${context.connection.cluster}" responds`,
         );
       else
-        for (const { message } of health.problems) context.report(`mesozoo: ${sanitize(message)}`);
-      // A service's state is its owner's concern, and does not change the cluster's health.
-      for (const line of listServiceAlerts(status.services ?? [], nowMs))
-        context.report(`mesozoo: ${line}`);
-      for (const line of state?.volumeWarnings ?? [])
-        context.report(`mesozoo: ${formatMessage(line)}`);
+        for (const line of listAlerts(listClusterAlerts(status), status.services ?? [], nowMs))
+          context.report(`mesozoo: ${sanitize(line)}`);
       const pending = describePendingFinalization(status);
       if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
       for (const reply of (await failingLogs) ?? [])
         context.report(`mesozoo: ${sanitize(formatLogFailure(reply))}`);
+      // A service's state is its owner's concern, and does not change the cluster's health.
       return healthExitCodes[health.status];
     }),
   );
+}
+
+function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {
+  const { agents = [], volumeWarnings = [], volumeAlerts } = state ?? {};
+  const unreachable = agents
+    .filter((one) => one.state === 'unreachable' && !one.drain)
+    .map((one) => one.agentId);
+  return [
+    ...health.problems.map(({ code, message }) => ({
+      message,
+      covers: code === 'AGENT_UNREACHABLE' ? isCausedBy('agent', ...unreachable) : undefined,
+    })),
+    ...volumeWarnings.map((message, at) => ({
+      message: formatMessage(message),
+      covers: volumeAlerts && isCausedBy('volume', volumeAlerts[at]!.name),
+    })),
+  ];
 }
 
 export function formatStatus(

@@ -99,6 +99,7 @@ export function serviceCases(fixture: () => Fixture): void {
     await other.page.keyboard.press('Enter');
     await other.see('Only its owner local');
     await other.see('command changed', '.service-history');
+    expect(await other.page.$('.definition')).toBeNull();
     await other.see('Roll back to version 1', '[aria-disabled=true]');
     expect(await other.page.$$('.action > [aria-disabled=false]')).toHaveLength(0);
   });
@@ -132,7 +133,7 @@ export function serviceCases(fixture: () => Fixture): void {
     },
   );
 
-  test('the Overview reports a crash loop', testOptions, async () => {
+  test('the Overview reports a crash loop once', testOptions, async () => {
     const { call, open } = fixture();
     await call('service.apply', {
       name: 'crashes',
@@ -141,13 +142,64 @@ export function serviceCases(fixture: () => Fixture): void {
       readinessCheck: { tcp: {} },
     });
     onTestFinished(async () => void (await call('service.remove', { name: 'crashes' })));
+    const client = { name: 'client', command: 'sleep 600', resources: shop.resources };
+    await call('service.apply', { ...client, dependsOn: ['crashes'] });
+    onTestFinished(async () => void (await call('service.remove', { name: 'client' })));
     const opened = await open('');
     await opened.see('Service crashes is in a crash loop', '.alerts');
+    await opened.see('Affected services: client', '.alerts');
+    const alerts = await opened.page.$$eval('.alerts li', (all) =>
+      all.map((one) => one.textContent),
+    );
+    expect(alerts.filter((text) => /crashes|client|shop/.test(text!))).toHaveLength(1);
     await opened.page.locator('.alerts [href="#/services/crashes"]').click();
     await opened.see('code 3', '.instances .message');
     await opened.see('Instance 0: exit code 3', '.last-ends');
     await expectAccessible(opened);
   });
+
+  test(
+    'an application is listed together, and a page shows what a service is',
+    testOptions,
+    async () => {
+      const { call, open } = fixture();
+      const common = {
+        application: 'blog',
+        resources: { cpus: 0.05, mem: 32 },
+        update: { minReadySeconds: 0 },
+      };
+      const services = [
+        { ...common, name: 'blog-migrate', command: 'true', restart: 'never' },
+        {
+          ...common,
+          name: 'blog-db',
+          command: 'exec sleep 600',
+          env: { MODE: 'live' },
+          secrets: { TOKEN: 'hidden-1' },
+          sealedEnv: { PASSWORD: 'hidden-2' },
+          volumes: [{ name: 'data', scope: 'instance' }],
+        },
+      ];
+      await call('service.applyAll', { services });
+      for (const { name } of services)
+        onTestFinished(async () => void (await call('service.remove', { name })));
+      const opened = await open('#/services?q=blog');
+      const { see, press } = opened;
+      await see('blog 2 services blog-db Healthy 1 of 1');
+      await press('blog-migrate');
+      await see('Completed 1 completed, 1 desired');
+      await press('blog');
+      await press('blog-db');
+      await see('command exec sleep 600', '.definition');
+      await see('secrets TOKEN (contents hidden) sealedEnv PASSWORD', '.definition');
+      await see('no limit, on agent-1');
+      await see('of 0.05 CPUs Memory');
+      expect(JSON.stringify(await call('service.definition', { name: 'blog-db' }))).not.toContain(
+        'hidden-',
+      );
+      await expectAccessible(opened);
+    },
+  );
 
   test('of 1,000 instances, only those in sight are rendered', testOptions, async () => {
     const { call, open } = fixture();
@@ -155,7 +207,7 @@ export function serviceCases(fixture: () => Fixture): void {
     await call('service.apply', { name: 'many', count: 1000, command: 'true', constraints });
     onTestFinished(async () => void (await call('service.remove', { name: 'many' })));
     const { page, see, press, fill } = await open('');
-    await see('Service many is waiting for instances', '.alerts');
+    await see('Service many cannot be scheduled', '.alerts');
     await page.locator('.alerts [href="#/services/many"]').click();
     await see('0 ready, 1,000 desired');
     await see('constraints hold for no agent', '.instances');

@@ -6,12 +6,19 @@
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { Overview } from '../../../protocol/cluster/overview-api.ts';
 import {
+  type AssessedService,
+  attachIncidents,
+  formatAffected,
   formatCondition,
-  groupByCondition,
+  formatIncident,
+  type Incident,
+  isCausedBy,
+  listIncidents,
   serviceConditions,
 } from '../../../protocol/services/service-alerts.ts';
 import type { ServiceSummary } from '../../../protocol/services/service-views.ts';
 import type { SearchReply, TaskRow } from '../../../protocol/tasks/task-search.ts';
+import { replaceIds } from '../../../protocol/tasks/text/abbreviate.ts';
 import { formatTaskLabel } from '../../../protocol/tasks/text/task-label.ts';
 import { formatStateDetails } from '../agents/agent.ts';
 import { formatNumber, formatPart, formatResources, pluralize } from '../components/format.ts';
@@ -19,6 +26,7 @@ import { formatTime } from '../components/time.ts';
 import { buildHref } from '../navigation/route.ts';
 import { formatFailureTolerance, type Members } from '../quorum/members.ts';
 import { findShortfall, type RolesState } from '../roles/shares.ts';
+import { toSentence } from '../tasks/explanation.ts';
 
 export interface Alert {
   readonly severity: 'fail' | 'warn';
@@ -26,6 +34,8 @@ export interface Alert {
   readonly text: string;
   readonly sinceMs?: number | undefined;
   readonly action?: readonly [label: string, href: string];
+  /** Whether this alert reports the cause, so that the services need none of their own. */
+  readonly covers?: (incident: Incident) => boolean;
 }
 
 /** A missing source does not suppress the alerts of the others. */
@@ -34,9 +44,9 @@ export interface AlertSources {
   readonly members?: Members | undefined;
   readonly roles?: RolesState | undefined;
   readonly services?: readonly ServiceSummary[] | undefined;
-  /** The reply to `RECENT_FAILURES_QUERY`. */
+  /** The reply to `RECENT_FAILURES_QUERY`, without the tasks of services. */
   readonly failed?: SearchReply | undefined;
-  /** Rows of unschedulable tasks and failed array elements. */
+  /** Rows of failed array elements. */
   readonly mentionedTasks: readonly TaskRow[];
   readonly nowMs: number;
 }
@@ -50,18 +60,22 @@ export function deriveAlerts({
   overview,
   members,
   roles,
-  services,
+  services = [],
   failed,
   mentionedTasks,
   nowMs,
 }: AlertSources): readonly Alert[] {
+  const { attached, remaining } = attachIncidents(
+    overview ? [...getAgentAlerts(overview, nowMs), ...getWarningAlerts(overview)] : [],
+    listIncidents(services, nowMs),
+  );
   const all = [
     ...(members ? getCoordAlerts(members) : []),
-    ...(overview ? getAgentAlerts(overview, nowMs) : []),
-    ...(services ? getServiceAlerts(services, nowMs) : []),
+    ...attached.map((alert) => withAffected(alert, alert.affected)),
+    ...getServiceAlerts(remaining),
     ...(failed ? getFailureAlerts(failed, mentionedTasks) : []),
-    ...(roles ? getRoleAlerts(roles) : []),
-    ...(overview ? getSchedulingAlerts(overview, mentionedTasks) : []),
+    ...(roles ? getRoleAlerts(roles, overview, services) : []),
+    ...(overview ? getSchedulingAlerts(overview) : []),
   ];
   return [
     ...all.filter(({ severity }) => severity === 'fail'),
@@ -91,24 +105,21 @@ function getCoordAlerts(members: Members): readonly Alert[] {
 }
 
 function getAgentAlerts(
-  { agents, unavailableAgents, faultyAgents = [], removedAgents, warnings }: Overview,
+  { agents, unavailableAgents, faultyAgents = [], removedAgents }: Overview,
   nowMs: number,
 ): readonly Alert[] {
   const alerts: Alert[] = [];
   const { unreachable = 0, active = 0, registering = 0 } = agents;
-  if (active + registering === 0)
-    alerts.push({
-      severity: 'fail',
-      title: 'No active agents',
-      text: 'Tasks stay queued until an agent starts, reconnects, recovers or is undrained.',
-      action: ['View agents', buildHref('agents')],
-    });
+  const reachableIds: string[] = [...unavailableAgents, ...faultyAgents]
+    .filter(({ state }) => state !== 'unreachable')
+    .map(({ agentId }) => agentId);
   if (unreachable > ALERTS_PER_KIND_MAX)
     alerts.push({
       severity: 'fail',
       title: `${formatNumber(unreachable)} agents are unreachable`,
       text: 'This may be a network problem.',
       action: ['View agents', buildHref('agents', '', { state: 'unreachable' })],
+      covers: ({ cause }) => cause.kind === 'agent' && !reachableIds.includes(cause.name),
     });
   for (const row of unavailableAgents) {
     const isUnreachable = row.state === 'unreachable';
@@ -119,15 +130,19 @@ function getAgentAlerts(
       text: `${row.hostname ? `On ${row.hostname}` : 'Not registered with this leader'}${formatStateDetails(row)}`,
       sinceMs: (isUnreachable ? row.unreachable : row.drain)?.sinceMs,
       action: ['View agent', buildHref('agents', row.agentId)],
+      covers: isCausedBy('agent', row.agentId),
     });
   }
-  for (const { agentId, hostname, fault } of faultyAgents)
+  for (const { agentId, hostname, fault } of faultyAgents.filter(
+    ({ state }) => state !== 'unreachable',
+  ))
     alerts.push({
       severity: fault!.scope === 'host' ? 'fail' : 'warn',
       title: `${getAgentName(agentId)} ${fault!.scope === 'host' ? 'is unhealthy' : 'has a GPU fault'}`,
       text: `On ${hostname}: ${fault!.reason}`,
       sinceMs: fault!.sinceMs,
       action: ['View agent', buildHref('agents', agentId)],
+      covers: isCausedBy('agent', agentId),
     });
   for (const { agentId, hostname, lastHeartbeatMs } of removedAgents
     .filter((one) => nowMs - one.lastHeartbeatMs < HOUR_MS)
@@ -138,29 +153,86 @@ function getAgentAlerts(
       sinceMs: lastHeartbeatMs,
       text: `No heartbeat from ${hostname} since ${formatTime(lastHeartbeatMs)}. The agent registers again when it reconnects.`,
       action: ['View tasks', buildHref('tasks', '', { q: `agent:${agentId}` })],
+      covers: isCausedBy('agent', agentId),
     });
-  for (const text of warnings)
-    alerts.push({ severity: 'warn', title: 'Warning from the leading master', text });
-  return alerts;
+  return active + registering === 0 ? withoutActiveAgents(alerts) : alerts;
 }
 
-function getServiceAlerts(services: readonly ServiceSummary[], nowMs: number): readonly Alert[] {
-  return groupByCondition(services, nowMs).flatMap(([condition, found]): Alert | Alert[] => {
-    const { severity, text } = serviceConditions[condition];
-    if (found.length > ALERTS_PER_KIND_MAX)
-      return {
-        severity,
-        title: `${formatNumber(found.length)} services ${formatCondition(condition, found.length)}`,
-        text: '',
-        action: ['View services', buildHref('services', '', { q: text })],
-      };
-    return found.map(({ name, owner, ready, desired }) => ({
-      severity,
-      title: `Service ${name} ${formatCondition(condition)}`,
-      text: `Owner ${owner}: ${pluralize(ready, 'instance')} ready, ${formatNumber(desired)} desired.`,
-      action: ['View service', buildHref('services', name)],
-    }));
+/** The lack of agents needs its own alert only if no other one explains it. */
+function withoutActiveAgents([first, ...others]: readonly Alert[]): readonly Alert[] {
+  const effect = 'Tasks stay queued until an agent starts, reconnects, recovers or is undrained.';
+  const alert: Alert = {
+    title: 'No active agents',
+    action: ['View agents', buildHref('agents')],
+    ...first,
+    severity: 'fail',
+    text: first ? `${toSentence(first.text)} No agent is active. ${effect}` : effect,
+    covers: (incident) =>
+      (incident.cause.kind === 'agent' || incident.service?.isUnschedulable === true) &&
+      !others.some(({ covers }) => covers?.(incident)),
+  };
+  return [alert, ...others];
+}
+
+function getWarningAlerts({ warnings, volumeAlerts = [] }: Overview): readonly Alert[] {
+  return warnings.map((text): Alert => {
+    const volume = volumeAlerts.find(({ message }) => message === text);
+    if (volume === undefined)
+      return { severity: 'warn', title: 'Warning from the leading master', text };
+    return {
+      severity: volume.isLost ? 'fail' : 'warn',
+      title: `Volume ${volume.name} ${volume.isLost ? 'is lost' : 'needs more space'}`,
+      text: toSentence(replaceIds(text, [])),
+      covers: isCausedBy('volume', volume.name),
+    };
   });
+}
+
+/** An alert is as severe as its worst effect. */
+function withAffected(alert: Alert, affected: readonly AssessedService[]): Alert {
+  if (affected.length === 0) return alert;
+  const isSevere = affected.some(
+    ({ condition }) => serviceConditions[condition].severity === 'fail',
+  );
+  return {
+    action: ['View service', buildHref('services', affected[0]!.name)],
+    ...alert,
+    severity: isSevere ? 'fail' : alert.severity,
+    text: `${alert.text && `${toSentence(alert.text)} `}Affected services: ${formatAffected(affected)}.`,
+  };
+}
+
+function getServiceAlerts(incidents: readonly Incident[]): readonly Alert[] {
+  const groups = Map.groupBy(incidents, ({ service }) => service?.condition);
+  return [...groups].flatMap(([condition, found]) => {
+    if (condition === undefined || found.length <= ALERTS_PER_KIND_MAX)
+      return found.map((one) => withAffected(toIncidentAlert(one), one.affected));
+    const { severity, text } = serviceConditions[condition];
+    const alert: Alert = {
+      severity,
+      title: `${formatNumber(found.length)} services ${formatCondition(condition, found.length)}`,
+      text: '',
+      action: ['View services', buildHref('services', '', { q: text })],
+    };
+    return withAffected(
+      alert,
+      found.flatMap(({ affected }) => affected),
+    );
+  });
+}
+
+function toIncidentAlert(incident: Incident): Alert {
+  const title = replaceIds(formatIncident(incident), []).replace(/^./, (letter) =>
+    letter.toUpperCase(),
+  );
+  if (incident.service === undefined) return { severity: 'warn', title, text: '' };
+  const { name, owner, ready, desired, condition } = incident.service;
+  return {
+    severity: serviceConditions[condition].severity,
+    title,
+    text: `Owner ${owner}: ${pluralize(ready, 'instance')} ready, ${formatNumber(desired)} desired.`,
+    action: ['View service', buildHref('services', name)],
+  };
 }
 
 /** Groups failed tasks by name. */
@@ -205,9 +277,26 @@ function getFailureAlerts(
   ];
 }
 
-function getRoleAlerts({ roles, policy }: RolesState): readonly Alert[] {
+/** A role lacks nothing if all its requests wait for a reason that another alert gives. */
+function getRoleAlerts(
+  { roles, policy }: RolesState,
+  overview: Overview | undefined,
+  services: readonly ServiceSummary[],
+): readonly Alert[] {
+  if (overview !== undefined && !overview.agents.active) return [];
+  const explained = services
+    .filter(
+      ({ state, blockedBy, isUnschedulable }) =>
+        state === 'crashLoop' || blockedBy || isUnschedulable,
+    )
+    .map(({ queue, desired, ready }) => ({ role: queue, count: desired - ready }))
+    .concat(overview?.unschedulable ?? []);
+  const countExplained = (parent: string) =>
+    explained
+      .filter(({ role }) => `${role}/`.startsWith(`${parent}/`))
+      .reduce((sum, { count }) => sum + count, 0);
   const underGuarantee = roles
-    .filter((role) => findShortfall(role, policy))
+    .filter((view) => findShortfall(view, policy) && view.waiting > countExplained(view.role))
     .slice(0, ALERTS_PER_KIND_MAX);
   return underGuarantee.map((view) => {
     const { role, allocated, guaranteed } = view;
@@ -222,19 +311,15 @@ function getRoleAlerts({ roles, policy }: RolesState): readonly Alert[] {
   });
 }
 
-function getSchedulingAlerts(
-  { unschedulable, disconnectedFrameworks }: Overview,
-  mentionedTasks: readonly TaskRow[],
-): readonly Alert[] {
-  const formatTask = (id: string) => {
-    const task = mentionedTasks.find(({ taskId }) => taskId === id || id.startsWith(`${taskId}_`));
-    return task === undefined ? id : formatTaskLabel(task);
-  };
+function getSchedulingAlerts({
+  unschedulable,
+  disconnectedFrameworks,
+}: Overview): readonly Alert[] {
   return [
     ...unschedulable.map(
-      ({ taskId, frameworkId, count: similar, ...one }): Alert => ({
+      ({ taskId, name, number, frameworkId, count: similar, ...one }): Alert => ({
         severity: 'warn',
-        title: `${taskId ? `Task ${formatTask(taskId)}` : `A request of ${frameworkId}`}${similar > 1 ? ` and ${formatNumber(similar - 1)} similar` : ''} cannot be scheduled`,
+        title: `${taskId ? `Task ${name ? formatTaskLabel({ taskId, name, number }) : taskId}` : `A request of ${frameworkId}`}${similar > 1 ? ` and ${formatNumber(similar - 1)} similar` : ''} cannot be scheduled`,
         text: `No active agent could run it, even when idle. Requested: ${formatResources(one.resources)}.`,
         action: taskId
           ? ['View task', buildHref('task', taskId)]

@@ -1,4 +1,5 @@
 /** The Overview: summary counters, alerts, the user's tasks, role shares, agents and metrics. */
+
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { Overview } from '../../../protocol/cluster/overview-api.ts';
@@ -7,6 +8,7 @@ import type { ServiceReplies } from '../../../protocol/services/service-api.ts';
 import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { html } from '../../ui/html.ts';
 import { AllocationColumns, AllocationLegend } from '../agents/allocation.ts';
+import { asApiError } from '../api/api-error.ts';
 import { clusterNowMs, sendRequest } from '../api/connection.ts';
 import { type RequestState, usePolling, useRequest } from '../api/use-request.ts';
 import { Command } from '../components/command.ts';
@@ -39,16 +41,13 @@ export function OverviewPage(): VNode {
   const members = useMembers(5_000);
   const services = useRequest<ServiceReplies['list']>('service.list', {}, { everyMs: 3_000 });
   const waiting = useSearch({ search: 'state:waiting', reverse: true, limit: 1 });
-  const failed = useSearch({ search: RECENT_FAILURES_QUERY, sort: 'ended', limit: 50 });
-  // Fetch the tasks that alerts mention: unschedulable tasks, and the last failed element of an
-  // array.
-  const unschedulableIds =
-    overview.value?.unschedulable.flatMap(({ taskId }) => taskId ?? []) ?? [];
-  const unschedulable = useSearch(
-    unschedulableIds.length > 0
-      ? { search: `id:${unschedulableIds.join(',')}`, limit: 10 }
-      : undefined,
-  );
+  const failed = useSearch({
+    search: RECENT_FAILURES_QUERY,
+    sort: 'ended',
+    limit: 50,
+    withoutServices: true,
+  });
+  // The alert of an array mentions its last failed element.
   const arrayId = failed.value?.rows.find((row) => 'array' in row)?.taskId;
   const element = useSearch(
     arrayId === undefined
@@ -67,7 +66,7 @@ export function OverviewPage(): VNode {
     members: members.value,
     services: services.value?.services,
     failed: failed.value,
-    mentionedTasks: getTaskRows(unschedulable.value).concat(getTaskRows(element.value)),
+    mentionedTasks: getTaskRows(element.value),
     nowMs: clusterNowMs(),
   });
   const columns = Object.values(overview.value?.columns ?? {})[0];
@@ -95,10 +94,11 @@ export function OverviewPage(): VNode {
 function useSearch(body: object | undefined): RequestState<SearchReply> {
   const listId = useRef<string | undefined>(undefined);
   const load = async () => {
-    const reply = await sendRequest<SearchReply>('task.search', {
-      ...body,
-      listId: listId.current,
-      renew: true,
+    const request = { ...body, listId: listId.current, renew: true };
+    const reply = await sendRequest<SearchReply>('task.search', request).catch((error) => {
+      if (asApiError(error).code !== 'BAD_REQUEST') throw error;
+      // During an upgrade, the leader may be of release 1.1, which refuses this field.
+      return sendRequest<SearchReply>('task.search', { ...request, withoutServices: undefined });
     });
     listId.current = reply.listId;
     return reply;
@@ -120,7 +120,13 @@ function Alerts({
     ${alerts.length === 0 && !missing && html`<p class="pad status-summary"><${StatusIcon} kind="done" /><span>No alerts.</span></p>`}
     <ol>
       ${alerts.map(
-        ({ severity, title, text, sinceMs, action }) => html`<li key=${action?.[1] ?? text}>
+        ({
+          severity,
+          title,
+          text,
+          sinceMs,
+          action,
+        }) => html`<li key=${action ? `${title} ${action[1]}` : text}>
           <${StatusIcon} kind=${severity} label=${severity === 'fail' ? 'Critical' : 'Warning'} />
           <div><h3>${title}</h3><p>${text}</p></div>
           <small>${sinceMs && html`<${Since} atMs=${sinceMs} />`}</small>

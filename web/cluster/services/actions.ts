@@ -53,6 +53,7 @@ export function ServiceActions({ service }: { service: ServiceStatus }): VNode {
   // Without a draft, the field follows the changes that others make.
   if (draft === String(service.count)) setDraft(undefined);
   const isStopped = state === 'stopping' || state === 'stopped';
+  const hasEnded = state === 'completed' || state === 'failed';
   const instances = pluralize(service.instances.length, 'instance');
   const showCommand = (next: string) => ({
     onPointerEnter: () => setVerb(next),
@@ -76,8 +77,8 @@ export function ServiceActions({ service }: { service: ServiceStatus }): VNode {
         />
       </form>
       <span ...${showCommand('restart')}><${ServiceAction}
-        service=${service} endpoint="restart" label=${isStopped ? 'Start' : 'Restart'}
-        confirm=${isStopped ? undefined : `${instances} will be replaced in a rolling update.`}
+        service=${service} endpoint="restart" label=${isStopped ? 'Start' : hasEnded ? 'Run again' : 'Restart'}
+        confirm=${isStopped ? undefined : `${instances} will ${hasEnded ? 'run again' : 'be replaced in a rolling update'}.`}
       /></span>
       <span ...${showCommand('stop')}><${ServiceAction}
         service=${service} endpoint="stop" label="Stop" kind="danger" disabled=${isStopped}
@@ -90,7 +91,7 @@ export function ServiceActions({ service }: { service: ServiceStatus }): VNode {
     </div>
     ${
       !mayManage(service)
-        ? html`<small>Only its owner ${owner}, managers of ${queue} and operators can change this service and see why instances fail.</small>`
+        ? html`<small>Only its owner ${owner}, managers of ${queue} and operators can change this service, and see its definition and why instances fail.</small>`
         : count === undefined
           ? html`<small class="failed" role="status">Enter a number from 0 to ${limits.instancesPerService}, or per-agent.</small>`
           : html`<${Command} text=${`mesozoo service ${verb} ${name}${verb === 'scale' ? ` ${count}` : ''}`} />`
@@ -98,7 +99,7 @@ export function ServiceActions({ service }: { service: ServiceStatus }): VNode {
   </div>`;
 }
 
-function mayManage({ owner, queue }: ServiceStatus): boolean {
+export function mayManage({ owner, queue }: ServiceStatus): boolean {
   return session.value?.owner === owner || hasPermission('manage', queue);
 }
 

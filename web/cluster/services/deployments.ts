@@ -44,6 +44,7 @@ export function Rollout({ service }: { service: ServiceStatus }): VNode {
     <div class="pad service-details">
       <p class="status-summary"><${StatusIcon} kind=${deploymentStates[state][0]} /><span>${summarize(service)}</span></p>
       ${message && html`<p>${toSentence(message)}</p>`}
+      ${service.waitingFor && html`<p>${toSentence(service.waitingFor)}</p>`}
       ${failure && html`<${Failure} ...${failure} />`}
       <${Versions} service=${service} />
       ${canary && listProxiedPorts(service).length > 0 && html`<p>${formatCanaryShare(service)}</p>`}
@@ -69,7 +70,7 @@ function summarize({ deployment, stableVersion, updated, desired, update }: Serv
   const formatProgress = (total: number) =>
     `${formatNumber(Math.min(updated, total))} of ${formatNumber(total)} available`;
   return {
-    waiting: `Version ${version} waits for the deployments of its dependencies.`,
+    waiting: `Version ${version} waits for its image or its dependencies.`,
     preparing: `Running beforeDeploy for version ${version}.`,
     canary: `Starting the canaries of version ${version}: ${formatProgress(Math.min(update.canary, desired))}.`,
     awaitingPromotion: `Version ${version} is awaiting promotion.`,
@@ -97,7 +98,8 @@ function formatCanaryShare(service: ServiceStatus): string {
     : `Version ${version} has received ${formatNumber(requests)} of ${pluralize(totalRequests, unit)} (${formatPercent(requests / totalRequests)}).`;
 }
 
-function Failure({ index, isBeforeDeploy, message, taskId }: InstanceFailure): VNode {
+function Failure({ index, isBeforeDeploy, isImage, message, taskId }: InstanceFailure): VNode {
+  if (isImage) return html`<p>${toSentence(message)}</p>`;
   const subject = isBeforeDeploy ? 'the task of beforeDeploy' : `instance ${index}`;
   return html`<p>${toSentence(`${subject}: ${message}`)} ${taskId && html`<a href=${buildHref('task', taskId)}>View its output</a>`}</p>`;
 }

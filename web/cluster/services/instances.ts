@@ -17,7 +17,7 @@ import { instanceStates, State } from './states.ts';
 const filters: readonly (readonly [name: string, title: string, (one: InstanceView) => boolean])[] =
   [
     ['', 'All', () => true],
-    ['unavailable', 'Unavailable', ({ state }) => state !== 'available'],
+    ['unavailable', 'Unavailable', ({ state }) => state !== 'available' && state !== 'completed'],
     ['restarted', 'Restarted', ({ restarts }) => restarts > 0],
   ];
 

@@ -3,18 +3,20 @@
 import type { VNode } from 'preact';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
+import { UNLIMITED_SIZE } from '../../../protocol/cluster/volume-usage.ts';
 import { formatMebibytes } from '../../../protocol/core/format.ts';
 import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
 import { html } from '../../ui/html.ts';
 import { useRequest } from '../api/use-request.ts';
 import { ChartLink } from '../components/chart-link.ts';
-import { formatNumber, pluralize } from '../components/format.ts';
+import { formatNumber, formatPart, pluralize } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
 import { StatusIcon } from '../components/status-icon.ts';
 import { buildHref } from '../navigation/route.ts';
 import { toSentence } from '../tasks/explanation.ts';
-import { ServiceActions } from './actions.ts';
+import { mayManage, ServiceActions } from './actions.ts';
+import { Definition } from './definition.ts';
 import { History, Rollout } from './deployments.ts';
 import { Instances } from './instances.ts';
 import { LastEnds } from './last-ends.ts';
@@ -37,22 +39,36 @@ export function Service({ name }: { name: string }): VNode {
         ${service.warnings.length > 0 && html`<${Warnings} warnings=${service.warnings} />`}
         <${Rollout} service=${service} />
         <${Instances} service=${service} />
-        ${service.lastEnds?.[0] && html`<${LastEnds} ends=${service.lastEnds} />`}
+        ${service.lastEnds?.[0] && html`<${LastEnds} service=${service} />`}
+        ${mayManage(service) && html`<${Definition} service=${service} />`}
       </div>
-      <div class="column"><${Settings} service=${service} />${!!service.volumes?.length && html`<${Volumes} volumes=${service.volumes} />`}<${History} service=${service} /></div>
+      <div class="column">
+        ${(service.image || service.imageCheck) && html`<${Image} service=${service} />`}
+        ${service.usage && html`<${Usage} ...${service.usage} />`}
+        ${service.volumes?.[0] && html`<${Volumes} volumes=${service.volumes} />`}
+        ${service.notes?.[0] && html`<${Notes} notes=${service.notes} />`}
+        <${Settings} service=${service} />
+        <${History} service=${service} />
+      </div>
     </div>`;
 }
 
 function Title({ service }: { service: ServiceStatus }): VNode {
-  const { name, state, ready, desired, queue, owner } = service;
+  const { name, application, state, ready, completed, desired, queue, owner } = service;
+  const counts = [
+    (ready > 0 || !completed) && `${formatNumber(ready)} ready`,
+    completed && `${formatNumber(completed)} completed`,
+    `${formatNumber(desired)} desired`,
+  ];
   const [icon, label] = serviceStates[state];
   return html`<div>
     <div class="task-title">
       <h2>${name}</h2>
       <p><${StatusIcon} kind=${icon} /> <span role="status">${label}</span></p>
-      ${ready + desired > 0 && html`<p>${formatNumber(ready)} ready, ${formatNumber(desired)} desired</p>`}
+      ${ready + desired > 0 && html`<p>${counts.filter(Boolean).join(', ')}</p>`}
     </div>
     <p class="task-properties">
+      ${application && html`<span>application <a href=${buildHref('services', '', { q: application })}>${application}</a></span>`}
       <span>role <a href=${buildHref('roles', '', { role: queue })}>${queue}</a></span>
       <span>owner <a href=${buildHref('services', '', { q: owner })}>${owner}</a></span>
       <${ChartLink} label="Statecharts" of=${[`service.${name}`, `deployment.${name}`]} />
@@ -68,22 +84,50 @@ function Warnings({ warnings }: Pick<ServiceStatus, 'warnings'>): VNode {
   <//>`;
 }
 
+function Notes({ notes }: { notes: readonly string[] }): VNode {
+  return html`<${Panel} title="Notes">
+    <ul class="pad service-details">${notes.map((text) => html`<li>${toSentence(text)}</li>`)}</ul>
+  <//>`;
+}
+
+function Image({ service: { image, imageCheck } }: { service: ServiceStatus }): VNode {
+  const [id, digest] = image?.reference.split('@') ?? [];
+  return html`<${Panel} title="Image">
+    <dl class="properties">
+      ${image && html`<dt>Name</dt><dd>${image.name}</dd><dt>${digest ? 'Digest' : 'Local id'}</dt><dd><code>${digest ?? id}</code></dd>`}
+      ${imageCheck && html`<dt>Last apply</dt><dd>${imageCheck.message ?? 'the tag is being resolved'}</dd>`}
+    </dl>
+  <//>`;
+}
+
+function Usage({ used, allocated }: NonNullable<ServiceStatus['usage']>): VNode {
+  return html`<${Panel} title="Usage" note="of what the running instances are allocated">
+    <dl class="properties">
+      <dt>CPU</dt><dd>${formatPart('cpus', used.cpus, allocated.cpus)}</dd>
+      <dt>Memory</dt><dd>${formatPart('mem', used.mem, allocated.mem)}</dd>
+    </dl>
+  <//>`;
+}
+
 /** Lost volumes and the fullest ones come first. */
 function Volumes({ volumes }: { volumes: readonly VolumeView[] }): VNode {
   const rank = ({ state, usedMiB = 0, sizeMiB }: VolumeView) =>
-    state === 'lost' ? Number.MAX_VALUE : usedMiB / sizeMiB;
+    state === 'lost' ? Number.MAX_VALUE : sizeMiB === UNLIMITED_SIZE ? 0 : usedMiB / sizeMiB;
   const shown = volumes.toSorted((a, b) => rank(b) - rank(a)).slice(0, VOLUMES_MAX);
-  const describe = ({ state, usedMiB, sizeMiB, agentId }: VolumeView) => {
-    const used = usedMiB === undefined ? '' : `${formatMebibytes(usedMiB)} of `;
-    return `${state === 'lost' ? 'lost' : used + formatMebibytes(sizeMiB)}, on ${getAgentName(agentId)}`;
-  };
   const rest = volumes.length - shown.length;
   return html`<${Panel} title="Volumes">
     <ul class="pad service-details">
-      ${shown.map((one) => html`<li key=${one.id}>${one.name}: ${describe(one)}</li>`)}
+      ${shown.map((one) => html`<li key=${one.id}>${one.name}: ${formatVolumeUsage(one)}, on ${getAgentName(one.agentId)}${one.state === 'away' && ', which is unreachable'}</li>`)}
       ${rest > 0 && html`<li>and ${formatNumber(rest)} more</li>`}
     </ul>
   <//>`;
+}
+
+function formatVolumeUsage({ state, usedMiB, sizeMiB }: VolumeView): string {
+  if (state === 'lost') return 'lost';
+  if (sizeMiB === UNLIMITED_SIZE)
+    return usedMiB === undefined ? 'no limit' : `${formatMebibytes(usedMiB)} used, no limit`;
+  return usedMiB === undefined ? formatMebibytes(sizeMiB) : formatPart('disk', usedMiB, sizeMiB);
 }
 
 function Settings({ service }: { service: ServiceStatus }): VNode {

@@ -8,7 +8,7 @@ import { html } from '../../ui/html.ts';
 import { clusterNowMs } from '../api/connection.ts';
 import { useRequest } from '../api/use-request.ts';
 import { Command } from '../components/command.ts';
-import { formatNumber } from '../components/format.ts';
+import { formatNumber, pluralize } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
 import { matchesSearch, SearchField } from '../components/search.ts';
 import { type VirtualRow, VirtualTable } from '../components/virtual-table.ts';
@@ -56,13 +56,25 @@ function ServiceList(): VNode {
     ${
       found.length === 0
         ? html`<p class="empty">No service matches. <a href="#/services">All services</a></p>`
-        : html`<${VirtualTable} key=${search} label="Services" headers=${headers} rows=${found.map(toRow)} />`
+        : html`<${VirtualTable} key=${search} label="Services" headers=${headers} rows=${toGroupedRows(found)} />`
     }
   <//>`;
 }
 
+/** Each application has a heading. The services without one come last. */
+function toGroupedRows(services: readonly ServiceSummary[]): VirtualRow[] {
+  if (!services.some(({ application }) => application)) return services.map(toRow);
+  const groups = Map.groupBy(services, ({ application }) => application);
+  return [...groups.keys()].sort().flatMap((application) => {
+    const members = groups.get(application)!;
+    const renderCells = () =>
+      html`<td class="group"><h3>${application ?? 'No application'} <small>${pluralize(members.length, 'service')}</small></h3></td>`;
+    return [{ key: `application ${application ?? ''}`, renderCells }, ...members.map(toRow)];
+  });
+}
+
 function toRow(service: ServiceSummary): VirtualRow {
-  const { name, ready, desired } = service;
+  const { name, ready, completed = 0, desired } = service;
   const ports = listProxiedPorts(service).map(
     ({ listen, protocol }, at) => html`${at > 0 && ', '}${listen} <small>${protocol}</small>`,
   );
@@ -71,7 +83,7 @@ function toRow(service: ServiceSummary): VirtualRow {
     renderCells: (tabIndex) => html`
       <td><a data-row tabindex=${tabIndex} href=${buildHref('services', name)}><b>${name}</b></a></td>
       <td><${State} of=${serviceStates[service.state]} /></td>
-      <td>${formatNumber(ready)} <small>of ${formatNumber(desired)}</small></td>
+      <td>${completed > 0 && completed >= desired ? '–' : html`${formatNumber(ready)} <small>of ${formatNumber(desired - completed)}</small>`}</td>
       <td class="wide-only">${service.version}</td>
       <td class="wide-only"><${State} of=${deploymentStates[service.deploymentState]} /></td>
       <td class="optional">${ports.length === 0 ? '–' : ports}</td>

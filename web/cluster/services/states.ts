@@ -24,7 +24,7 @@ export const serviceStates: Readonly<Record<ServiceState, Appearance>> = {
 };
 
 export const deploymentStates: Readonly<Record<DeploymentState, Appearance>> = {
-  waiting: ['wait', 'Waiting for dependencies'],
+  waiting: ['wait', 'Waiting'],
   preparing: ['wait', 'Preparing'],
   canary: ['wait', 'Starting canaries'],
   awaitingPromotion: ['warn', 'Awaiting promotion'],

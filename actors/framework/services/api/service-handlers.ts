@@ -42,6 +42,7 @@ import {
 } from './admission.ts';
 import { Application, forService, type Payloads } from './application.ts';
 import { explainShortage } from './capacity.ts';
+import { toDefinitionView } from './definition.ts';
 import { listNotes } from './notes.ts';
 import { planService } from './plan.ts';
 import { toDeploymentView, toImageCheck, toStatus, toSummary } from './views.ts';
@@ -84,7 +85,7 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
       return { services: application.addUpCapacity(application.specs.map(plan)) };
     },
     'service.list': () => ({
-      services: [...store.services.keys()].sort().map((name) => toSummary(store.get(name))),
+      services: [...store.services.keys()].sort().map((name) => toSummary(deps, store.get(name))),
     }),
     'service.status': ({ name, deployment: number }, caller) => {
       const service = store.get(name);
@@ -92,6 +93,7 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
       if (found === undefined) throw createNoVersionError(name, `deployment ${number}`);
       return toStatus(deps, service, found, caller);
     },
+    'service.definition': ({ name }, caller) => toDefinitionView(getManaged(deps, name, caller)),
     'service.history': ({ name }, caller) => {
       const service = store.get(name);
       const views = service.deployments.map((one) => toDeploymentView(service, one, caller));

@@ -39,13 +39,14 @@ import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../rol
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { listPlacementWarnings } from '../rollout/spreading.ts';
 import { listVolumeViews } from '../volumes/status.ts';
+import { diagnose } from './diagnosis.ts';
 import { listNotes } from './notes.ts';
 
 const WARNINGS_MAX = 10;
 /** Explaining a queued task examines every agent. */
 const EXPLAINED_MAX = 20;
 
-export function toSummary(service: Service): ServiceSummary {
+export function toSummary(deps: RolloutDeps, service: Service): ServiceSummary {
   const { name, owner, count, stableVersion, chart, volatile } = service;
   const { number, request, settings } = getTargetVersion(service);
   const deployment = getDeployment(service);
@@ -68,6 +69,7 @@ export function toSummary(service: Service): ServiceSummary {
     ports: settings.ports,
     deploymentState: deployment.chart.value,
     deploymentEndedAtMs: deployment.chart.isFinal ? deployment.sinceMs : undefined,
+    ...diagnose(deps, service),
   };
 }
 
@@ -114,7 +116,8 @@ export function toStatus(
     ...listProxyWarnings(deps.serviceHost.catalog, service),
   ];
   return {
-    ...toSummary(service),
+    ...toSummary(deps, service),
+    usage: sumUsage(deps, instances),
     update: resolveAuto(target).update,
     deployment: toDeploymentView(service, deployment, caller),
     image: isInspected ? toImageView(target) : undefined,
@@ -164,6 +167,21 @@ function toInstanceView(instance: Instance): InstanceView {
 function findReservedAgent({ serviceHost }: RolloutDeps, service: Service, instance: Instance) {
   if (instance.location !== undefined) return undefined;
   return serviceHost.places.getKept(getPlaceId(service, instance))?.agentId;
+}
+
+function sumUsage(
+  { serviceHost, tasks }: RolloutDeps,
+  instances: readonly Instance[],
+): ServiceStatus['usage'] {
+  const samples = instances.flatMap(({ location, taskId }) => {
+    const attempt = location && tasks.get(taskId!)?.attempt;
+    return (attempt && serviceHost.getUsage(attempt.agentId, attempt.attemptId)) ?? [];
+  });
+  const sum = (kind: 'allocated' | 'used') => ({
+    cpus: Math.round(samples.reduce((total, one) => total + 1000 * one[kind].cpus, 0)) / 1000,
+    mem: samples.reduce((total, one) => total + one[kind].mem, 0),
+  });
+  return samples.length === 0 ? undefined : { allocated: sum('allocated'), used: sum('used') };
 }
 
 function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceStatus['canary'] {

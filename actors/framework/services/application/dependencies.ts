@@ -149,7 +149,7 @@ export function listStoppingDependents(deps: ApplicationDeps, service: Service):
 }
 
 /** Returns the dependencies that keep the tasks of the version from starting. */
-function listUnmet(deps: ApplicationDeps, version: Definition) {
+export function listUnmet(deps: ApplicationDeps, version: Definition) {
   const { settings } = version;
   return (settings.dependsOn ?? []).flatMap((name) => {
     const dependency = deps.store.services.get(name);

@@ -52,6 +52,6 @@ export function listAwaitedAgents(service: Service): string[] {
   return [...waits, binding, ...(service.unconfirmed ?? [])].flatMap((one) => one?.agentId ?? []);
 }
 
-function listOwnVolumes(deps: RolloutDeps, service: Service, { version, index }: Instance) {
+export function listOwnVolumes(deps: RolloutDeps, service: Service, { version, index }: Instance) {
   return listInstanceVolumes(deps, getVersion(service, version), service.owner, index);
 }

@@ -71,7 +71,9 @@ describe('the overview', () => {
     const taskId = cluster.submit({ name: 'large', resources: { cpus: 5, mem: 1 } });
     for (const name of ['a', 'b']) cluster.submit({ name, resources: { cpus: 4, mem: 1 } });
     cluster.run(30_000);
-    expect(overview().unschedulable).toMatchObject([{ taskId, count: 1, resources: { cpus: 5 } }]);
+    expect(overview().unschedulable).toMatchObject([
+      { taskId, name: 'large', number: 1, count: 1, resources: { cpus: 5 } },
+    ]);
   });
 
   test('samples many agents, the most allocated first', () => {

@@ -24,6 +24,7 @@ export function buildOverview(
   );
   const first = (wantedState: string) =>
     rows.filter(({ state }) => state === wantedState).slice(0, ALERTS_MAX);
+  const volumeAlerts = kernel.volumeController.listAlerts();
   return {
     agents: countByState(rows),
     resources,
@@ -39,7 +40,7 @@ export function buildOverview(
       })),
     unschedulable:
       kernel.leader.isSettled() && rows.some(({ state }) => state === 'active')
-        ? listUnschedulable(kernel)
+        ? listUnschedulable(kernel, tasks)
         : [],
     disconnectedFrameworks: [...frameworks.all()]
       .filter(
@@ -48,15 +49,23 @@ export function buildOverview(
       )
       .slice(0, ALERTS_MAX)
       .map((framework) => buildFrameworkRow(kernel, framework)),
-    warnings: [...warnings, ...kernel.volumeController.listWarnings()],
+    warnings: [...warnings, ...volumeAlerts.map(({ message }) => message)],
+    volumeAlerts,
     minutes: kernel.clusterMetrics.minutes(tasks),
   };
 }
 
-function listUnschedulable({ allocator, frameworks }: Kernel): Overview['unschedulable'] {
+/**
+ * Services report on their own instances. Such a request may be impossible on purpose: after a
+ * crash, it looks for another agent than the one that is kept for the restart.
+ */
+function listUnschedulable(
+  { allocator, frameworks }: Kernel,
+  tasks: BundledFramework,
+): Overview['unschedulable'] {
   const groups = allocator.queries
     .listPendingGroups()
-    .filter(({ requestClass }) => !requestClass.isPossible);
+    .filter(({ requestClass, isForInstances }) => !isForInstances && !requestClass.isPossible);
   return Array.from(groups.take(ALERTS_MAX), ({ first, size }) => {
     const { frameworkId, requestId, role, resources } = first!.request;
     const framework = frameworks.get(frameworkId)!;
@@ -64,6 +73,7 @@ function listUnschedulable({ allocator, frameworks }: Kernel): Overview['unsched
     return {
       frameworkId,
       taskId,
+      ...(taskId && tasks.identifyTask(taskId)),
       role,
       resources: toAmounts(toQuantities(resources)),
       count: size,
