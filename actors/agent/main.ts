@@ -163,6 +163,7 @@ void runProcess({
       tls: httpTls,
       sandboxes,
       discard: (directory) => processes.trash.add(directory),
+      runAsRoot: processes.runAsRoot,
       limits: config,
     });
     return {
@@ -171,7 +172,7 @@ void runProcess({
         files,
         storage,
         hostUsage: createHostUsage(config, nvidia, detection),
-        volumes: openVolumeDirectories(join(config.data, 'volumes')),
+        volumes: openVolumeDirectories(join(config.data, 'volumes'), processes.runAsRoot),
         processes,
         http,
         proxy,

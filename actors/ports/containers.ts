@@ -2,6 +2,7 @@
  * The part of a launch spec that describes its container. Implemented in
  * `runtime/agent/containers/`.
  */
+import type { ContainerUser } from '#protocol/services/application/container-user.ts';
 import type { NetworkAttachment } from '#protocol/services/application/networks.ts';
 import type { DockerParameters } from '#protocol/tasks/spec/docker-parameters.ts';
 
@@ -12,6 +13,8 @@ export interface Mount {
   readonly readOnly: boolean;
   /** The agent chose the source, not the task, so the mount needs no permission check. */
   readonly isAgentManaged?: boolean;
+  /** Set if the source is this volume, and the target is the path that the task gave it. */
+  readonly volumeName?: string | undefined;
   /** Also creates a missing source on the host, with the permissions of the task's account. */
   readonly isMade?: boolean;
 }
@@ -58,6 +61,14 @@ export interface ImageSpec extends Common {
   readonly engineVolumes: readonly EngineVolume[];
   /** If the task would run as root, run as the image's user instead. */
   readonly prefersImageUser: boolean;
+  /** Set if the image runs as it declares, and its empty volumes are prepared from it. */
+  readonly declared?: {
+    readonly user: ContainerUser;
+    /** The default of the parameter `init`. */
+    readonly hasInit: boolean;
+    /** An image without a working directory starts in `/`, not in the sandbox. */
+    readonly defaultsToRoot: boolean;
+  };
   readonly privileged: boolean;
   readonly parameters: DockerParameters;
 }

@@ -3,6 +3,7 @@ import {
   anyNumber,
   anyText,
   type Checked,
+  flag,
   integer,
   list,
   matching,
@@ -21,6 +22,7 @@ const DECLARATIONS_LENGTH_MAX = 16_384;
 /** What the master needs of an image's configuration. A field that the image leaves empty is absent. */
 const imageDeclarations = record({
   user: optional(anyText),
+  hasEntrypoint: optional(flag),
   workingDirectory: optional(anyText),
   /** Sorted, and as the image spells them. */
   volumes: optional(list(anyText)),

@@ -17,9 +17,10 @@ import { LOCAL_USER, USER_NAME } from './owners.ts';
 
 /**
  * `submit`: create tasks, schedules and frameworks in a role. `manage`: inspect and control those
- * of other users in a role. `operate`: everything. A grant for a role also covers its descendants.
+ * of other users in a role. `image-user`: run services as their images' users.
+ * `operate`: everything. A grant for a role also covers its descendants.
  */
-export const permissions = ['submit', 'manage', 'operate'] as const;
+export const permissions = ['submit', 'manage', 'image-user', 'operate'] as const;
 export type Permission = (typeof permissions)[number];
 
 /** The group that contains every user. */

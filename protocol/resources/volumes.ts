@@ -34,10 +34,16 @@ export const namedVolumes = z
   .array(volumeMount)
   .max(limits.volumesPerTask)
   .refine(
-    (all) => arePathsDisjoint(all.map(({ name, path = name }) => path)),
-    'volume paths must be distinct and must not be nested',
+    (all) => areVolumePathsValid(all.map(({ name, path = name }) => path)),
+    'volume paths must be distinct, and relative ones must not be nested',
   );
 export type NamedVolumes = z.output<typeof namedVolumes>;
+
+/** A relative path may be a link, which would be left behind in the outer volume. */
+export function areVolumePathsValid(paths: readonly string[]): boolean {
+  const relative = paths.filter((path) => !path.startsWith('/'));
+  return new Set(paths).size === paths.length && arePathsDisjoint(relative);
+}
 
 export function arePathsDisjoint(paths: readonly string[]): boolean {
   return paths.every((one, at) =>

@@ -2,6 +2,7 @@
  * What `auto` means in a service's settings (decision 92). A version stores what its file says, and
  * only `resolveAuto` turns that into behaviour.
  */
+
 import type { ResolvedImage } from '../agents/images.ts';
 import { AUTO, type OrAuto } from '../core/auto.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
@@ -9,6 +10,7 @@ import { CHECK_DELAY_SECONDS, CHECK_GRACE_SECONDS } from '../tasks/spec/health.t
 import type { TaskRequest } from '../tasks/task-request.ts';
 import type { ContainerUser } from './application/container-user.ts';
 import { getReadinessCheck } from './lifecycle/image-health-check.ts';
+import { hasVolumes } from './application/image-volumes.ts';
 import type { ServiceSettings } from './service-spec.ts';
 
 const MIN_READY_SECONDS = 1;
@@ -47,10 +49,10 @@ export interface ResolvedSettings {
 
 export function resolveAuto(service: WrittenService): ResolvedSettings {
   const { request, settings } = service;
-  const { update, shutdown, healthCheck, volumes, singleton, traefik } = settings;
+  const { update, shutdown, healthCheck, singleton, traefik } = settings;
   const maxSurge = resolve(
     update.maxSurge,
-    volumes?.length || singleton || settings.networks ? 0 : 1,
+    hasVolumes(service) || singleton || settings.networks ? 0 : 1,
   );
   const isChecked = getReadinessCheck(service) !== undefined;
   const fullTrialSeconds = isChecked ? CHECKED_TRIAL_SECONDS : UNCHECKED_MIN_READY_SECONDS;

@@ -7,7 +7,7 @@
 import { AUTO } from '../core/auto.ts';
 import { isFeatureEnabled, refuseFeature } from '../core/cluster-version.ts';
 import { limits } from '../core/limits.ts';
-import { VOLUME_NAME_LENGTH_MAX_V1_1 } from '../resources/volumes.ts';
+import { arePathsDisjoint, VOLUME_NAME_LENGTH_MAX_V1_1 } from '../resources/volumes.ts';
 import type { TaskChanges, TaskRequest } from '../tasks/task-request.ts';
 import { listVolumes } from './application/volumes.ts';
 import type { ServiceSpec } from './service-spec.ts';
@@ -53,7 +53,7 @@ const APPLICATION_FIELDS = [
 export function requireSupportedFields(spec: ServiceSpec, clusterVersion: string): void {
   const applicationField =
     !isFeatureEnabled('applications', clusterVersion) &&
-    (findField(spec, APPLICATION_FIELDS) ?? findLongVolumeName(spec));
+    (findField(spec, APPLICATION_FIELDS) ?? findLongVolumeName(spec) ?? findNestedVolume(spec));
   if (applicationField) throw refuseFeature('applications', clusterVersion, applicationField);
   if (isFeatureEnabled('serviceFields', clusterVersion)) return;
   // Release 1.0 never starts a second instance beside one with a volume, so it would wait forever.
@@ -91,6 +91,10 @@ function findLongVolumeName(spec: ServiceSpec): string | undefined {
   const volumes = listVolumes(spec, limits.instancesPerService - 1) ?? [];
   const index = volumes.findIndex(({ name }) => name.length > VOLUME_NAME_LENGTH_MAX_V1_1);
   return index < 0 ? undefined : `volumes.${index}.name`;
+}
+
+function findNestedVolume({ volumes = [] }: ServiceSpec): string | undefined {
+  return arePathsDisjoint(volumes.map(({ name, path = name }) => path)) ? undefined : 'volumes';
 }
 
 function refuseField(field: string | undefined, clusterVersion: string): void {

@@ -18,6 +18,7 @@ import { taskSignals } from '../tasks/spec/signals.ts';
 import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
 import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
 import { runAs } from './application/container-user.ts';
+import { hasVolumes } from './application/image-volumes.ts';
 import { applicationName, findNameErrors, serviceName } from './application/names.ts';
 import { findNetworkOverlaps, type PrivateNetworkSettings } from './application/networks.ts';
 import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './application/volumes.ts';
@@ -319,9 +320,9 @@ function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck']
 
 /** Whether an index must never have two instances at once. */
 export function isExclusive(service: WrittenService): boolean {
-  const { singleton, networks, volumes = [] } = service.settings;
+  const { singleton, networks } = service.settings;
   if (singleton || networks) return true;
-  return volumes.length > 0 && resolveAuto(service).update.maxSurge === 0;
+  return hasVolumes(service) && resolveAuto(service).update.maxSurge === 0;
 }
 
 /** Yields the settings that would run two processes where only one may run. */
@@ -354,6 +355,7 @@ function* findConflicts(service: WrittenService) {
     if (needed > countPorts(task))
       yield at(`it checks $PORT${needed - 1}: set resources.ports to ${needed} or more`, field);
   }
+  if (settings.runAs && task.image === undefined) yield at('only with an image', 'runAs');
   if (update.maxSurge + update.maxUnavailable === 0)
     yield at('no instance could be replaced without surge: use 1', 'update', 'maxUnavailable');
   if (update.deadlineSeconds <= update.minReadySeconds)

@@ -6,6 +6,8 @@
 import { chmodSync, mkdirSync, statSync } from 'node:fs';
 
 const CLOSED = 0o700;
+/** The sticky bit has no other effect on a directory with one user. */
+const KEPT_CLOSED = 0o1700;
 const TRAVERSABLE = 0o011;
 
 /**
@@ -18,6 +20,16 @@ export function makeTraversable(directory: string): void {
   const { uid, mode } = statSync(directory);
   // Also applies to an existing directory, and regardless of the umask. A directory of another
   // owner is left unchanged.
-  if (uid === 0 && (mode & TRAVERSABLE) !== TRAVERSABLE)
+  if (uid === 0 && (mode & TRAVERSABLE) !== TRAVERSABLE && !isClosed(directory))
     chmodSync(directory, (mode & 0o7777) | TRAVERSABLE);
+}
+
+/** Creates the directory if it is missing. No other account can enter it, even after `makeTraversable`. */
+export function closeDirectory(directory: string): void {
+  mkdirSync(directory, { recursive: true, mode: CLOSED });
+  chmodSync(directory, KEPT_CLOSED);
+}
+
+export function isClosed(directory: string): boolean {
+  return ((statSync(directory, { throwIfNoEntry: false })?.mode ?? 0) & 0o7777) === KEPT_CLOSED;
 }

@@ -84,7 +84,7 @@ export function validateContainer({ container, resources }: TaskInfo): string | 
 export function withAgentMounts(
   spec: LaunchSpec,
   inputs: Inputs | undefined,
-  volumes: readonly { directory: string; path: string; isReadOnly?: boolean }[] = [],
+  volumes: readonly { name?: string; directory: string; path: string; isReadOnly?: boolean }[] = [],
 ): LaunchSpec {
   const { container } = spec;
   if (container === undefined) return spec;
@@ -97,9 +97,10 @@ export function withAgentMounts(
   const mounts = [
     ...container.mounts,
     ...(inputs === undefined ? [] : [mount(inputs.byTask, inputs.byTask, true)]),
-    ...volumes.flatMap(({ directory, path, isReadOnly }) =>
-      [directory, path].map((target) => mount(directory, target, isReadOnly)),
-    ),
+    ...volumes.flatMap(({ name, directory, path, isReadOnly }) => [
+      mount(directory, directory, isReadOnly),
+      { ...mount(directory, path, isReadOnly), volumeName: name },
+    ]),
   ];
   return {
     ...spec,

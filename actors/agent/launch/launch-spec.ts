@@ -24,6 +24,7 @@ import { withGpus } from '../model/gpus.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { toCgroupLimits } from './cgroup-limits.ts';
 import { validateContainer, withContainer } from './container.ts';
+import { withDeclaredImage } from './declared-image.ts';
 
 const isRunnable = ({ command, container }: TaskInfo) =>
   Boolean(command && (command.value || getImage(container)));
@@ -99,7 +100,7 @@ export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal
     ...(rlimits !== undefined && { limits: rlimits }),
     ...(input !== undefined && { input }),
   };
-  return withGpus(withContainer(spec, info), gpus);
+  return withGpus(withDeclaredImage(withContainer(spec, info), task, payload), gpus);
 }
 
 /** Adds environment variables, overriding the task's own. */

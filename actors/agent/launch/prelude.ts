@@ -87,7 +87,11 @@ export function buildVolumeLinkLines(volumes: readonly AssignedVolume[]): string
     const advice = `mesozoo: the volume ${name} cannot be put at ${path}: name a path that is free`;
     return `command -p mkdir -p ${above} && command -p ln -sT ${quoteShellWord(directory)} ${link} || { printf '%s\\n' ${quoteShellWord(advice)} >&2; exit 1; }`;
   });
-  return links.length === 0 ? [] : [REQUIRE_SANDBOX_ACCESS, ...links];
+  const guards = volumes.map(({ name, directory }) => {
+    const advice = `mesozoo: the volume ${name} belongs to an image's user, so this account can use it only with an image`;
+    return `[ -d ${quoteShellWord(directory)} ] || { echo ${quoteShellWord(advice)} >&2; exit 1; }`;
+  });
+  return links.length === 0 ? [] : [REQUIRE_SANDBOX_ACCESS, ...guards, ...links];
 }
 
 /**

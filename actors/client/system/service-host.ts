@@ -1,6 +1,7 @@
 /** What the leading master provides to services, beyond running their tasks. */
 
 import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
+import type { Account } from '#protocol/auth/accounts.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
@@ -13,6 +14,7 @@ import type { MetricFamily } from '../../shared/prometheus.ts';
 /** An agent that accepts tasks. */
 export interface CandidateAgent {
   readonly agentId: string;
+  readonly account?: Account | undefined;
   readonly hostname: string;
   readonly total: Resources;
   readonly free: Resources;

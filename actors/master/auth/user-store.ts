@@ -24,7 +24,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Random } from '../../ports/actor.ts';
-import { type Caller, hasGrant } from '../../shared/auth/caller.ts';
+import { type Caller, hasGrant, toAction } from '../../shared/auth/caller.ts';
 import { deriveLogins, hasPassword } from '../../shared/auth/user-logins.ts';
 import { passwordSha256 } from '../../shared/auth/user-password.ts';
 import { ZnodeRecords } from '../persistence/znode-records.ts';
@@ -82,7 +82,10 @@ export class UserStore {
   }
 
   maySubmitSomewhere(name: string): boolean {
-    return name === LOCAL_USER || this.getGrants(name).some(({ right }) => right !== 'manage');
+    return (
+      name === LOCAL_USER ||
+      this.getGrants(name).some(({ right }) => right === 'submit' || right === 'operate')
+    );
   }
 
   /** Authenticates a client of an agent's HTTP port; see `agentLoginRequest`. */
@@ -211,7 +214,9 @@ export class UserStore {
     const remaining = to.startsWith('@') ? this.grants.findApplicable(to, []) : this.getGrants(to);
     const notes = remaining
       .filter((other) => hasGrant([other], right, role))
-      .map((other) => `${to} may still ${right}: "${other.right}" is granted to ${other.to}`);
+      .map(
+        (other) => `${to} may still ${toAction(right)}: "${other.right}" is granted to ${other.to}`,
+      );
     return { ...grant, notes };
   }
 

@@ -14,7 +14,11 @@ import { limits } from '#protocol/core/limits.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { getReservation, type Reservation } from '#protocol/resources/mesos-resources.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
-import { arePathsDisjoint, type NamedVolumes } from '#protocol/resources/volumes.ts';
+import {
+  arePathsDisjoint,
+  areVolumePathsValid,
+  type NamedVolumes,
+} from '#protocol/resources/volumes.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
@@ -195,7 +199,10 @@ export class VolumeManager {
       if (!mayManage(this.deps.users.onBehalfOf(owner), volume.owner, role))
         return `the volume "${name}" belongs to ${volume.owner}`;
     }
-    if (!arePathsDisjoint(requested.map(({ path }) => path)))
+    const areValid = isFeatureEnabled('applications', current)
+      ? areVolumePathsValid
+      : arePathsDisjoint;
+    if (!areValid(requested.map(({ path }) => path)))
       return 'each of its volumes needs a path of its own, none inside another';
     return undefined;
   }

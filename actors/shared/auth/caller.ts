@@ -30,11 +30,16 @@ export function hasGrant(grants: readonly Grant[], right: Permission, role?: str
   );
 }
 
+/** Returns the words that follow "may". */
+export function toAction(right: Permission): string {
+  return right === 'image-user' ? "run a service as its image's user" : right;
+}
+
 /** Throws NOT_ALLOWED with the command that would grant the permission. */
 export function requirePermission(caller: Caller, right: Permission, role?: string): void {
   if (caller.may(right, role)) return;
   const [where, option] = role === undefined ? ['', ''] : [` in "${role}"`, ` --role ${role}`];
-  const lack = right === 'operate' ? 'is not an operator' : `may not ${right}${where}`;
+  const lack = right === 'operate' ? 'is not an operator' : `may not ${toAction(right)}${where}`;
   throw new MesozooError(
     'NOT_ALLOWED',
     `permission denied: ${caller.name} ${lack}; an operator can allow it with "mesozoo grant ${caller.name} ${right}${option}"`,

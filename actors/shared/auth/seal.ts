@@ -18,6 +18,7 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { ContainerUser } from '#protocol/services/application/container-user.ts';
 import type { NetworkAttachment } from '#protocol/services/application/networks.ts';
 import type { Grant } from '#protocol/tasks/spec/task-files.ts';
 import type { Random } from '../../ports/actor.ts';
@@ -27,6 +28,8 @@ export interface TaskPayload {
   readonly files: readonly PayloadFile[];
   /** Set for a service's task on private networks. */
   readonly attachment?: NetworkAttachment | undefined;
+  /** Set if a service's image runs as it declares. It is here, because only a master can seal it. */
+  readonly containerUser?: ContainerUser | undefined;
   /** Set if the agent is to fill in the references `${{ … }}` of a service's task. */
   readonly references?: {
     readonly index: number;

@@ -28,6 +28,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { listAllowedCpus } from '../host/host-load.ts';
+import type { RunAsRoot } from '../host/run-as-root.ts';
 import type { User, UserLookupResult } from '../host/users.ts';
 import { isSingleStep } from '../linux/recipients.ts';
 import { findReloadTargets } from '../linux/signal-targets.ts';
@@ -53,6 +54,7 @@ import { fetchImage } from './image-inspection.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
 import type { PreparedLaunch } from './launch/prepared.ts';
+import { createRunAsRoot } from './ownership/root-programs.ts';
 
 const PING_MS = 5_000;
 const ENGINE_OUTAGE_MS = 120_000;
@@ -70,6 +72,7 @@ export interface ContainerOptions {
 
 export class ContainerProcesses extends LinuxProcesses {
   readonly networks: PrivateNetworks;
+  readonly runAsRoot: RunAsRoot;
   private readonly sandboxesRoot: string;
   private readonly docker: PreparationDeps;
   private readonly closing = new AbortController();
@@ -106,6 +109,7 @@ export class ContainerProcesses extends LinuxProcesses {
       engineOutageMs,
       closed: this.closing.signal,
     };
+    this.runAsRoot = this.trash.runAsRoot = createRunAsRoot(this.docker);
   }
 
   /** Probes Docker and bubblewrap. */

@@ -26,6 +26,7 @@ const text = nullish(anyText);
 const number = nullish(anyNumber);
 const imageConfig = record({
   User: text,
+  Entrypoint: words,
   WorkingDir: text,
   Volumes: keys,
   ExposedPorts: keys,
@@ -92,6 +93,7 @@ function toDeclarations(config: Checked<typeof imageConfig>): ImageDeclarations 
   const test = omitEmpty(Test);
   return {
     user: config.User || undefined,
+    hasEntrypoint: config.Entrypoint?.length ? true : undefined,
     workingDirectory: config.WorkingDir || undefined,
     volumes: omitEmpty(Object.keys(config.Volumes ?? {}).sort()),
     exposedPorts: omitEmpty(Object.keys(config.ExposedPorts ?? {}).sort()),

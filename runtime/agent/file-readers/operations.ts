@@ -27,13 +27,13 @@ import { isFull } from './file-errors.ts';
 import { listSandbox, readSandbox } from './sandbox-operations.ts';
 
 /** The search path for a relative name: the task's directory, if it has one, then its sandbox. */
-type Roots = readonly string[];
+export type Roots = readonly string[];
 /** A volume: its directory on this host, and its path in the task, absolute or in the sandbox. */
 interface VolumeMount {
   readonly directory: string;
   readonly path: string;
 }
-type Mounts = readonly VolumeMount[];
+export type Mounts = readonly VolumeMount[];
 
 /** File systems reject writes before the last block is used. */
 const LOW_SPACE_BYTES = 64 * 1024 * 1024;
@@ -163,11 +163,12 @@ async function find(roots: Roots, path: string, mounts: Mounts = []): Promise<st
  * Returns the host paths that `path` may mean. A volume replaces whatever is at its path in the
  * sandbox: an empty mount point for a container, and nothing once the sandbox has been removed.
  */
-function listCandidates(roots: Roots, path: string, mounts: Mounts): string[] {
+export function listCandidates(roots: Roots, path: string, mounts: Mounts): string[] {
   const sandbox = roots.at(-1)!;
   return roots.map((root) => {
     const full = resolve(root, path);
-    for (const mount of mounts) {
+    // A volume may be inside another.
+    for (const mount of mounts.toSorted((a, b) => b.path.length - a.path.length)) {
       const target = resolve(sandbox, mount.path);
       if (`${full}/`.startsWith(`${target}/`)) return mount.directory + full.slice(target.length);
     }

@@ -1,5 +1,5 @@
 /** Measures the disk usage of directories. */
-import { runProgram } from '../wrapper/launcher.ts';
+import { type RunAsRoot, runOnAnyFiles } from './run-as-root.ts';
 
 /**
  * Sums the paths that `getPaths` gives for each name, relative to `root` or absolute. Uses du(1),
@@ -10,11 +10,12 @@ export function measureDirectories(
   names: readonly string[],
   measured: (bytes: ReadonlyMap<string, number>) => void,
   getPaths = (name: string): readonly string[] => [name],
+  runAsRoot?: RunAsRoot,
 ): void {
   const owners = new Map(
     names.flatMap((name) => getPaths(name).map((path) => [path.replace(`${root}/`, ''), name])),
   );
-  void runProgram(['du', '-skx', '--', ...owners.keys()], { directory: root }).then(
+  void runOnAnyFiles(runAsRoot, ['du', '-skx', '--', ...owners.keys()], { directory: root }).then(
     ({ output }) => {
       const sizes = new Map<string, number>();
       for (const [, kibibytes, path] of output.matchAll(/^(\d+)\s+(.+)$/gm)) {

@@ -1,20 +1,23 @@
 import { runProgram } from '../wrapper/launcher.ts';
+import { type RunAsRoot, runOnAnyFiles } from './run-as-root.ts';
 
 const MESSAGE_MAX = 1024;
 
 /**
  * Removes directories that tasks have written, without crossing mount points. Paths may be relative
- * to `directory`. Resolves with an error message if something remains, otherwise with undefined.
+ * to `directory`, and must be with `runAsRoot`. Resolves with an error message if something remains.
  */
 export async function removeDirectories(
   paths: readonly string[],
   directory = '/',
+  runAsRoot?: RunAsRoot,
 ): Promise<string | undefined> {
-  const run = (...command: string[]) => runProgram([...command, '--', ...paths], { directory });
-  const remove = () => run('rm', '-rf', '--one-file-system');
-  let removed = await remove();
+  const remove = ['rm', '-rf', '--one-file-system', '--', ...paths];
+  let removed = await runProgram(remove, { directory });
   // Some caches, such as Go's, have read-only directories that only root can empty without a chmod.
-  if (removed.status !== 0 && process.getuid?.() !== 0)
-    removed = await run('chmod', '-Rf', 'u+rwX').then(remove);
+  if (removed.status !== 0 && process.getuid?.() !== 0) {
+    await runProgram(['chmod', '-Rf', 'u+rwX', '--', ...paths], { directory });
+    removed = await runOnAnyFiles(runAsRoot, remove, { directory, mayWrite: true });
+  }
   return removed.status === 0 ? undefined : removed.output.slice(-MESSAGE_MAX);
 }

@@ -2,20 +2,36 @@
  * Implements the VolumeDirectories port on a local disk: one directory per volume, under a root
  * that only the agent can write.
  */
-import { chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+
+import {
+  chownSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  unlinkSync,
+} from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { VolumeDirectories } from '#actors/ports/volume-directories.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
+import { CLOSED_VOLUMES, linkClosedVolumes, locateVolume } from './closed-volumes.ts';
 import { measureDirectories } from './disk-usage.ts';
 import { removeDirectories } from './remove-directories.ts';
+import type { RunAsRoot } from './run-as-root.ts';
 import { type User, UserResolver } from './users.ts';
 
-export function openVolumeDirectories(directory: string): VolumeDirectories {
+export function openVolumeDirectories(directory: string, runAsRoot?: RunAsRoot): VolumeDirectories {
   const root = resolve(directory);
   const users = new UserResolver();
+  const getPath = (id: string) => locateVolume(root, id);
+  const isVolume = (name: string) => name !== CLOSED_VOLUMES && existsSync(join(root, name));
+  linkClosedVolumes(root);
   return {
-    getPath: (id) => join(root, id),
-    list: () => (existsSync(root) ? readdirSync(root) : []),
+    getPath,
+    list: () => (existsSync(root) ? readdirSync(root).filter(isVolume) : []),
     create(ids, account, done) {
       const makeFor = (user?: User) => {
         try {
@@ -31,8 +47,11 @@ export function openVolumeDirectories(directory: string): VolumeDirectories {
           'failure' in found ? setImmediate(done, found.failure) : makeFor(found),
         );
     },
-    measure: (ids, done) => measureDirectories(root, ids, done),
-    remove: (id, done) => void removeDirectories([join(root, id)]).then(done),
+    measure: (ids, done) => measureDirectories(root, ids, done, (id) => [getPath(id)], runAsRoot),
+    remove(id, done) {
+      if (!existsSync(root)) setImmediate(done);
+      else void removeDirectories([id, join(CLOSED_VOLUMES, id)], root, runAsRoot).then(done);
+    },
   };
 }
 
@@ -41,10 +60,13 @@ export function openVolumeDirectories(directory: string): VolumeDirectories {
  * inaccessible to its task.
  */
 function makeDirectory(root: string, id: string, user: User | undefined): void {
-  const draft = join(root, '.new');
+  const [draft, path] = [join(root, '.new'), join(root, id)];
   makeTraversable(root);
   rmSync(draft, { recursive: true, force: true });
   mkdirSync(draft, { mode: 0o700 });
   if (user !== undefined && user.uid !== process.getuid?.()) chownSync(draft, user.uid, user.gid);
-  renameSync(draft, join(root, id));
+  // A closed volume whose directory was lost has left its link.
+  const isLink = lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink();
+  if (isLink && readlinkSync(path) === join(CLOSED_VOLUMES, id)) unlinkSync(path);
+  renameSync(draft, path);
 }

@@ -3,16 +3,20 @@
  * rm(1). Node's `rm` uses the thread pool for each step, which for an empty sandbox costs more than
  * running its task.
  */
+
 import { chmodSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '#actors/ports/actor.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
+import type { RunAsRoot } from '../host/run-as-root.ts';
 
 export const TRASH_PREFIX = '.removed-';
 /** Limits the length of rm's command line. */
 const BATCH_SIZE_MAX = 1000;
 
 export class Trash {
+  /** Removes the files of a container's user. */
+  runAsRoot: RunAsRoot | undefined;
   private readonly root: string;
   private readonly log: Logger;
   private readonly waiting: string[] = [];
@@ -56,7 +60,7 @@ export class Trash {
     const names = this.waiting.splice(0, BATCH_SIZE_MAX);
     this.isEmptying = names.length > 0;
     if (!this.isEmptying) return;
-    void removeDirectories(names, this.root).then((reason) => {
+    void removeDirectories(names, this.root, this.runAsRoot).then((reason) => {
       if (reason !== undefined) this.log.warn('failed to remove a sandbox', { reason });
       this.empty();
     });

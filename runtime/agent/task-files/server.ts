@@ -2,7 +2,8 @@
  * Serves `fileRequest` over NATS and HTTP. The request's signed grant specifies what may be read,
  * and as which account.
  */
-import { join, resolve } from 'node:path';
+
+import { resolve } from 'node:path';
 import type { z } from 'zod';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { decode, detectFormat, encode, toJsonData } from '#protocol/core/codec.ts';
@@ -16,8 +17,11 @@ import {
   fileRequest,
   type Grant,
 } from '#protocol/tasks/spec/task-files.ts';
+import { findClosedFile } from '../file-readers/closed-files.ts';
 import { toFileError } from '../file-readers/file-errors.ts';
 import type { ReaderPool } from '../file-readers/reader-pool.ts';
+import { locateVolume } from '../host/closed-volumes.ts';
+import type { RunAsRoot } from '../host/run-as-root.ts';
 import type { ArtifactStore } from './artifact-store.ts';
 import type { RevocationChecker } from './revocation-checker.ts';
 
@@ -33,6 +37,7 @@ export interface ServerDeps {
   readonly locate: () => FileReplies['locate'];
   /** The absolute path of the directory of all volumes. */
   readonly volumes: string;
+  readonly runAsRoot?: RunAsRoot | undefined;
   readonly getRoots: (location: AttemptLocation) => readonly string[];
   /** Substitutes the account name into a file pattern. */
   readonly expandPattern: (location: AttemptLocation, pattern: string) => string;
@@ -107,17 +112,29 @@ export class FileServer {
   }
 
   private execute(request: Request, grant: Grant, channel: Channel): Promise<object> {
-    const { store, readers, getRoots, expandPattern } = this.deps;
+    const { store, readers, getRoots, expandPattern, runAsRoot } = this.deps;
     if (grant.to === 'attempt') {
       const read = readers.forAccount(grant.user);
       const roots = getRoots(grant);
       const mounts = grant.volumes?.map(({ id, path }) => ({
-        directory: join(this.deps.volumes, id),
+        directory: locateVolume(this.deps.volumes, id),
         path,
       }));
-      if (request.do === 'list') return read('list', roots, request.path, request.after, mounts);
+      const openClosed = async (path: string, error: unknown) => {
+        const isRoot = process.getuid!() === 0 && !(await readers.resolveOtherUser(grant.user));
+        const file = !isRoot && runAsRoot && findClosedFile(runAsRoot, roots, path, mounts ?? []);
+        if (!file) throw error;
+        return file;
+      };
+      if (request.do === 'list')
+        return read('list', roots, request.path, request.after, mounts).catch(async (error) =>
+          (await openClosed(request.path, error)).list(request.after),
+        );
       if (request.do === 'read')
-        return read('read', roots, request.path, request.offset, request.length, mounts);
+        return read('read', roots, request.path, request.offset, request.length, mounts).catch(
+          async (error) =>
+            (await openClosed(request.path, error)).read(request.offset, request.length),
+        );
       const file = request.do === 'readOutput' && grant.output?.[request.stream];
       if (request.do === 'readOutput' && file)
         return read(

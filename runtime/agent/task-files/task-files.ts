@@ -45,7 +45,7 @@ import { formatEndReport } from './end-report.ts';
 import { fetchInputs, PARTIAL_SUFFIX } from './inputs.ts';
 import { RevocationChecker } from './revocation-checker.ts';
 import { createSandboxFiles } from './sandbox-files.ts';
-import { FileServer } from './server.ts';
+import { FileServer, type ServerDeps } from './server.ts';
 
 const MIB = 1024 * 1024;
 const PRUNE_INTERVAL_MS = 600_000;
@@ -56,7 +56,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   TOO_MANY_REQUESTS: 429,
 };
 
-export interface TaskFilesOptions {
+export interface TaskFilesOptions extends Pick<ServerDeps, 'runAsRoot'> {
   readonly data: string;
   readonly subjects: Subjects;
   readonly seal: Seal;
@@ -148,6 +148,7 @@ export class LocalTaskFiles implements TaskFiles {
           ? { url: url.replace('http', 'https'), fingerprint: tls.identity.fingerprint }
           : { url },
       volumes: resolve(this.options.data, 'volumes'),
+      runAsRoot: this.options.runAsRoot,
       getRoots,
       expandPattern,
     });

@@ -15,6 +15,8 @@ import {
 import { checkRelations } from '../application/admission.ts';
 import { lookUpIn } from '../application/links.ts';
 import { checkMembership, listMembers } from '../application/membership.ts';
+import { checkRelativeMounts } from '../declarations/mounts.ts';
+import { chooseContainerUser } from '../declarations/user.ts';
 import { markUnresolved } from '../images/admission.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {
@@ -78,10 +80,12 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
       `${privileged.field}: only operators may use a port up to ${PRIVILEGED_PORT_MAX}: choose a higher one`,
     );
   deps.tasks.authorize(task, owner);
+  checkRelativeMounts({ request: task, settings }, service);
   const definition: Definition = {
     ...digestPrivateFields(task, deps.seal, current?.digests),
     settings,
     pins: deps.store.config.pin(settings.config),
+    containerUser: chooseContainerUser(deps, { request: task, settings }, owner, service),
     restartedBy: current?.restartedBy,
     ...(spec.image && !spec.healthCheck && !spec.readinessCheck && { writesNoCheck: true }),
   };

@@ -1,6 +1,7 @@
 /** What a user should know about a version, although nothing is wrong. `apply` and `status` print it. */
 
 import { findImageHealthCheck } from '#protocol/services/lifecycle/image-health-check.ts';
+import { listDeclarationNotes } from '../declarations/notes.ts';
 import type { Service, Version } from '../model/records.ts';
 import { listPortNotes } from '../networks/notes.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
@@ -8,7 +9,7 @@ import type { RolloutDeps } from '../rollout/instances.ts';
 /** Returns clauses without a final period. The version may not have its image yet. */
 type NoteSource = (version: Version, service: Service, deps: RolloutDeps) => readonly string[];
 
-const sources: readonly NoteSource[] = [listHealthCheckNotes, listImageSourceNotes, listPortNotes];
+const sources: readonly NoteSource[] = [listHealthCheckNotes, listImageSourceNotes, listDeclarationNotes, listPortNotes];
 
 export function listNotes(deps: RolloutDeps, service: Service, version: Version): string[] {
   return sources.flatMap((list) => list(version, service, deps));

@@ -4,6 +4,7 @@ import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
 import { getImageReference } from '#protocol/agents/images.ts';
 import { warnIfFilling } from '#protocol/cluster/volume-usage.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
@@ -224,7 +225,7 @@ function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: S
 }
 
 function explainDrainDelay(version: Version, isBeforeDeadline: boolean): string {
-  const { singleton, volumes = [] } = version.settings;
+  const { singleton, volumes = [] } = withImageVolumes(version);
   if (isBeforeDeadline && volumes.length > 0)
     return 'it cannot leave its volume, and stops only if the drain has a deadline';
   const room = 'another agent has room for it';

@@ -4,6 +4,7 @@ import type { VolumeSize } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
+import { hasVolumes, listImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import {
   findMounts,
   getScope,
@@ -50,7 +51,7 @@ export function checkVolumeOwnership(deps: RolloutDeps, proposal: Proposal): voi
 /** Throws BAD_REQUEST if an instance could never run on the agent that has its volumes. */
 export function checkVolumeAgents(deps: RolloutDeps, proposal: Proposal): void {
   const { definition, owner, count } = proposal;
-  if (!definition.settings.volumes?.length) return;
+  if (!hasVolumes(definition)) return;
   const { tasks, serviceHost } = deps;
   const demand = tasks.getDemand(definition.request);
   const totals = new Map(serviceHost.listAgents([]).map(({ agentId, total }) => [agentId, total]));
@@ -85,7 +86,7 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
   // A first version that has never worked has no data worth keeping.
   if (!hasWorked(service)) return;
   const current = listLiveVersions(service)[0]!;
-  if (!current.settings.volumes?.length) return;
+  if (!hasVolumes(current)) return;
   checkPathsKept(current, definition);
   // Even without instances, the next `scale` would start them.
   for (const index of new Set([0, ...listIndexes(deps, proposal)])) {
@@ -101,6 +102,8 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
       // A volume that the owner has prepared may take the place of another.
       if (next.some((one) => one.name === name || (one.path === path && one.existing))) continue;
       const successor = next.find((one) => one.path === path)?.name;
+      // What the next image declares is not known yet. A note names a volume that it leaves out.
+      if (!successor && listImageVolumes(current).some((one) => one.path === path)) continue;
       const { application } = definition.settings;
       const option = application ? ` with --application ${application}` : '';
       const copy = successor ? `, or create ${successor}${option} and copy the data` : '';

@@ -18,9 +18,10 @@ export function buildPayload(
   index?: number,
 ): TaskTemplate['payload'] {
   const { seal, ports, store } = deps;
-  const { payload, settings, pins } = version;
+  const { payload, settings, pins, containerUser } = version;
   const attachment = buildAttachment(store, version, index);
-  if (settings.config.length === 0 && !settings.interpolation && !attachment) return payload;
+  if (settings.config.length === 0 && !settings.interpolation && !attachment && !containerUser)
+    return payload;
   const own = payload?.sealed === undefined ? undefined : seal.unseal(payload.sealed);
   const variables = Object.entries(own?.variables ?? {});
   const files = [...(own?.files ?? [])];
@@ -36,10 +37,16 @@ export function buildPayload(
   }
   const references = collectReferences(deps, version, index ?? 0);
   const sealed = seal.seal(
-    { variables: Object.fromEntries(variables), files, references, attachment },
+    { variables: Object.fromEntries(variables), files, references, attachment, containerUser },
     ports.random,
   );
-  return { files: [], ...payload, variables: variables.map(([name]) => name), sealed };
+  return {
+    files: [],
+    ...payload,
+    variables: variables.map(([name]) => name),
+    sealed,
+    ...(containerUser === 'image' && { usesImageUser: true }),
+  };
 }
 
 function collectReferences(

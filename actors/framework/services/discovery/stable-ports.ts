@@ -4,6 +4,7 @@
  */
 
 import type { PortClaim, ServiceHost } from '#actors/client/system/service-host.ts';
+import { hasVolumes, withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { isExclusive } from '#protocol/services/service-spec.ts';
 import {
@@ -49,7 +50,7 @@ export function* listPortWarnings(service: Service): Generator<string> {
 
 function listStableLocations(host: ServiceHost, service: Service): StableLocation[] {
   const versions = listLiveVersions(service).filter(
-    (version) => version.settings.volumes?.length && isExclusive(version),
+    (version) => hasVolumes(version) && isExclusive(version),
   );
   if (versions.length === 0) return [];
   const byIndex = new Map(service.stableLocations?.map((one) => [one.index, one]));
@@ -63,7 +64,7 @@ function listStableLocations(host: ServiceHost, service: Service): StableLocatio
   }
   return [...byIndex.values()].filter(({ index, agentId }) =>
     versions
-      .flatMap(({ settings }) => listVolumes(settings, index)!)
+      .flatMap((version) => listVolumes(withImageVolumes(version), index)!)
       .some(({ name }) => host.volumes.find(name, service.owner)?.agentId === agentId),
   );
 }

@@ -1,5 +1,7 @@
 /** Finds the image that a version's tag names now (decision 125). */
+
 import type { ImageRequest } from '#protocol/agents/images.ts';
+import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';
@@ -98,7 +100,7 @@ function findHolders(
   const answers = inspectOnAll(deps, service, image.id, agentIds);
   if (answers === undefined) return { waitingFor: `it looks for the image ${request.image}` };
   const isMissingOn = (agentId: string) => answers.has(agentId) && !answers.get(agentId);
-  const isBound = service.count === PER_AGENT || settings.volumes?.length || settings.networks;
+  const isBound = service.count === PER_AGENT || hasVolumes(version) || settings.networks;
   for (const { location } of isBound ? listInstances(service) : [])
     if (location && isMissingOn(location.agentId))
       return { error: explainMissingImage(version, location.agentId) };

@@ -46,6 +46,7 @@ export function hashTask(definition: Definition): string {
     imageHealthCheck: definition.settings.imageHealthCheck || undefined,
     healthCheck,
     digests,
+    containerUser: definition.containerUser,
     imageId: definition.image?.id,
     restartedBy,
     config,

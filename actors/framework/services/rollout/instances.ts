@@ -6,6 +6,7 @@ import { joinsNetworks } from '#protocol/services/application/networks.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listForwardedIndexes, SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
+import { listFailureHints } from '../declarations/notes.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { takeRestart } from '../lifecycle/restart-policy.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
@@ -183,14 +184,16 @@ export class InstanceController {
     // The next submission is no restart, not even for a later leader.
     if (instance.taskId === instance.volatile.withdrawnTaskId) store.setTask(instance, undefined);
     instance.location = instance.stopReason = instance.volatile.crowdedSinceMs = undefined;
-    const { restart } = getVersion(service, instance.version).settings;
+    const version = getVersion(service, instance.version);
+const { restart } = version.settings;
     if (task === undefined || isRetired(instance) || !hasEndedByItself(task))
       store.sendToInstance(instance, 'TASK_ENDED');
     else if (task.state === 'TASK_FINISHED' && restart !== undefined)
       store.sendToInstance(instance, 'COMPLETED');
     else {
       if (task.attempt) recordCrash(this.deps, service, instance, task.attempt.agentId);
-      const cause = formatOutcome(task);
+      const hints = listFailureHints(this.deps, service, version, task);
+const cause = [formatOutcome(task), ...hints].join('; ');
       const hasRun = task.attempt !== undefined && toCause(task) !== 'launch';
       const event = !hasRun || takeRestart(service, instance) ? 'CRASHED' : 'FAILED';
       this.onCrash(service, instance, `its task ended: ${cause}`, instance.taskId, event);

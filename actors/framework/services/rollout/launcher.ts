@@ -1,5 +1,6 @@
 /** Submits the task of an instance, with its index, volumes and configuration. */
 
+import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { getReadinessCheck } from '#protocol/services/lifecycle/image-health-check.ts';
@@ -22,7 +23,6 @@ export function submitInstanceTask(
   const { name, owner, agentIndexes } = service;
   const { index } = instance;
   const version = getVersion(service, instance.version);
-  const { settings } = version;
   const base = pinImage(version);
   const assigned = agentIndexes.find((entry) => entry[1] === index)?.[0];
   provideVolumes(deps, listInstanceVolumes(deps, version, owner, index), owner, () =>
@@ -38,7 +38,7 @@ export function submitInstanceTask(
     labels: { ...base.labels, service: name, instance: String(index) },
     healthCheck: resolveAuto(version).healthCheck,
     readinessCheck: getReadinessCheck(version),
-    volumes: listVolumes(settings, index),
+    volumes: listVolumes(withImageVolumes(version), index),
     constraints: base.constraints.concat(
       listLinkConstraints(version),
       listBindingConstraints(deps.store, version),

@@ -3,6 +3,7 @@
 import { limits } from '#protocol/core/limits.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { addResources, fits } from '#protocol/resources/resources.ts';
+import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import { pinImage } from '../images/placement.ts';
 import { isDueForRetry } from '../lifecycle/restart-policy.ts';
 import type { ServiceDeps } from '../model/contract.ts';
@@ -97,7 +98,7 @@ export function assignAgentIndexes(
   owner: string,
   { includesDraining = false } = {},
 ): AgentIndexes {
-  const { request, settings } = definition;
+  const { request } = definition;
   const instances = service === undefined ? [] : listInstances(service);
   const open = serviceHost.listAgents(tasks.getDemand(pinImage(definition)).constraints);
   // A container can outlast its engine, so only the other constraints end an instance.
@@ -131,13 +132,13 @@ export function assignAgentIndexes(
   // The index names the volumes on the agent, so it is reserved for the agent's return.
   const assigned = new Map(
     service?.agentIndexes.filter(
-      ([agentId, index]) => wanted.has(agentId) || occupied.has(index) || settings.volumes?.length,
+      ([agentId, index]) => wanted.has(agentId) || occupied.has(index) || hasVolumes(definition),
     ),
   );
   const taken = new Set(assigned.values());
   let unused = 0;
   // Volumes from before a change to per-agent, or from a removed service, keep their indexes.
-  if (settings.volumes?.length && wanted.values().some((agentId) => !assigned.has(agentId)))
+  if (hasVolumes(definition) && wanted.values().some((agentId) => !assigned.has(agentId)))
     for (let index = 0; index < limits.instancesPerService; index++) {
       const volumes = listInstanceVolumes({ serviceHost }, definition, owner, index);
       const agentId = findVolumeAgent(volumes.filter(({ scope }) => scope === 'instance'));

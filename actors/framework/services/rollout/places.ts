@@ -4,6 +4,7 @@
  */
 
 import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
+import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { collectDependencies } from '#protocol/services/dependency-order.ts';
@@ -279,8 +280,8 @@ export class PlacePlan {
     if (chart.isActive) return !serviceHost.isSettled() && !this.hasAgent(instance);
     if (hasEnded(instance)) return false;
     if (volatile.obstacle === undefined) return true;
-    const isLost = listVolumes(getVersion(service, version).settings, index)?.some(({ name }) =>
-      serviceHost.volumes.explainLoss(name, service.owner),
+    const isLost = listVolumes(withImageVolumes(getVersion(service, version)), index)?.some(
+      ({ name }) => serviceHost.volumes.explainLoss(name, service.owner),
     );
     return !isLost;
   }
@@ -314,7 +315,7 @@ export class PlacePlan {
    */
   private listAvoided(instance: Instance): string[] {
     const { deps, service } = this;
-    const { volumes = [], networks } = getVersion(service, instance.version).settings;
+    const { volumes = [], networks } = withImageVolumes(getVersion(service, instance.version));
     const kept = deps.serviceHost.places.getKept(getPlaceId(service, instance));
     if (kept === undefined || volumes.length > 0 || networks || service.count === PER_AGENT)
       return [];

@@ -1,4 +1,5 @@
 /** Stops preempted instances like any other, and one at a time in the whole cluster. */
+import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { findDependents } from '#protocol/services/stop-policy.ts';
 import { getDependencies } from '../application/dependencies.ts';
 import {
@@ -52,7 +53,7 @@ export class InstancePreemption {
       const dependents = findDependents(name, store.services.keys(), (one) =>
         getDependencies(store, one),
       );
-      const { volumes = [] } = getTargetVersion(store.get(name)).settings;
+      const { volumes = [] } = withImageVolumes(getTargetVersion(store.get(name)));
       this.costs.set(name, 1 + 2 * dependents.length + Math.min(1, volumes.length));
     }
     return this.costs.get(name)!;

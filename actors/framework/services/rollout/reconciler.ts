@@ -3,6 +3,7 @@
  * next step. It acts only on stored state, so a new leader continues wherever the old one stopped.
  */
 
+import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { isExclusive, PER_AGENT } from '#protocol/services/service-spec.ts';
 import {
@@ -218,9 +219,9 @@ export class Reconciler {
     // An agent that this leader has not heard from may have died with the previous one.
     else if (chart.value === 'available' && agent !== 'away') health = 'available';
 
-    const { volumes, singleton } = version.settings;
+    const { volumes, singleton, networks } = withImageVolumes(version);
     const stopsFirst = resolveAuto(version).update.maxSurge === 0;
-    const isMovable = service.count !== PER_AGENT && !volumes?.length && !version.settings.networks;
+    const isMovable = service.count !== PER_AGENT && !volumes?.length && !networks;
     const isOutdated =
       (instance.version !== version.number && !mayStayOutdated(service, instance)) ||
       hasStaleLinks(this.deps.store, instance) ||

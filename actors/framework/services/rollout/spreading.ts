@@ -3,6 +3,7 @@
  * resources. Otherwise all of them would go to the first agent that has room.
  */
 
+import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { wasProvided } from '../images/placement.ts';
 import {
@@ -169,9 +170,9 @@ export function* listPlacementWarnings(deps: RolloutDeps, service: Service) {
 
 /** Other services have one instance, or agents that their volumes or their settings determine. */
 function maySpread(service: Service): boolean {
-  const { request, settings } = getTargetVersion(service);
+  const version = getTargetVersion(service);
   const { count, volatile } = service;
-  const isBound = count === PER_AGENT || request.placement || settings.volumes?.length;
+  const isBound = count === PER_AGENT || version.request.placement || hasVolumes(version);
   return volatile.indexes.length > 1 && !isBound && !settings.networks;
 }
 

@@ -2,6 +2,7 @@
 
 import type { ServiceVolumes, VolumeClaim } from '#actors/client/system/service-host.ts';
 import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
+import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import {
   findMounts,
   getScope,
@@ -29,10 +30,11 @@ export interface InstanceVolume {
 
 export function listInstanceVolumes(
   { serviceHost }: Pick<ServiceDeps, 'serviceHost'>,
-  { settings }: Definition,
+  definition: Definition,
   owner: string,
   index: number,
 ): InstanceVolume[] {
+  const settings = withImageVolumes(definition);
   return (listVolumes(settings, index) ?? []).map(({ name, path, readOnly }, at) => ({
     name,
     path: path!,
@@ -70,10 +72,10 @@ export function listClaims(
   const index = parseVolumeIndex(volume);
   return [...services].flatMap((service) => {
     if (service.owner !== owner) return [];
-    const [claim] = listLiveVersions(service).flatMap(({ settings, number }) =>
-      findMounts(settings, volume).map((mount) => ({
-        number,
-        application: settings.application,
+    const [claim] = listLiveVersions(service).flatMap((version) =>
+      findMounts(withImageVolumes(version), volume).map((mount) => ({
+        number: version.number,
+        application: version.settings.application,
         scope: getScope(mount),
       })),
     );

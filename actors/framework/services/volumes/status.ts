@@ -1,6 +1,8 @@
 /** The volumes in a service's status. */
+
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { listVolumes } from '#protocol/services/application/volumes.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { getTargetVersion, type Service } from '../model/records.ts';
@@ -11,7 +13,7 @@ export function listVolumeViews(
   { serviceHost }: ServiceDeps,
   service: Service,
 ): VolumeView[] | undefined {
-  const { settings } = getTargetVersion(service);
+  const settings = withImageVolumes(getTargetVersion(service));
   if (!settings.volumes?.length) return undefined;
   const names = listWantedIndexes(service).flatMap((index) =>
     listVolumes(settings, index)!.map(({ name }) => name),

@@ -60,12 +60,13 @@ export function requireProcessAccess(caller: Caller, task: Task): Task {
 export function authorizeSubmission(
   { getCaller, getAccount, serviceHost }: BundledDeps,
   taskStore: TaskStore,
-  { owner, request, priorityMax }: Owned & Pick<Task, 'priorityMax'>,
+  { owner, request, priorityMax, payload }: Owned & Pick<Task, 'priorityMax' | 'payload'>,
 ): void {
   requireSupportedTaskFields(request, serviceHost.clusterVersion());
   if (owner === LOCAL_USER) return;
   const caller = getCaller(owner);
   requirePermission(caller, 'submit', request.queue);
+  if (payload?.usesImageUser) requirePermission(caller, 'image-user', request.queue);
   requirePriority(caller, request.queue, request.priority, priorityMax);
   const account = getAccount(owner)!;
   if ((request.user ?? account) !== account && !isRoot(account))

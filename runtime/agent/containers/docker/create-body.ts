@@ -1,4 +1,5 @@
 /** Translates a launch into the body of Docker's `POST /containers/create`. */
+
 import { existsSync } from 'node:fs';
 import { basename, isAbsolute, resolve } from 'node:path';
 import type { EngineVolume, ImageSpec, Mount } from '#actors/ports/containers.ts';
@@ -6,6 +7,7 @@ import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { computeOomAdjustment } from '../../cgroups/oom-score.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import type { User } from '../../host/users.ts';
+import type { UserMode } from '../ownership/image-user.ts';
 import type { Image } from './images.ts';
 import { parsePairs, RunParameters } from './parameters.ts';
 
@@ -18,10 +20,13 @@ const CPU_PERIOD_US = 100_000;
  * container.
  */
 const NVIDIA_HOOK = '/usr/bin/nvidia-container-runtime-hook';
+/** With these defaults of Docker, root could create device nodes and forge packets. */
+const HOST_CAPABILITIES = ['MKNOD', 'NET_RAW'];
 
 export interface ResolvedLaunch {
   readonly image: Image;
   readonly account: User;
+  readonly userMode: UserMode;
   readonly mounts: readonly Mount[];
   /** Additional mounts whose sources are staged (staged-mounts.ts). */
   readonly staged: readonly Mount[];
@@ -33,20 +38,21 @@ export interface ResolvedLaunch {
 }
 
 export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: ResolvedLaunch) {
-  const { image, account } = resolved;
+  const { image, account, userMode } = resolved;
   const parameters = new RunParameters(container.parameters);
-  const user = container.prefersImageUser && account.uid === 0 ? undefined : account;
-  const { entrypoint, privileged } = container;
-  const imageDirectory = container.startsInSandbox ? undefined : image.Config?.WorkingDir;
+  const isImageUser = userMode !== 'account' || (container.prefersImageUser && account.uid === 0);
+  const user = isImageUser ? undefined : account;
+  const { entrypoint, privileged, declared } = container;
+  const init = parameters.last('init');
   const hasInput = spec.input !== undefined;
   const ports = buildPortBindings(container);
   return {
     Image: container.image,
     ...(spec.argv.length > 0 && { Cmd: spec.argv }),
     ...(entrypoint !== undefined && { Entrypoint: [entrypoint] }),
-    Env: buildEnvironment({ ...parameters.pairs('env'), ...spec.env }, resolved),
+    Env: buildEnvironment({ ...parameters.pairs('env'), ...spec.env }, container, resolved),
     User: parameters.last('user') ?? (user && `${user.uid}:${user.gid}`),
-    WorkingDir: parameters.last('workdir') ?? spec.directory ?? (imageDirectory || SANDBOX),
+    WorkingDir: parameters.last('workdir') ?? spec.directory ?? chooseDirectory(container, image),
     Hostname: parameters.last('hostname') ?? container.hostname,
     Labels: { ...parameters.pairs('label'), ...resolved.labels, 'mesozoo.attempt': spec.sandbox },
     // These apply when the engine itself shuts down before the agent.
@@ -59,6 +65,12 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
     NetworkingConfig: parameters.networkingConfig(container.network),
     HostConfig: {
       ...parameters.hostConfig(),
+      // As PID 1 a command would ignore SIGTERM, and orphaned processes would not be reaped.
+      Init: init === undefined ? (declared?.hasInit ?? true) : init === 'true',
+      CapDrop: [
+        ...parameters.all('cap-drop'),
+        ...(userMode === 'confined' ? HOST_CAPABILITIES : []),
+      ],
       CgroupParent: resolved.cgroupParent,
       NetworkMode: container.network,
       PortBindings: ports,
@@ -67,7 +79,7 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
       // Otherwise a setuid program in the image would give the task root access to everything that
       // is mounted.
       SecurityOpt: [
-        ...(privileged ? [] : ['no-new-privileges']),
+        ...(privileged || userMode === 'image' ? [] : ['no-new-privileges']),
         ...parameters.all('security-opt'),
       ],
       ...buildMounts(resolved, container, parameters),
@@ -77,11 +89,20 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
   };
 }
 
-function buildEnvironment(env: LaunchSpec['env'], { image, account }: ResolvedLaunch): string[] {
-  // The image does not know the account, so it has no home directory for it.
-  const defaults = { LANG: 'C.UTF-8', TMPDIR: '/tmp', ...(account.uid !== 0 && { HOME: SANDBOX }) };
+function chooseDirectory({ startsInSandbox, declared }: ImageSpec, image: Image): string {
+  if (startsInSandbox) return SANDBOX;
+  return image.Config?.WorkingDir || (declared?.defaultsToRoot ? '/' : SANDBOX);
+}
+
+function buildEnvironment(
+  env: LaunchSpec['env'],
+  { declared }: ImageSpec,
+  { image, account, userMode }: ResolvedLaunch,
+): string[] {
   return Object.entries({
-    ...defaults,
+    ...(declared === undefined && { LANG: 'C.UTF-8', TMPDIR: '/tmp' }),
+    // The image does not know the account, so it has no home directory for it.
+    ...(userMode === 'account' && account.uid !== 0 && { HOME: SANDBOX }),
     ...parsePairs(image.Config?.Env ?? []),
     ...env,
     MESOZOO_SANDBOX: SANDBOX,

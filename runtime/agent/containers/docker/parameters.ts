@@ -42,8 +42,6 @@ export class RunParameters {
   /** Returns the fields of `HostConfig` that depend only on the parameters. */
   hostConfig() {
     return {
-      // As PID 1 a command would ignore SIGTERM, and orphaned processes would not be reaped.
-      Init: this.last('init') !== 'false',
       // The relay writes the output to the sandbox; the engine's copy would grow without limit.
       LogConfig: { Type: this.last('log-driver') ?? 'none', Config: this.pairs('log-opt') },
       ExtraHosts: this.all('add-host'),
@@ -54,7 +52,6 @@ export class RunParameters {
       PidMode: this.last('pid'),
       CgroupnsMode: this.last('cgroupns'),
       CapAdd: this.all('cap-add'),
-      CapDrop: this.all('cap-drop'),
       Sysctls: this.pairs('sysctl'),
       Runtime: this.last('runtime'),
       CpusetCpus: this.last('cpuset-cpus'),

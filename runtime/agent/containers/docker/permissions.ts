@@ -29,7 +29,7 @@ export function isOperator(uid: number): boolean {
 
 /** Returns an error message if the account may not run this container; otherwise undefined. */
 export function checkContainerPermissions(
-  { privileged, parameters, engineVolumes }: ImageSpec,
+  { privileged, parameters, engineVolumes, declared }: ImageSpec,
   mounts: readonly FoundMount[],
   uid: number,
   listed: readonly ListedMount[],
@@ -39,8 +39,12 @@ export function checkContainerPermissions(
   if (privileged) return `a privileged container ${advice}`;
   // Docker volumes have no owner, and their options can name any directory.
   if (engineVolumes.length > 0) return `a Docker volume ${advice}`;
+  // Whoever may run as the image's user could build an image with any other.
+  const allowed = UNPRIVILEGED_PARAMETERS.concat(
+    declared?.user === 'image' ? ['user', 'group-add'] : [],
+  );
   const parameter = parameters.find(({ key, value }) =>
-    key === 'volume-driver' ? !/^(local)?$/.test(value) : !UNPRIVILEGED_PARAMETERS.includes(key),
+    key === 'volume-driver' ? !/^(local)?$/.test(value) : !allowed.includes(key),
   );
   if (parameter !== undefined) return `the parameter ${parameter.key} ${advice}`;
   for (const { source, readOnly, owner } of mounts) {

@@ -11,6 +11,8 @@ import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { findProgram } from '../../linux/programs.ts';
 import { wrapWithUser } from '../launch/mounts.ts';
 import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
+import { chooseUserMode, shareSandbox } from '../ownership/image-user.ts';
+import { prepareVolumes } from '../ownership/volume-preparation.ts';
 import type { ContainerDeps } from './container.ts';
 import { createBody } from './create-body.ts';
 import { ensureImage } from './images.ts';
@@ -38,16 +40,19 @@ export async function prepareContainer(
   };
   const refusal = checkContainerPermissions(container, mounts, account.uid, listed);
   if (refusal !== undefined) throw new MesozooError('LAUNCH_FAILED', refusal);
+  const userMode = chooseUserMode(container, context);
+  const hostContext = userMode === 'account' ? context : shareSandbox(spec, context);
   const relay = [findProgram('perl'), join(import.meta.dirname, 'relay.pl'), engine.socket];
-  const stagedMounts = isOperator(account.uid)
-    ? undefined
-    : planStagedMounts(engine.socket, mounts, work);
+  const stagedMounts =
+    isOperator(account.uid) || userMode === 'confined'
+      ? undefined
+      : planStagedMounts(engine.socket, mounts, work);
   const stagingArgs = [String(stagedMounts?.argv.length ?? 0), ...(stagedMounts?.argv ?? [])];
   const rest = [
     context.checkpointDirectory,
     formatInputMode(spec),
     ...stagingArgs,
-    ...buildPreludeArgs(spec, context),
+    ...buildPreludeArgs(spec, hostContext),
   ];
   const image = await ensureImage(engine, container, signal);
   const { Cmd, Entrypoint } = image.Config ?? {};
@@ -56,10 +61,13 @@ export async function prepareContainer(
       'LAUNCH_FAILED',
       `the image ${container.image} has no command: specify one`,
     );
+  if (container.declared)
+    await prepareVolumes({ engine, inventory }, container.image, userMode, context);
   const { labels } = inventory;
   const body = createBody(spec, container, {
     image,
     account,
+    userMode,
     work,
     labels,
     cgroupParent: context.cgroupParent,
@@ -79,6 +87,7 @@ export async function prepareContainer(
     },
     spec: {
       ...spec,
+      ...(userMode === 'confined' && { user: undefined }),
       // These settings apply to the container, not to the relay.
       cgroupLimits: undefined,
       isRevocable: undefined,
