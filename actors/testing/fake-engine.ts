@@ -7,7 +7,7 @@ import {
   type ImageRequest,
   type ImageResult,
   type ResolvedImage,
-} from '#protocol/agents/images.ts';
+} from '#protocol/services/application/images.ts';
 
 export class FakeRegistry {
   /** If set, every pull fails with it. */

@@ -11,6 +11,7 @@ variables:
 x-common: &common
   image: ${{ var.IMAGE }}
   user: ${{ var.ACCOUNT }}
+  runAs: account
   secrets: [PASSWORD]
   resources: { cpus: 0.2, mem: 256 }
 

@@ -31,6 +31,7 @@ import { CLUSTER_VERSION_PATTERN } from '../core/cluster-version.ts';
 import { limits } from '../core/limits.ts';
 import type { ExecutorInfo, ExecutorProgram, StatusDetails } from '../frameworks/executor-api.ts';
 import type { FrameworkInfo } from '../frameworks/framework-info.ts';
+import { imageRequestFields, imageResult } from '../services/application/images.ts';
 import { catalogEntry, proxyReport } from '../services/catalog.ts';
 import { checkResults } from '../tasks/check-results.ts';
 import { outputNames } from '../tasks/spec/process-settings.ts';
@@ -38,7 +39,6 @@ import { type SignalTarget, signalTargets, taskSignals } from '../tasks/spec/sig
 import type { TaskInfo } from '../tasks/spec/task-info.ts';
 import { type TaskState, taskReasons } from '../tasks/task-states.ts';
 import { terminalSize } from './attachment.ts';
-import { imageRequestFields, imageResult } from './images.ts';
 import {
   agentFault,
   agentId,

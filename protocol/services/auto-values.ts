@@ -3,14 +3,14 @@
  * only `resolveAuto` turns that into behaviour.
  */
 
-import type { ResolvedImage } from '../agents/images.ts';
 import { AUTO, type OrAuto } from '../core/auto.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
 import { CHECK_DELAY_SECONDS, CHECK_GRACE_SECONDS } from '../tasks/spec/health.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
 import type { ContainerUser } from './application/container-user.ts';
-import { getReadinessCheck } from './lifecycle/image-health-check.ts';
 import { hasVolumes } from './application/image-volumes.ts';
+import type { ResolvedImage } from './application/images.ts';
+import { getReadinessCheck } from './lifecycle/image-health-check.ts';
 import type { ServiceSettings } from './service-spec.ts';
 
 const MIN_READY_SECONDS = 1;

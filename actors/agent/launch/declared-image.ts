@@ -22,7 +22,7 @@ export function withDeclaredImage(
     ({ path }) => !container.mounts.some(({ source }) => isWithin(path, source)),
   );
   const usesSandbox = uris.length > 0 || volumes.some(({ path }) => !path.startsWith('/'));
-  const { HOSTNAME, ...env } = spec.env;
+  const { HOSTNAME, ...env }: Record<string, string> = spec.env;
   for (const name of HOST_VARIABLES) {
     const written =
       environment?.variables.findLast((one) => one.name === name)?.value ?? payload.variables[name];

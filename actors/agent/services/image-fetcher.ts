@@ -1,6 +1,7 @@
 /** Answers a master's requests for images. They need no resources, and are not checkpointed. */
-import type { ImageResult } from '#protocol/agents/images.ts';
+
 import type { MasterMessages } from '#protocol/agents/messages.ts';
+import type { ImageResult } from '#protocol/services/application/images.ts';
 import type { Processes } from '../../ports/processes.ts';
 
 export class ImageFetcher {

@@ -1,14 +1,26 @@
 /** The volumes that a service gets because its image declares them (decision 128). */
-import { AUTO } from '../../core/auto.ts';
+
+import { AUTO, type OrAuto } from '../../core/auto.ts';
 import { limits } from '../../core/limits.ts';
 import { volumePath } from '../../resources/volumes.ts';
 import { getParameterValues } from '../../tasks/spec/docker-parameters.ts';
-import type { WrittenService } from '../auto-values.ts';
-import type { ServiceSettings } from '../service-spec.ts';
+import type { TaskRequest } from '../../tasks/task-request.ts';
+import type { ContainerUser } from './container-user.ts';
 import { listMounts, normalizePath } from './mounts.ts';
 import type { ServiceVolume } from './volumes.ts';
 
 const READABLE_LENGTH_MAX = 40;
+
+/** The parts of a version that determine its volumes. */
+interface ImageService {
+  readonly request: TaskRequest;
+  readonly settings: {
+    readonly volumes?: readonly ServiceVolume[] | undefined;
+    readonly update: Record<'maxSurge' | 'maxUnavailable', OrAuto> & { readonly canary: number };
+  };
+  readonly image?: { readonly declarations: { readonly volumes?: readonly string[] } };
+  readonly containerUser?: ContainerUser;
+}
 
 /** Returns the name of the volume for an absolute path: `/var/lib/db` gives `at.var.lib.db`. */
 export function toPathVolumeName(path: string): string {
@@ -21,19 +33,21 @@ export function toPathVolumeName(path: string): string {
 }
 
 /** Returns the settings with the image's volumes after the file's. Never store or compare the result. */
-export function withImageVolumes(service: WrittenService): ServiceSettings {
+export function withImageVolumes<Service extends ImageService>(
+  service: Service,
+): Service['settings'] {
   const { settings } = service;
   const added = listImageVolumes(service);
   if (added.length === 0) return settings;
   return { ...settings, volumes: [...(settings.volumes ?? []), ...added] };
 }
 
-export function hasVolumes(service: WrittenService): boolean {
+export function hasVolumes(service: ImageService): boolean {
   return Boolean(withImageVolumes(service).volumes?.length);
 }
 
 /** Returns a volume for each path of `listUnmountedPaths` that can have one. */
-export function listImageVolumes(service: WrittenService): ServiceVolume[] {
+export function listImageVolumes(service: ImageService): ServiceVolume[] {
   const { settings, containerUser } = service;
   if (containerUser === undefined || findOverlapField(settings) !== undefined) return [];
   return listUnmountedPaths(service)
@@ -43,7 +57,7 @@ export function listImageVolumes(service: WrittenService): ServiceVolume[] {
 }
 
 /** Returns each VOLUME without a mount at exactly its path. The engine covers a mount of its parent. */
-export function listUnmountedPaths(service: WrittenService): string[] {
+export function listUnmountedPaths(service: ImageService): string[] {
   const declared = service.image?.declarations.volumes;
   if (declared === undefined) return [];
   const mounted = listMountTargets(service);
@@ -52,7 +66,7 @@ export function listUnmountedPaths(service: WrittenService): string[] {
 }
 
 /** Returns the paths at which the file mounts something. */
-export function listMountTargets({ request, settings }: WrittenService): string[] {
+export function listMountTargets({ request, settings }: ImageService): string[] {
   const inMemory = getParameterValues(request.container?.parameters, 'tmpfs');
   return [
     ...(settings.volumes ?? []).map(({ name, path = name }) => path),
@@ -63,7 +77,7 @@ export function listMountTargets({ request, settings }: WrittenService): string[
 }
 
 /** Returns the written field that makes two versions of an instance run at once, if one does. */
-export function findOverlapField({ update }: ServiceSettings): string | undefined {
+export function findOverlapField({ update }: ImageService['settings']): string | undefined {
   if (update.canary > 0) return 'update.canary';
   if (update.maxSurge !== AUTO && update.maxSurge > 0) return 'update.maxSurge';
   return update.maxUnavailable === 0 ? 'update.maxUnavailable' : undefined;

@@ -21,10 +21,10 @@ import type {
   StopTarget,
 } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
-import type { ImageRequest, ImageResult } from '#protocol/agents/images.ts';
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import { anyText, optional, record } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { ImageRequest, ImageResult } from '#protocol/services/application/images.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { listAllowedCpus } from '../host/host-load.ts';
@@ -48,13 +48,13 @@ import { Engine } from './docker/engine.ts';
 import { DockerExec } from './docker/exec.ts';
 import { ContainerInventory } from './docker/inventory.ts';
 import type { ListedMount } from './docker/permissions.ts';
-import { type PreparationDeps, prepareContainer } from './docker/prepare.ts';
 import { PrivateNetworks } from './docker/private-networks.ts';
 import { fetchImage } from './image-inspection.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
 import type { PreparedLaunch } from './launch/prepared.ts';
 import { createRunAsRoot } from './ownership/root-programs.ts';
+import { type PreparationDeps, prepareContainer } from './prepare-image.ts';
 
 const PING_MS = 5_000;
 const ENGINE_OUTAGE_MS = 120_000;

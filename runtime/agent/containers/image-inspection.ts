@@ -1,12 +1,5 @@
 /** Implements `Processes.fetchImage` with the Docker engine. */
-import {
-  getRepository,
-  IMAGE_ERROR_LENGTH_MAX,
-  type ImageDeclarations,
-  type ImageRequest,
-  type ImageResult,
-  resolvedImage,
-} from '#protocol/agents/images.ts';
+
 import {
   anyNumber,
   anyText,
@@ -17,6 +10,14 @@ import {
   nullish,
   record,
 } from '#protocol/core/checks.ts';
+import {
+  getRepository,
+  IMAGE_ERROR_LENGTH_MAX,
+  type ImageDeclarations,
+  type ImageRequest,
+  type ImageResult,
+  resolvedImage,
+} from '#protocol/services/application/images.ts';
 import type { Engine } from './docker/engine.ts';
 import { ensureImage } from './docker/images.ts';
 

@@ -33,7 +33,13 @@ beforeAll(async () => {
   host = await ImageHost.open();
   await host.build(
     'app',
-    ['USER app', 'WORKDIR /app', 'ENV HOSTNAME=0.0.0.0', 'VOLUME /store/inner/', 'ENTRYPOINT ["./start"]'],
+    [
+      'USER app',
+      'WORKDIR /app',
+      'ENV HOSTNAME=0.0.0.0',
+      'VOLUME /store/inner/',
+      'ENTRYPOINT ["./start"]',
+    ],
     {
       'app/start': START,
       'etc/passwd': 'app:x:70:70::/home/app:/bin/sh\n',
@@ -46,13 +52,17 @@ beforeAll(async () => {
 afterAll(() => host?.close(), 120_000);
 
 const getStatus = (name: string) => host.request<ServiceStatus>('service.status', { name });
-const readLogs = async (name: string) => JSON.stringify(await host.request('service.logs', { name }));
-const poll = <Value>(read: () => Promise<Value>) => expect.poll(read, { timeout: 60_000, interval: 300 });
+const readLogs = async (name: string) =>
+  JSON.stringify(await host.request('service.logs', { name }));
+const poll = <Value>(read: () => Promise<Value>) =>
+  expect.poll(read, { timeout: 60_000, interval: 300 });
 const find = (pattern: string) => globSync(join(host.directory, '.mesozoo/agent*', pattern));
 
 /** Resolves with the id of the instance's task. */
 async function deploy(name: string, fields: object = {}): Promise<string> {
-  expect(await host.request('service.apply', { name, ...app, ...fields })).not.toHaveProperty('error');
+  expect(await host.request('service.apply', { name, ...app, ...fields })).not.toHaveProperty(
+    'error',
+  );
   await poll(async () => (await getStatus(name)).deployment).toHaveProperty('endedAtMs');
   const { deployment, instances } = await getStatus(name);
   expect(deployment.state, JSON.stringify(deployment)).toBe('succeeded');
@@ -78,7 +88,9 @@ test("root's service runs as declared, and keeps its data through a crash and an
 test('without permission, an image runs as the account, on a copy that the account owns', async () => {
   await deploy('plain', { user: 'nobody' });
   expect(await readLogs('plain')).toMatch(/uid=65534 .*store=65534:700 seeded configured/);
-  expect(`${(await getStatus('plain')).notes}`).toContain('run as app, but runs as the account nobody');
+  expect(`${(await getStatus('plain')).notes}`).toContain(
+    'run as app, but runs as the account nobody',
+  );
   await host.request('service.apply', { ...app, name: 'plain', user: 'nobody', runAs: 'image' });
   await poll(async () => `${(await getStatus('plain')).deployment.failure?.message}`).toContain(
     'plain-data-0 has files that the account can reach',
@@ -97,7 +109,9 @@ test("with permission, the account can copy the files of the image's user, but n
   expect(await host.shell(`${inspect} $(docker ps -qf name=mesozoo-${taskId})`)).toBe(
     '[MKNOD NET_RAW] [no-new-privileges]\n',
   );
-  expect(await host.shell(`mesozoo cp ${taskId}:/store/inner/log copy >&2; cat copy`)).toBe('started\n');
+  expect(await host.shell(`mesozoo cp ${taskId}:/store/inner/log copy >&2; cat copy`)).toBe(
+    'started\n',
+  );
   await host.shell(`ln -s /usr/bin/env ${find('volumes/confined*data*')[0]}/link`);
   expect((await host.run(['mesozoo', 'ls', `${taskId}:/store/link`])).output).toContain('outside');
   await host.request('service.remove', { name: 'confined' });
@@ -107,17 +121,26 @@ test("an agent without root measures, copies and deletes the files of the image'
   const cwd = host.write('unprivileged', { 'app.json': JSON.stringify({ ...app, name: 'app' }) });
   await host.shell(`mesozoo down; chown 65534 docker.sock ${cwd}`);
   const run = (script: string) =>
-    host.check([...NOBODY, 'env', '-u', 'MESOZOO_CONFIG', `HOME=${cwd}`, 'sh', '-ec', script], { cwd });
-  await run('mesozoo up --data .mesozoo --detach --no-example --no-link --coords=1 --masters=1 --agents=1');
+    host.check([...NOBODY, 'env', '-u', 'MESOZOO_CONFIG', `HOME=${cwd}`, 'sh', '-ec', script], {
+      cwd,
+    });
+  await run(
+    'mesozoo up --data .mesozoo --detach --no-example --no-link --coords=1 --masters=1 --agents=1',
+  );
   try {
     await run('mesozoo service apply app.json');
-    const readStatus = async (): Promise<ServiceStatus> => JSON.parse(await run('mesozoo service status app --json'));
+    const readStatus = async (): Promise<ServiceStatus> =>
+      JSON.parse(await run('mesozoo service status app --json'));
     await expect
       .poll(async () => (await readStatus()).volumes, { timeout: 60_000, interval: 5_000 })
       .toContainEqual(expect.objectContaining({ name: 'app-data-0', usedMiB: 1 }));
     const { instances, notes } = await readStatus();
     expect(`${notes}`).not.toContain('expects to run as');
-    expect(await run(`mesozoo service rm app >&2; mesozoo cp ${instances[0]!.taskId}:/store/log . >&2; cat log`)).toBe('started\nstopped\n');
+    expect(
+      await run(
+        `mesozoo service rm app >&2; mesozoo cp ${instances[0]!.taskId}:/store/log . >&2; cat log`,
+      ),
+    ).toBe('started\nstopped\n');
     const listData = async () => globSync(join(cwd, '.mesozoo/agent*/volumes/.closed/*data*'));
     expect(await listData()).toHaveLength(1);
     await run('mesozoo volume rm app-data-0');

@@ -187,7 +187,7 @@ export class ImageHost {
       .map((line) => `--change=${line}`);
     // Unlike a build, an import creates no container for each instruction.
     const script = `umask 022; ${prepare || ':'}
-      cp ../layer.tar "$PWD.tar"; ls -A | tar -rf "$PWD.tar" -T -
+      tar --skip-old-files -xf ../layer.tar; chmod 755 .; tar -cf "$PWD.tar" .
       docker import "$@" "$PWD.tar" "$0"`;
     const id = await this.check(['sh', '-ec', script, tag, ...changes], { cwd });
     if (needingBuild.length === 0) return id.trim();

@@ -9,7 +9,12 @@ import type { RolloutDeps } from '../rollout/instances.ts';
 /** Returns clauses without a final period. The version may not have its image yet. */
 type NoteSource = (version: Version, service: Service, deps: RolloutDeps) => readonly string[];
 
-const sources: readonly NoteSource[] = [listHealthCheckNotes, listImageSourceNotes, listDeclarationNotes, listPortNotes];
+const sources: readonly NoteSource[] = [
+  listHealthCheckNotes,
+  listImageSourceNotes,
+  listDeclarationNotes,
+  listPortNotes,
+];
 
 export function listNotes(deps: RolloutDeps, service: Service, version: Version): string[] {
   return sources.flatMap((list) => list(version, service, deps));

@@ -1,10 +1,10 @@
 /** Builds the public views of a service, as one caller may see them. */
 
 import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
-import { getImageReference } from '#protocol/agents/images.ts';
 import { warnIfFilling } from '#protocol/cluster/volume-usage.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
+import { getImageReference } from '#protocol/services/application/images.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';

@@ -28,7 +28,7 @@ export function chooseContainerUser(
   if (!isFeatureEnabled('applications', deps.serviceHost.clusterVersion())) return undefined;
   if (settings.runAs === 'account') return 'account';
   const current = service && listLiveVersions(service)[0];
-const isEstablished = service !== undefined && hasWorked(service);
+  const isEstablished = service !== undefined && hasWorked(service);
   const kept = isEstablished ? current!.containerUser : undefined;
   if (settings.runAs === undefined && current !== undefined) {
     if (current.request.image !== undefined && current.containerUser === undefined)

@@ -2,8 +2,9 @@
  * Has an agent find or pull an image. The reconciler asks in each pass until it has the answer, so
  * nothing is stored: a new leader asks again, and a restarted agent begins again.
  */
-import { getRepository, type ImageRequest } from '#protocol/agents/images.ts';
+
 import type { AgentMessages } from '#protocol/agents/messages.ts';
+import { getRepository, type ImageRequest } from '#protocol/services/application/images.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import type { ImageFetch, Service } from '../model/records.ts';
 

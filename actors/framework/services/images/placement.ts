@@ -1,6 +1,7 @@
 /** Makes the tasks of a version run its image, on agents that have it or can pull it. */
-import { getImageReference } from '#protocol/agents/images.ts';
+
 import type { Constraint } from '#protocol/resources/constraints.ts';
+import { getImageReference } from '#protocol/services/application/images.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import {

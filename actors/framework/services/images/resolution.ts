@@ -1,7 +1,7 @@
 /** Finds the image that a version's tag names now (decision 125). */
 
-import type { ImageRequest } from '#protocol/agents/images.ts';
 import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
+import type { ImageRequest } from '#protocol/services/application/images.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';

@@ -5,9 +5,13 @@
 
 import type { KeptAllocation } from '#actors/client/system/service-host.ts';
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
-import type { ImageRequest, ImageResult, ResolvedImage } from '#protocol/agents/images.ts';
 import type { OrAuto } from '#protocol/core/auto.ts';
 import type { ContainerUser } from '#protocol/services/application/container-user.ts';
+import type {
+  ImageRequest,
+  ImageResult,
+  ResolvedImage,
+} from '#protocol/services/application/images.ts';
 import type { InstanceCount, ServiceSettings } from '#protocol/services/service-spec.ts';
 import type {
   DeploymentState,

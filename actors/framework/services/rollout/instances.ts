@@ -185,7 +185,7 @@ export class InstanceController {
     if (instance.taskId === instance.volatile.withdrawnTaskId) store.setTask(instance, undefined);
     instance.location = instance.stopReason = instance.volatile.crowdedSinceMs = undefined;
     const version = getVersion(service, instance.version);
-const { restart } = version.settings;
+    const { restart } = version.settings;
     if (task === undefined || isRetired(instance) || !hasEndedByItself(task))
       store.sendToInstance(instance, 'TASK_ENDED');
     else if (task.state === 'TASK_FINISHED' && restart !== undefined)
@@ -193,7 +193,7 @@ const { restart } = version.settings;
     else {
       if (task.attempt) recordCrash(this.deps, service, instance, task.attempt.agentId);
       const hints = listFailureHints(this.deps, service, version, task);
-const cause = [formatOutcome(task), ...hints].join('; ');
+      const cause = [formatOutcome(task), ...hints].join('; ');
       const hasRun = task.attempt !== undefined && toCause(task) !== 'launch';
       const event = !hasRun || takeRestart(service, instance) ? 'CRASHED' : 'FAILED';
       this.onCrash(service, instance, `its task ended: ${cause}`, instance.taskId, event);

@@ -173,7 +173,7 @@ function maySpread(service: Service): boolean {
   const version = getTargetVersion(service);
   const { count, volatile } = service;
   const isBound = count === PER_AGENT || version.request.placement || hasVolumes(version);
-  return volatile.indexes.length > 1 && !isBound && !settings.networks;
+  return volatile.indexes.length > 1 && !isBound && !version.settings.networks;
 }
 
 /** Remembers the agents of a healthy service. */

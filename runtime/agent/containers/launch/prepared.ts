@@ -1,5 +1,5 @@
 /**
- * The input and output of docker/prepare.ts and bubblewrap.ts, which each turn a container launch
+ * The input and output of prepare-image.ts and bubblewrap.ts, which each turn a container launch
  * into the launch of an ordinary process.
  */
 import type { ContainerIdentity } from '#actors/ports/containers.ts';

@@ -8,17 +8,17 @@ import type { ImageSpec } from '#actors/ports/containers.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
-import { findProgram } from '../../linux/programs.ts';
-import { wrapWithUser } from '../launch/mounts.ts';
-import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
-import { chooseUserMode, shareSandbox } from '../ownership/image-user.ts';
-import { prepareVolumes } from '../ownership/volume-preparation.ts';
-import type { ContainerDeps } from './container.ts';
-import { createBody } from './create-body.ts';
-import { ensureImage } from './images.ts';
-import { checkContainerPermissions, isOperator, type ListedMount } from './permissions.ts';
-import type { PrivateNetworks } from './private-networks.ts';
-import { planStagedMounts } from './staged-mounts.ts';
+import { findProgram } from '../linux/programs.ts';
+import type { ContainerDeps } from './docker/container.ts';
+import { createBody } from './docker/create-body.ts';
+import { ensureImage } from './docker/images.ts';
+import { checkContainerPermissions, isOperator, type ListedMount } from './docker/permissions.ts';
+import type { PrivateNetworks } from './docker/private-networks.ts';
+import { planStagedMounts } from './docker/staged-mounts.ts';
+import { chooseUserMode, shareSandbox } from './launch/image-user.ts';
+import { wrapWithUser } from './launch/mounts.ts';
+import type { LaunchContext, PreparedLaunch } from './launch/prepared.ts';
+import { prepareVolumes } from './ownership/volume-preparation.ts';
 
 export interface PreparationDeps extends ContainerDeps {
   readonly listed: readonly ListedMount[];
@@ -42,7 +42,7 @@ export async function prepareContainer(
   if (refusal !== undefined) throw new MesozooError('LAUNCH_FAILED', refusal);
   const userMode = chooseUserMode(container, context);
   const hostContext = userMode === 'account' ? context : shareSandbox(spec, context);
-  const relay = [findProgram('perl'), join(import.meta.dirname, 'relay.pl'), engine.socket];
+  const relay = [findProgram('perl'), join(import.meta.dirname, 'docker/relay.pl'), engine.socket];
   const stagedMounts =
     isOperator(account.uid) || userMode === 'confined'
       ? undefined

@@ -6,7 +6,7 @@ import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { closeDirectory } from '#runtime/storage/traversable.ts';
-import type { LaunchContext } from '../launch/prepared.ts';
+import type { LaunchContext } from './prepared.ts';
 
 /** `confined` is the image's user for an account that has no access to the engine. */
 export type UserMode = 'account' | 'image' | 'confined';

@@ -13,7 +13,7 @@ import {
   record,
   refine,
   text,
-} from '../core/checks.ts';
+} from '../../core/checks.ts';
 
 export const IMAGE_ERROR_LENGTH_MAX = 1000;
 /** As JSON. */
