@@ -8,9 +8,8 @@ export const serviceMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/services/rollout/reconciler.ts',
-        find: 'const { volumes, singleton } = version.settings;',
-        replace:
-          "if (chart.isActive) health = 'available'; const { volumes, singleton } = version.settings;",
+        find: 'const stopsFirst =',
+        replace: "if (chart.isActive) health = 'available'; const stopsFirst =",
       },
     ],
   },
@@ -20,9 +19,8 @@ export const serviceMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/services/rollout/reconciler.ts',
-        find: 'const { volumes, singleton } = version.settings;',
-        replace:
-          "if (isRetired(instance)) health = 'unreachable'; const { volumes, singleton } = version.settings;",
+        find: 'const stopsFirst =',
+        replace: "if (isRetired(instance)) health = 'unreachable'; const stopsFirst =",
       },
     ],
   },

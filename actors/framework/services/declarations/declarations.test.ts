@@ -118,6 +118,8 @@ test("another account gets the image's user only while it has the grant, and wit
   expect(world.finish().state).toBe('succeeded');
   expect(getNotes()).not.toContain('expects to run as');
   const { taskId } = world.status.instances[0]!;
+  // An earlier crash would roll back to the account.
+  world.run(120_000);
   world.call('user.revoke', grant);
   world.crash(world.running[0]!);
   world.run(10_000);
