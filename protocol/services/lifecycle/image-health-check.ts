@@ -1,7 +1,9 @@
 /** Turns the `HEALTHCHECK` of a version's image into its readiness check. */
 import type { TaskRequest } from '../../tasks/task-request.ts';
-import type { WrittenService } from '../auto-values.ts';
+import type { ContainerUser } from '../application/container-user.ts';
+import type { ResolvedImage } from '../application/images.ts';
 import { formatParts, OPENING } from '../interpolation/syntax.ts';
+import type { LifecycleSettings } from './fields.ts';
 
 /** Docker's defaults. */
 const INTERVAL_SECONDS = 30;
@@ -14,17 +16,26 @@ const SECONDS_MIN = 0.1;
 const SECONDS_MAX = 86_400;
 const RETRIES_MAX = 1_000_000;
 
+/** The parts of a version that decide its readiness check. */
+interface CheckedService {
+  readonly request: TaskRequest;
+  readonly settings: LifecycleSettings & { readonly interpolation?: object };
+  readonly writesNoCheck?: true;
+  readonly containerUser?: ContainerUser;
+  readonly image?: ResolvedImage;
+}
+
 interface ImageHealthCheck {
   readonly readinessCheck: NonNullable<TaskRequest['readinessCheck']>;
   readonly startPeriodSeconds: number;
 }
 
-export function getReadinessCheck(service: WrittenService): TaskRequest['readinessCheck'] {
+export function getReadinessCheck(service: CheckedService): TaskRequest['readinessCheck'] {
   return findImageHealthCheck(service)?.readinessCheck ?? service.request.readinessCheck;
 }
 
 /** As in Docker, each value is that of the file, or else that of the image, or else the default. */
-export function findImageHealthCheck(service: WrittenService): ImageHealthCheck | undefined {
+export function findImageHealthCheck(service: CheckedService): ImageHealthCheck | undefined {
   // A service of release 1.1 has no `containerUser`, and gets the check only if its file asks for it.
   const isEnabled = service.settings.imageHealthCheck ?? service.containerUser !== undefined;
   const probe = isEnabled && service.writesNoCheck && findProbe(service);
@@ -42,7 +53,7 @@ export function findImageHealthCheck(service: WrittenService): ImageHealthCheck 
   return { readinessCheck: { ...probe, ...timing, consecutiveFailures }, startPeriodSeconds };
 }
 
-function findProbe({ settings, image }: WrittenService) {
+function findProbe({ settings, image }: CheckedService) {
   const { command, argv } = settings.imageHealthCheck || {};
   const { shell = ['/bin/sh', '-c'], healthCheck } = image?.declarations ?? {};
   const toLiteral = (word: string) => (settings.interpolation ? formatParts([word]) : word);
