@@ -12,6 +12,9 @@ export const healthyLimits = {
 /** The session timeout of the clients for which the bounds hold. */
 export const SESSION_TIMEOUT_MS = 10_000;
 
+/** How long the tasks for which the bounds hold wait for an unreachable agent. */
+export const UNREACHABLE_SECONDS = 30;
+
 /** Each bound is `seconds`, plus `syncs` times the longest sync of a healthy disk. */
 export const bounds = {
   'the coords elect a leader': { seconds: 10, syncs: 15 },

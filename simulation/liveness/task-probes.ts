@@ -1,4 +1,5 @@
 /** Creates masters and agents, and measures the time from a task's submission to its process. */
+
 import type { Profile } from '../faults/profile.ts';
 import { makeAgentNode } from '../nodes/agent.ts';
 import { makeMasterNode } from '../nodes/master.ts';
@@ -7,6 +8,7 @@ import type { LogOracle } from '../oracles/log-oracle.ts';
 import { type Command, CommandClient } from '../workload/services/command-client.ts';
 import { AGENT } from '../workload/tasks.ts';
 import type { World } from '../world/world.ts';
+import { UNREACHABLE_SECONDS } from './bounds.ts';
 import type { Deadlines } from './deadlines.ts';
 
 export class TaskProbes {
@@ -48,6 +50,7 @@ export class TaskProbes {
       command: 'sleep 0.1',
       env: { PROBE: name },
       resources: { cpus: 0.1, mem: 32 },
+      unreachableSeconds: UNREACHABLE_SECONDS,
       constraints: isPinned ? [{ attribute: 'hostname', equals: this.healthyAgent.name }] : [],
     };
     this.queue.push({ endpoint: 'task.submit', request });
