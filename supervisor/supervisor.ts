@@ -38,7 +38,7 @@ import {
 import { leaveExternalNats, readExternalNats } from './config/external-nats.ts';
 import { buildKeyringEnv, getKeyring } from './config/keyring.ts';
 import { assertClientPortsFree } from './config/member-ports.ts';
-import { buildAgentEnv, type UpOptions } from './config/options.ts';
+import { buildChildEnv, type UpOptions } from './config/options.ts';
 import { readZooCfgFile } from './config/zoo-cfg-file.ts';
 import { SupervisorInspection } from './core/inspection.ts';
 import { formatPath } from './core/paths.ts';
@@ -225,7 +225,7 @@ export class Supervisor {
         env: {
           MESOZOO_HOST_CERT: getTlsPaths(data).cert,
           ...(readAgentOnlyEnv(data) ?? buildKeyringEnv(data)),
-          ...buildAgentEnv(options),
+          ...buildChildEnv(options),
           ...(credentials && { MESOZOO_CREDENTIALS: credentials }),
         },
       },

@@ -61,11 +61,13 @@ const jobStates: Readonly<Record<TaskState, JobState>> = {
   TASK_LOST: 'NODE_FAIL',
 };
 
-export function toJobState({ state, reason, attempt }: TaskView): JobState {
+export function toJobState({ state, reason, attempt, killRequested }: TaskView): JobState {
   if (state === 'TASK_RUNNING' && attempt?.suspendedAtMs !== undefined) return 'SUSPENDED';
   // A prefetched job may still wait on its agent, and may return to the queue (decision 66).
   if (state === 'TASK_STAGING' && attempt?.attemptId.endsWith('p')) return 'CONFIGURING';
   if (!isFinal(state)) return jobStates[state];
+  // Workflow engines submit a job again after NODE_FAIL.
+  if (killRequested) return 'CANCELLED';
   if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return 'TIMEOUT';
   if (reason === 'REASON_CONTAINER_LIMITATION_MEMORY') return 'OUT_OF_MEMORY';
   if (reason === 'REASON_CONTAINER_PREEMPTED') return 'PREEMPTED';

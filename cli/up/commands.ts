@@ -112,6 +112,14 @@ export function addHostOptions(command: Command): Command {
       'absolute path of a program that checks this host; while it fails, no task starts here',
     )
     .option(
+      '--agent-remove-seconds <n>',
+      "how long this host's masters wait for an unreachable agent (default: 300; for services 30)",
+    )
+    .option(
+      '--warning-seconds-max <n>',
+      "longest time that this host's masters leave a preempted or drained task after its warning (default: 300)",
+    )
+    .option(
       '--proxy-host <address>',
       'address of the service proxy and its DNS server; 0.0.0.0 admits other hosts (default: 127.0.0.1)',
     )

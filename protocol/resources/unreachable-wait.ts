@@ -12,3 +12,6 @@ export const unreachableSeconds = z
   .describe(
     "How long an attempt waits for its unreachable agent before it is lost. Default: its role's setting, or else the masters' `--agent-remove-seconds`, or else 300",
   );
+
+/** With the value `true`, a task's default wait is that of a service. Any written wait still wins. */
+export const REPLACEABLE_LABEL = 'mesozoo.replaceable';

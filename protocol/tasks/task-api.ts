@@ -258,6 +258,12 @@ export const taskEndpoints = {
         .boolean()
         .optional()
         .describe('Also runs a task again that has ended and is not yet archived'),
+      waitsForAgents: z
+        .boolean()
+        .optional()
+        .describe(
+          'Does not end the wait for an unreachable agent, on which the task may still run',
+        ),
     }),
     reply: replyType<{ taskId: string; state: TaskState }>(),
     permission: 'object',

@@ -140,6 +140,8 @@ export interface TaskView extends KillDetails, Partial<TraceContext> {
   readonly held?: true;
   /** The operator or role manager who holds the task or array. Its owner cannot release it then. */
   readonly heldBy?: string;
+  /** Only with TASK_LOST: the task was killed, but its agent has not confirmed the end. */
+  readonly killRequested?: true;
   readonly payload?: PayloadView;
   /** Set if the task was submitted with `notify`. */
   readonly notification?: NotificationView;

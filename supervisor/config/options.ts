@@ -40,6 +40,8 @@ const schema = z.strictObject({
   dockerSocket: z.string().min(1).optional(),
   containerMounts: z.string().min(1).optional(),
   healthCheck: healthCheck.optional(),
+  agentRemoveSeconds: integerOption(1, 31_536_000).optional(),
+  warningSecondsMax: integerOption(0, 86_400).optional(),
   proxyHost: z.union([z.ipv4(), z.ipv6()], 'expected an IP address, such as 0.0.0.0').optional(),
   dnsPort: integerOption(0, 65_535).optional(),
   resources: z
@@ -105,11 +107,18 @@ function findDefaultDataDirectory(): string {
 }
 
 /**
- * Translates the options for agents into their environment variables (runtime/process/config.ts).
+ * Translates the options for agents and masters into their environment variables (runtime/process/config.ts).
  */
-export function buildAgentEnv(options: UpOptions) {
+export function buildChildEnv(options: UpOptions) {
   const { isolation, dockerSocket, containerMounts, proxyHost, dnsPort } = options;
+  const { agentRemoveSeconds, warningSecondsMax } = options;
   return {
+    ...(agentRemoveSeconds !== undefined && {
+      MESOZOO_AGENT_REMOVE_SECONDS: String(agentRemoveSeconds),
+    }),
+    ...(warningSecondsMax !== undefined && {
+      MESOZOO_WARNING_SECONDS_MAX: String(warningSecondsMax),
+    }),
     ...(options.resources !== undefined && { MESOZOO_RESOURCES: options.resources }),
     ...(options.attributes !== undefined && { MESOZOO_ATTRIBUTES: options.attributes }),
     ...(options.healthCheck !== undefined && { MESOZOO_HEALTH_CHECK: options.healthCheck }),

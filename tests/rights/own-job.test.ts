@@ -188,3 +188,16 @@ describe('the master', () => {
     expect(getTask(taskId)).toMatchObject({ state: 'TASK_KILLED', attempts: 2 });
   });
 });
+
+test("a job's own requeue waits for its unreachable rank, until a user ends the wait", () => {
+  const { taskId } = start({ gang: { ranks: 2 } });
+  const [silent, caller] = environments.slice(-2);
+  findAgent(silent!).process.crash('process');
+  cluster.run(15_000);
+  expect(call(caller!, 'requeue', { taskId, waitsForAgents: false }).error).toBeUndefined();
+  cluster.run(60_000);
+  expect(users.getState(taskId)).toBe('TASK_KILLING');
+  users.do('oli', 'task.requeue', { taskId });
+  cluster.run(2_000);
+  expect(users.getState(taskId)).toBe('TASK_QUEUED');
+});

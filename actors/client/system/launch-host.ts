@@ -45,7 +45,9 @@ export type LaunchRecord = object;
 /** What a batch task's wait for an unreachable agent depends on. */
 export interface BatchTask {
   readonly unreachableSeconds: number | undefined;
-  /** The task itself is being killed or requeued: an eviction or another rank's end does not count. */
+  /** Its submitter replaces it, as Spark does an executor. */
+  readonly isReplaceable: boolean;
+  /** The task will not run again: a requeue, an eviction or another rank's end does not count. */
   readonly isBeingKilled: boolean;
 }
 

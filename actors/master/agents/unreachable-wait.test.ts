@@ -71,6 +71,7 @@ test.each([
   const { cluster, agent, taskId, getStatesAfter } = cutOff([{}, {}]);
   cluster.ask(endpoint, { taskId, ...fields });
   expect(getStatesAfter(1.5)).toBe(`${state} UNREACHABLE`);
+  expect(cluster.get(taskId).killRequested).toBe(state === 'LOST' || undefined);
   agent.silent = false;
   getStatesAfter(3);
   expect(agent.abandoned).toContain(cluster.attempt(taskId));
@@ -112,4 +113,12 @@ test('the setting is refused while release 1.1 would ignore it', () => {
   const setting = { unreachableSeconds: 0 };
   expect(() => cluster.submit({ name: 'a', ...setting })).toThrow('NOT_FINALIZED');
   expect(cluster.refusal('role.set', { role: 'a', ...setting }).code).toBe('NOT_FINALIZED');
+});
+
+test('a replaceable task waits as long as a service, unless a wait is written', () => {
+  const labels = { 'mesozoo.replaceable': 'true' };
+  const { getStatesAfter } = cutOff([{ labels }, { labels, queue: 'lab' }]);
+  expect(getStatesAfter(35)).toBe('QUEUED UNREACHABLE');
+  const timing = { agentRemoveTimeoutMs: 60_000, batchUnreachableTimeoutMs: 60_000 };
+  expect(cutOff([{ labels }], timing).getStatesAfter(35)).toBe('UNREACHABLE');
 });

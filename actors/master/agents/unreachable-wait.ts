@@ -35,7 +35,7 @@ function chooseWait({ timing, ledger }: UnreachableWaitDeps, agent: Agent, launc
       includesRemovalTimeout: isRestarting || agent.chart.state === 'awaited',
     };
   // A stopping agent kills its tasks, unless it restarts, which has a timeout of its own.
-  if (isStopping || isRestarting) return REMOVAL_TIMEOUT_ONLY;
+  if (isStopping || isRestarting || task.isReplaceable) return REMOVAL_TIMEOUT_ONLY;
   return { durationMs: timing.batchUnreachableTimeoutMs, includesRemovalTimeout: true };
 }
 

@@ -74,9 +74,16 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
   // Ignore signals from here on: a job that requeues itself gets SIGTERM, and submitit would treat
   // this process's death as a failure.
   call.platform.onInterrupt(() => undefined);
-  for (const { task, attempt, hasEnded } of jobs)
+  for (const { task, attempt, hasEnded } of jobs) {
+    const { taskId } = task;
+    // The field is sent only where it matters, because a master of release 1.1 refuses it.
+    const waits =
+      taskId === call.platform.env.MESOZOO_TASK_ID &&
+      [task, ...(attempt?.ranks ?? [])].some(({ state }) => state === 'TASK_UNREACHABLE');
+    const request = { taskId, held, evenIfEnded: true, ...(waits && { waitsForAgents: true }) };
     if (task.array === undefined && (held || hasEnded || attempt !== undefined))
-      await requestTask(call, 'requeue', { taskId: task.taskId, held, evenIfEnded: true });
+      await requestTask(call, 'requeue', request);
+  }
   const uncreated = jobs.find(({ task, hasEnded }) => hasEnded && task.array !== undefined);
   if (uncreated !== undefined)
     failUsage(

@@ -131,7 +131,7 @@ export class NodeTaskClient {
       lease: { taskId: holder.taskId },
       requeue: false,
       // YARN runs the lost work again, and the replacement may need this task's share of a quota.
-      unreachableSeconds: 30,
+      labels: { 'mesozoo.replaceable': 'true' },
       // Only the NodeManager gets the signal. It reports its end, and stops its containers.
       killSignal: 'SIGTERM',
       killGraceSeconds: 20,

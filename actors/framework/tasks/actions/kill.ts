@@ -5,7 +5,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
-import { recordTimeLimit, resolveTimeLimit, type TimeLimitDeps } from '../submit/time-limits.ts';
+import { recordTimeLimit, type TimeLimitDeps } from '../submit/time-limits.ts';
 
 /**
  * A waiting task ends immediately; a launched one ends when its attempt has been killed. A repeated
@@ -33,6 +33,7 @@ export function requeueTask(
     getTimeLimits,
   }: TimeLimitDeps & { readonly clock: Clock; readonly lifecycle: TaskLifecycle },
   task: Task,
+  { waitsForAgents = false } = {},
 ): Task {
   const { id, chart, array } = task;
   if (chart.isFinal)
@@ -51,11 +52,12 @@ export function requeueTask(
       `task ${id} is being killed: only running tasks can be requeued`,
     );
   if (chart.value !== 'requeueing') {
-    // Otherwise a task that is older than its role's limits could avoid them for ever.
-    recordTimeLimit(task, resolveTimeLimit({ getTimeLimits }, task.request));
+    // A limit above the role's longest stays: a job whose own requeue is refused ends at that limit.
+    const { queue, timeoutSeconds } = task.request;
+    recordTimeLimit(task, timeoutSeconds ?? getTimeLimits(queue).defaultSeconds);
     lifecycle.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
   }
-  lifecycle.endUnreachableWait(task);
+  if (!waitsForAgents) lifecycle.endUnreachableWait(task);
   return task;
 }
 

@@ -262,7 +262,7 @@ export function createTaskHandlers(
       return changeTaskAs({ ...actionDeps, caller }, findChangeable(caller, taskId), changes);
     }),
     'task.requeue': {
-      handle: ({ taskId, held, evenIfEnded }, { caller, respond, refuse }) => {
+      handle: ({ taskId, held, evenIfEnded, waitsForAgents }, { caller, respond, refuse }) => {
         const task = findControllable(caller, taskId);
         const holdAndRespond = () =>
           respond(
@@ -275,7 +275,7 @@ export function createTaskHandlers(
           const reopenDeps = { ...actionDeps, archiver, leases, client: deps.client, refuse };
           reopenTask(reopenDeps, task, holdAndRespond);
         } else {
-          requeueTask(actionDeps, task);
+          requeueTask(actionDeps, task, { waitsForAgents });
           holdAndRespond();
         }
       },

@@ -62,7 +62,9 @@ export function acceptOwnJobRequests<
       if ((elements === undefined ? taskId : `${taskId}_${elements}`) !== own.id)
         throw new MesozooError('NOT_ALLOWED', OWN_JOB_ONLY);
       const handler = handlers[`task.${relayed.name}`] as Handler<unknown, object>;
-      toDeferred(handler).handle({ ...fields, taskId: own.id }, context);
+      // A job does not know whether its unreachable ranks have ended.
+      const wait = relayed.name === 'requeue' && { waitsForAgents: true };
+      toDeferred(handler).handle({ ...fields, ...wait, taskId: own.id }, context);
     },
   };
   return { ...handlers, 'agent.request.task': relay };

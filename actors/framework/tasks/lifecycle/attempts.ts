@@ -15,6 +15,7 @@ import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
 import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { addResources, NOTHING } from '#protocol/resources/resources.ts';
+import { REPLACEABLE_LABEL } from '#protocol/resources/unreachable-wait.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { findProducers } from '../files/files.ts';
@@ -103,7 +104,8 @@ export class AttemptController implements LaunchListener {
     const { request, chart } = task;
     return {
       unreachableSeconds: request.unreachableSeconds,
-      isBeingKilled: chart.context.killRequested || chart.value === 'requeueing',
+      isReplaceable: request.labels?.[REPLACEABLE_LABEL] === 'true',
+      isBeingKilled: chart.context.killRequested,
     };
   }
 

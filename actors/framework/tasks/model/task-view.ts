@@ -16,6 +16,7 @@ export function toTaskView(task: Task): TaskView {
     request: task.request,
     ...getSubmittedTask(task).trace,
     ...(task.chart.context.held && !task.chart.isFinal && !task.array && { held: true }),
+    ...(task.chart.value === 'lost' && task.chart.context.killRequested && { killRequested: true }),
     ...(task.heldBy !== undefined && { heldBy: task.heldBy }),
     payload: task.payload && toPayloadView(task.payload),
     ...(task.payload?.notify !== undefined && {

@@ -123,6 +123,7 @@ export function toAuthorizedView(caller: Caller, task: Task): TaskView {
     array,
     held,
     heldBy,
+    killRequested: view.killRequested,
     redacted: true,
     request: redactRequest(view.request),
     attempt: view.attempt && withoutMessages(view.attempt),

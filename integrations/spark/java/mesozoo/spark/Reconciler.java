@@ -211,8 +211,6 @@ final class Reconciler {
       var tasksByHost = backend.getPreferredHosts(profile);
       var executor = planner.createExecutor(profile, tasksByHost, listExcludedHosts(), own);
       executor.request.put("lease", Map.of("session", session.getId()));
-      // Spark computes an executor's work again, so it does not wait as long as a batch task.
-      executor.request.put("unreachableSeconds", 30);
       executor.request.put("idempotencyKey", backend.applicationId() + "-" + executor.id);
       executors.put(executor.id, executor);
       own.add(executor);
@@ -226,12 +224,6 @@ final class Reconciler {
       executor.stopWatching = client.watchTask(executor.taskId, wakeUps::release);
       submittedAt = Instant.now();
     } catch (MesozooException error) {
-      // During an upgrade from release 1.1, the masters refuse this field.
-      boolean isRefused = error.code.equals("NOT_FINALIZED") || error.code.equals("BAD_REQUEST");
-      if (isRefused && executor.request.remove("unreachableSeconds") != null) {
-        submit(executor);
-        return;
-      }
       if (!error.code.equals("LEASE_ENDED")) throw error;
       // A later pass has the next session.
       executors.remove(executor.id);

@@ -193,6 +193,8 @@ final class RequestBuilder {
 
   private Map<String, String> buildLabels(String executorId) {
     var labels = new HashMap<>(Map.of("application", applicationId, "executor", executorId));
+    // Spark computes an executor's work again, so it need not wait for an unreachable agent.
+    labels.put("mesozoo.replaceable", "true");
     labels.put("applicationName", context.appName());
     if (context.uiWebUrl().isDefined()) labels.put("applicationUrl", context.uiWebUrl().get());
     return labels;
