@@ -8,7 +8,7 @@ import type { Clock } from '../../ports/actor.ts';
 import type { ProcessUsage, Recipients } from '../../ports/processes.ts';
 import type { Journal } from '../checkpoint/journal.ts';
 import { getLimitMs } from '../launch/launch-spec.ts';
-import { type Attempt, getKillGraceMs, isLive } from '../model/attempt.ts';
+import { type Attempt, getInstance, getKillGraceMs, isLive } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
 
 /** Node's timers support at most 2^31 ms. */
@@ -61,7 +61,8 @@ export class Deadlines {
     const { attemptId, task, lifecycle, amendment } = attempt;
     const limitMs = getLimitMs(attempt) ?? 0;
     if (attempt.warnedLimitMs === limitMs || !lifecycle.matches('running')) return;
-    const { signal, to = 'handlers' } = task!.info.completion_warning!;
+    const { signal, to = getInstance(attempt) ? 'all' : 'handlers' } =
+      task!.info.completion_warning!;
     this.runner.forwardSignal(attempt, signal, to);
     if (amendment?.isSuspended) this.runner.forwardSignal(attempt, 'SIGCONT', 'all');
     attempt.warnedLimitMs = limitMs;

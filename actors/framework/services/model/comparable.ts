@@ -20,6 +20,7 @@ export function toComparableRequest(request: TaskRequest) {
     labels: {},
     limits: {},
     ...request,
+    timeoutWarning: request.timeoutWarning && { to: 'all', ...request.timeoutWarning },
     output: output && { append: false, reportsEnd: false, ...output },
     uris: uris.map((uri) => ({
       cache: false,

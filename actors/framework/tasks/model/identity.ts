@@ -83,6 +83,8 @@ export function hashRequest({
 function serializeComparable(request: TaskRequest): string {
   return toCanonicalJson({
     ...request,
+    // Release 1.1 stored this default, and its digests are in the history.
+    timeoutWarning: request.timeoutWarning && { to: 'all', ...request.timeoutWarning },
     umask: undefined,
     stdin: undefined,
     terminal: undefined,

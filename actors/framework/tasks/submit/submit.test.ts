@@ -28,6 +28,12 @@ test('at the limit, a new task is rejected but a repeated submission succeeds', 
 test.each([
   ['the order of fields', { env: { A: '1', B: '2' } }, { env: { B: '2', A: '1' } }, true],
   ['a default that was written out', {}, { priority: 0, retry: { attempts: 1 } }, true],
+  [
+    'a default that release 1.1 has stored',
+    { timeoutWarning: { signal: 'SIGUSR1', beforeSeconds: 1 } },
+    { timeoutWarning: { signal: 'SIGUSR1', beforeSeconds: 1, to: 'all' } },
+    true,
+  ],
   ['another value', {}, { priority: 1 }, false],
   ['another order of a list', { argv: ['a', 'b'] }, { argv: ['b', 'a'] }, false],
 ] as const)('%s', (_, a, b, same) => {
