@@ -245,3 +245,20 @@ describe('a gang', () => {
     });
   });
 });
+
+test.each([
+  [false, true, 'TASK_LOST'],
+  [false, false, 'TASK_QUEUED'],
+  [true, true, 'TASK_QUEUED'],
+])('a bad host refuses a rank (requeue: %s, another has run: %s): %s', (requeue, hasRun, state) => {
+  const { cluster, listRanks } = withAgents();
+  const id = cluster.submit({ ...threeRanks, requeue });
+  cluster.run(50);
+  const [good, bad] = listRanks(id);
+  if (hasRun) good!.agent.run(good!.attemptId);
+  bad!.agent.withdrawal = { fault: { scope: 'host', reason: 'no mount', sinceMs: 1 } };
+  cluster.run(2_500);
+  bad!.agent.status(bad!.attemptId, 'TASK_LOST', { reason: 'REASON_INSUFFICIENT_RESOURCES' });
+  cluster.run(500);
+  expect(cluster.get(id).state).toBe(state);
+});

@@ -174,6 +174,10 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     if (launch?.chart.value === 'unreachable') launch.isGivenUp = true;
   }
 
+  hasFault(agentId: string): boolean {
+    return this.kernel.agents.listFaulty().some(({ id }) => id === agentId);
+  }
+
   findBatchTask({ attemptId }: Launch): BatchTask | undefined {
     return this.listener.findBatchTask(attemptId);
   }

@@ -131,7 +131,11 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     rankIds.every((rank) => facts.processes.has(rank)),
   );
   const usedMin = used + (isRequeued ? 0 : count(evictions, started));
-  const usedMax = used + (isRequeued ? 0 : count(evictions));
+  const partlyStarted = attempts.filter(({ rankIds }) =>
+    rankIds.some((rank) => facts.processes.has(rank)),
+  );
+  const refusals = count(['REASON_INSUFFICIENT_RESOURCES'], partlyStarted);
+  const usedMax = used + (isRequeued ? 0 : count(evictions) + refusals);
   const allowed = request.retry.attempts;
   if (task.isActive && usedMin >= allowed)
     yield `starts again after ${usedMin} of ${allowed} attempts`;

@@ -84,8 +84,10 @@ export class GangController {
         gang.exitCode = 0;
         this.recordStart(task, gang);
         lifecycle.send(task, 'ATTEMPT_FINISHED', details);
-      } else
-        lifecycle.send(task, firstFailure.event, { ...firstFailure.details, atMs: details.atMs });
+      } else {
+        const event = this.mustCountRefusal(task, gang) ? 'ATTEMPT_LOST' : firstFailure.event;
+        lifecycle.send(task, event, { ...firstFailure.details, atMs: details.atMs });
+      }
       return;
     }
     this.recordStart(task, gang);
@@ -93,6 +95,20 @@ export class GangController {
     // Most updates of a rank do not change the task's state.
     if (lifecycle.accepts(task, event)) lifecycle.send(task, event, details);
     else taskStore.changed(task, before);
+  }
+
+  /**
+   * A bad host refuses its rank only after a reading, during which the other ranks run. They must
+   * not run twice without `requeue`.
+   */
+  private mustCountRefusal({ request }: Task, { firstFailure, ranks }: Gang): boolean {
+    const hasRun = ({ startedAtMs }: Rank) => startedAtMs !== undefined;
+    return (
+      firstFailure?.event === 'ATTEMPT_REFUSED' &&
+      request.requeue === false &&
+      ranks.some(hasRun) &&
+      ranks.some((rank) => !hasRun(rank) && this.deps.launches.hasFault(rank.agentId))
+    );
   }
 
   private recordStart(task: Task, gang: Gang): void {
