@@ -69,6 +69,7 @@ test('a dead GPU fails only its own task, stays withdrawn under a new leader, an
   expect(count('FAILED', 'RUNNING', 'QUEUED')).toEqual([1, 3, 6]);
   const reason = 'GPU 1 withdrawn: not listed by nvidia-smi';
   expect(getAgent()).toMatchObject({ state: 'active', fault: { scope: 'gpus', reason } });
+  expect(cluster.ask('cluster.search', {}).agents).toMatchObject([{ allocated: { gpus: 3 } }]);
   expect(cluster.ask('task.explain', { taskId })).toMatchObject({
     summary: expect.stringContaining('0 available, 1 withdrawn'),
     faults: [{ hostname: 'host', reason }],

@@ -21,6 +21,7 @@ import { EngineMonitor } from '#runtime/agent/containers/engine-monitor.ts';
 import { detectHostResources } from '#runtime/agent/host/host-resources.ts';
 import { LocalHostShutdown } from '#runtime/agent/host/host-shutdown.ts';
 import { chooseNodeName } from '#runtime/agent/host/node-name.ts';
+import { GpuInventory } from '#runtime/agent/host/readings/gpu-inventory.ts';
 import { createHostUsage } from '#runtime/agent/host/readings/host-usage.ts';
 import { Nvidia } from '#runtime/agent/host/readings/nvidia.ts';
 import { removeShutdownReport, writeShutdownReport } from '#runtime/agent/host/shutdown-report.ts';
@@ -95,7 +96,8 @@ void runProcess({
       config.lendableCpus === 0 ? '--lendable-cpus 0' : undefined,
     );
     const closesNodes = toAttributes(cgroups.getCapabilities())['limits.devices'] === 'yes';
-    const nvidia = new Nvidia({ ...config, closesNodes });
+    const inventory = new GpuInventory(join(config.data, 'gpus.json'), log);
+    const nvidia = new Nvidia({ ...config, closesNodes, inventory });
     const detection = { current: await nvidia.find(process.env.CUDA_VISIBLE_DEVICES) };
     const { gpus, capability } = detection.current;
     const capabilities = [

@@ -51,6 +51,11 @@ export function computeAllocation(
       );
       if (chosen.length < nodes) continue;
       if (feature !== undefined) constraints.push(toConstraint([feature]));
+      const gpus = options.read('gpus', gpuCount) ?? 0;
+      if (gpus % nodes !== 0)
+        warn(
+          `--gpus=${gpus} allocates ${nodes * allocation.resources.gpus} GPUs, because each of the ${nodes} nodes gets the same number`,
+        );
       return withWholeNodes(
         allocation,
         options,
@@ -63,8 +68,9 @@ export function computeAllocation(
   if (extended) return computeAllocation(extended, agents, () => undefined);
   if (agents.length === 0 || totals.includes(undefined)) return allocateOn(min);
   const needs = Object.entries(allocateOn(min).resources).filter(([, amount]) => amount > 0);
+  const hasFailedGpus = eligible.some(({ fault }) => fault?.scope === 'gpus');
   return failUsage(
-    `Requested node configuration is not available: ${min} node(s) with ${needs.map((need) => need.join('=')).join(', ')}; sinfo -Nl shows what there is`,
+    `Requested node configuration is not available: ${min} node(s) with ${needs.map((need) => need.join('=')).join(', ')}; sinfo -Nl shows what there is${hasFailedGpus ? ', and sinfo -R which GPUs have failed' : ''}`,
   );
 }
 

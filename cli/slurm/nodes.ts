@@ -56,7 +56,7 @@ function toNode(agent: AgentEntry) {
   const { agentId, total, available, drain, fault } = agent;
   const { nodeName, [GPU_MODELS_ATTRIBUTE]: _, ...attributes } = agent.attributes;
   const [state, gpus] = [toNodeState(agent), total?.gpus ?? 0];
-  const usedGpus = gpus - (available?.gpus ?? 0);
+  const usedGpus = gpus - (available?.gpus ?? 0) - (agent.withdrawn?.gpus ?? 0);
   return {
     agentId,
     ...toNodeNames(agent, nodeName),
@@ -82,7 +82,7 @@ function toNode(agent: AgentEntry) {
 }
 
 /** Formats all GPUs and the used ones by type: `gpu:tesla_t4:2,gpu:1g.10gb:7`. */
-function formatGres({ attributes, total, available }: AgentEntry) {
+function formatGres({ attributes, total, available, withdrawn }: AgentEntry) {
   if (!total?.gpus) return { gres: undefined, usedGres: undefined };
   const models = listGpuModels(attributes);
   const { gpu = 'yes' } = attributes;
@@ -92,7 +92,11 @@ function formatGres({ attributes, total, available }: AgentEntry) {
     resources ? countGpusOfModels(resources, models, (model) => model === models[at]) : 0;
   return {
     gres: names.map((name, at) => `${name}:${count(total, at)}`).join(),
-    usedGres: names.map((name, at) => `${name}:${count(total, at) - count(available, at)}`).join(),
+    usedGres: names
+      .map(
+        (name, at) => `${name}:${count(total, at) - count(available, at) - count(withdrawn, at)}`,
+      )
+      .join(),
   };
 }
 

@@ -133,6 +133,13 @@ describe('on nodes with features', () => {
     expect(allocate(line)).toMatchObject(allocation);
   });
 
+  test('--gpus warns if it is rounded up', () => {
+    const warnings: string[] = [];
+    for (const line of ['-G3', '-G4'])
+      computeAllocation(read(line), agents, (text) => warnings.push(text));
+    expect(warnings).toEqual([expect.stringContaining('--gpus=3 allocates 4 GPUs')]);
+  });
+
   test.each([
     ['-C nosuch', 'Invalid feature specification'],
     ['-C a|nosuch', 'Invalid feature specification'],

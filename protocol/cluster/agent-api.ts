@@ -133,6 +133,8 @@ export interface AgentEntry {
   /** Present while a drain is in effect, whatever the agent's state. */
   readonly drain?: DrainView;
   readonly fault?: AgentView['fault'];
+  /** During a fault: the part of `total` that is neither allocated nor available. */
+  readonly withdrawn?: AgentView['total'];
   readonly goneSinceMs?: number;
   /** Why the agent lends no cpus to revocable tasks, whatever is idle. */
   readonly whyNotLending?: string;

@@ -292,6 +292,7 @@ export class AgentController {
       ...(serviceInstances > 0 && { serviceInstances }),
       ...(drain !== undefined && { drain }),
       ...(fault && { fault }),
+      ...(fault && agent!.externallyUsed && { withdrawn: agent!.externallyUsed }),
       ...(reserved.length > 0 && { reserved }),
       ...(whyNotLending !== undefined && { whyNotLending }),
     };

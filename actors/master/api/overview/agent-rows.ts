@@ -79,8 +79,9 @@ export class AgentRowCache {
   private buildRow(id: AgentId): AgentRow {
     const { agents, agentController, clock } = this.deps;
     const agent = agents.get(id);
-    const { total, available, ...entry } = agentController.describe(id, agent);
+    const { total, available, withdrawn, ...entry } = agentController.describe(id, agent);
     const capacity: Tally = total === undefined ? {} : toQuantities(total);
+    if (withdrawn !== undefined) subtract(capacity, toQuantities(withdrawn));
     const allocated = { ...capacity };
     if (available !== undefined) subtract(allocated, toQuantities(available));
     // An offer can hold memory that is lent, which must not look oversubscribed.

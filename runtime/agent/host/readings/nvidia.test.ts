@@ -5,6 +5,8 @@ import { basename, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { assignGpus, requireDeviceNodes } from '#actors/agent/model/gpus.ts';
 import { A100, StandInNvidiaSmi } from '#tests/support/nvidia/nvidia-smi.ts';
+import { silentLog } from '../../../basics/silent-log.ts';
+import { GpuInventory } from './gpu-inventory.ts';
 import { expandMigInstances } from './mig.ts';
 import { Nvidia, type NvidiaOptions } from './nvidia.ts';
 
@@ -120,4 +122,15 @@ it('an old driver without MIG and without names still has GPUs', async () => {
 it('GPUs that are declared but not detected are identified by index', async () => {
   const { gpus } = await pretended('', { gpus: 2 }).find();
   expect(gpus?.own.map(({ id }) => id)).toEqual(['0', '1']);
+});
+
+it('a restarted agent still counts a lost GPU, but not one that was removed', async () => {
+  const smi = new StandInNvidiaSmi(join(root, 'restart'), { gpus: [{}, { model: 'Tesla T4' }] });
+  const inventory = new GpuInventory(join(root, 'gpus.json'), silentLog);
+  const find = async () => (await pretended('', { nvidiaSmi: smi.path, inventory }).find()).gpus;
+  const before = await find();
+  smi.set({ gpus: [{}, { isLost: true }] });
+  expect((await find())?.own).toEqual(before!.own);
+  smi.set({ gpus: [{}] });
+  expect((await find())?.own).toHaveLength(1);
 });

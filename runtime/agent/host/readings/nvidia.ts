@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
 import type { Gpu, HostGpus } from '#actors/agent/model/gpus.ts';
 import type { GpuReading, GpuSample } from '#actors/ports/host-usage.ts';
+import type { GpuInventory } from './gpu-inventory.ts';
 import { expandMigInstances } from './mig.ts';
 import { TimedProgram, toReasonLine } from './timed-program.ts';
 
@@ -28,6 +29,7 @@ export interface NvidiaOptions {
   readonly gpus?: number | undefined;
   /** See `HostGpus`. */
   readonly closesNodes?: boolean;
+  readonly inventory?: GpuInventory;
   readonly agentsPerHost: number;
   /** Selects this agent's share of the GPUs (from 1). Default: all GPUs. */
   readonly agentNumber?: number | undefined;
@@ -81,7 +83,10 @@ export class Nvidia {
         model: /^\w/.test(name) ? name.trim() : undefined,
       }),
     );
-    const all = await expandMigInstances(cards, async (...args) => (await this.run(args)).output);
+    const found = await expandMigInstances(cards, async (...args) => (await this.run(args)).output);
+    const { inventory } = this.options;
+    if (error === undefined) inventory?.save(found);
+    const all = error === undefined ? found : (inventory?.restore(found) ?? found);
     const own = all
       .filter((gpu) => visible?.split(',').some((word) => matchesGpu(gpu, word.trim())) ?? true)
       .filter(
@@ -91,7 +96,7 @@ export class Nvidia {
     const unusableNodes = this.listUnidentifiedGpus()
       .map(({ deviceNode }) => deviceNode!)
       .filter((node) => !all.some(({ deviceNode }) => deviceNode === node));
-    const hasMig = cards.some((card) => !all.includes(card));
+    const hasMig = cards.some((card) => !found.includes(card));
     const whyNone =
       all.length === 0
         ? 'the GPUs are in MIG mode, but have no instances'
