@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import {
+  AGENT_ONLY_VARIABLE,
   AGENT_URL_VARIABLE,
   OWN_JOB_ONLY,
   TASK_TOKEN_VARIABLE,
@@ -10,11 +11,14 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type Connection, NoConnectionError } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import { parseLoopbackPort } from '#runtime/nats/user-connection.ts';
 import { abbreviateTaskIds } from './abbreviate.ts';
 import { type Context, createContext, type Platform } from './context.ts';
 import { getOption, resolveClusterOptions } from './options.ts';
 
 const OWN_JOB_COMMANDS = ['ps', 'explain', 'kill', 'scontrol', 'squeue', 'sacct', 'scancel'];
+/** For a login that will hardly succeed. A job that requeues itself has only the time of its warning. */
+const BRIEF_LOGIN_MS = 200;
 const CLUSTER_OPTIONS = ['nats', 'cluster', 'context', 'config'];
 
 /** The dependencies that every command receives. */
@@ -66,14 +70,20 @@ export async function connectCommand(
   report?: (text: string) => void,
 ): Promise<Connection> {
   const { env } = platform;
+  // An option may name another cluster. Variables come from the submitter, and so name this one.
+  const isNamed = CLUSTER_OPTIONS.some((option) => getOption(command, option) !== undefined);
   try {
     const { address, warnings } = await resolveClusterOptions(command, env);
     for (const warning of warnings) report?.(warning);
-    return await platform.connect(address, report);
+    const isUnlikely =
+      env[AGENT_ONLY_VARIABLE] &&
+      !isNamed &&
+      !address.credentials &&
+      parseLoopbackPort(address.url) !== undefined;
+    const isBrief = isUnlikely && OWN_JOB_COMMANDS.includes(name);
+    return await platform.connect(address, report, isBrief ? { timeoutMs: BRIEF_LOGIN_MS } : {});
   } catch (error) {
     const { [AGENT_URL_VARIABLE]: url, [TASK_TOKEN_VARIABLE]: token } = env;
-    // An option may name another cluster. Variables come from the submitter, and so name this one.
-    const isNamed = CLUSTER_OPTIONS.some((option) => getOption(command, option) !== undefined);
     if (!url || !token || isNamed) throw error;
     const refusal = explainMissingLogin(error);
     if (!OWN_JOB_COMMANDS.includes(name)) throw refusal;

@@ -226,7 +226,9 @@ export const submitRequest = z
     labels: z
       .record(z.string().min(1).max(128), z.string().max(4096))
       .optional()
-      .describe('Arbitrary metadata; has no effect on scheduling'),
+      .describe(
+        'Arbitrary metadata; has no effect on scheduling, except that `mesozoo.replaceable=true` shortens the default wait for an unreachable agent to that of a service',
+      ),
     singleton: z
       .boolean()
       .optional()

@@ -106,7 +106,7 @@ async function connectWith(
   }
 }
 
-function parseLoopbackPort(url: string): number | undefined {
+export function parseLoopbackPort(url: string): number | undefined {
   const match = /^(?:nats:\/\/)?(?:127\.0\.0\.1|localhost)(?::(\d+))?$/.exec(url);
   return match === null ? undefined : Number(match[1] ?? 4222);
 }

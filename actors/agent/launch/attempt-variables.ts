@@ -4,7 +4,11 @@
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { AGENT_URL_VARIABLE, TASK_TOKEN_VARIABLE } from '#protocol/agents/task-relay.ts';
+import {
+  AGENT_ONLY_VARIABLE,
+  AGENT_URL_VARIABLE,
+  TASK_TOKEN_VARIABLE,
+} from '#protocol/agents/task-relay.ts';
 import { readKeyring } from '#protocol/auth/keyring.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
@@ -28,6 +32,7 @@ export function withAttemptVariables(
   if (options.http !== undefined && (spec.container?.network ?? 'host') === 'host') {
     env[AGENT_URL_VARIABLE] = `http://${formatEndpoint(options.http)}`;
     env[TASK_TOKEN_VARIABLE] = deriveTaskToken(options, attempt.attemptId);
+    if (options.joinedHost !== undefined) env[AGENT_ONLY_VARIABLE] = '1';
   }
   return { ...spec, env };
 }
