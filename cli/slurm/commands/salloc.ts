@@ -18,6 +18,7 @@ import {
   type SlurmContext,
 } from '../command.ts';
 import { Options } from '../getopt.ts';
+import { AWAIT_ENTERED_STEPS } from '../interactive/enter-job.ts';
 import { readAllocationVariables } from '../interactive/input-variables.ts';
 import { cancelJob, waitForStart } from '../interactive/wait-for-start.ts';
 import {
@@ -36,7 +37,9 @@ import { signalName } from '../values.ts';
 
 /** Either side may come first, so both create the pipe. */
 const OPEN_PIPE = `pipe="$${JOB_DIRECTORY_VARIABLE}/end"; mkfifo "$pipe" 2>/dev/null`;
-const HOLD = `trap '' HUP INT USR1 USR2; ${OPEN_PIPE}; read -r code <"$pipe"; exit "$code"`;
+/** The job's end kills its steps, so it stays for their grace period. */
+const ON_TERM = `${AWAIT_ENTERED_STEPS}; trap - TERM; kill $$`;
+const HOLD = `trap '' HUP INT USR1 USR2; trap '${ON_TERM}' TERM; ${OPEN_PIPE}; read -r code <"$pipe"; exit "$code"`;
 const RELEASE_SECONDS = 30;
 /** Variables of the job that describe a process on one of its nodes. */
 const PROCESS_VARIABLES =

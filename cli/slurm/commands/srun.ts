@@ -17,7 +17,7 @@ import { taskToExitCode } from '../../tasks/task-end.ts';
 import { computeAllocation } from '../allocation.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import { Options } from '../getopt.ts';
-import { readStepRequest, runStepInJob } from '../interactive/enter-job.ts';
+import { readStepRequest, registerEnteredStep, runStepInJob } from '../interactive/enter-job.ts';
 import { readJobVariables, readStepVariables } from '../interactive/input-variables.ts';
 import { waitForStart } from '../interactive/wait-for-start.ts';
 import { toJobState } from '../job.ts';
@@ -87,6 +87,7 @@ export const srun: SlurmCommand = {
     if (job && options.has('serve-steps'))
       return (await import('../steps/server.ts')).serveSteps(env);
     if (job && options.has('run-request')) {
+      registerEnteredStep(env);
       const request = readStepRequest(env);
       return runStepHere(call, job, request.options, request.words, request.caller);
     }

@@ -2,6 +2,8 @@
  * Runs a command inside a running job from outside, as `mesozoo exec` does, but with the job's
  * SLURM_* variables. `srun --jobid` and the srun under salloc start a second srun this way.
  */
+
+import { rmSync, writeFileSync } from 'node:fs';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -11,7 +13,7 @@ import { commandsDirectory, failUsage, type SlurmContext } from '../command.ts';
 import { type Option, Options } from '../getopt.ts';
 import type { Job } from '../job.ts';
 import { findJobs, parseJobId } from '../jobs.ts';
-import { buildEntryRequest, ENTER_VARIABLE } from '../prologue.ts';
+import { buildEntryRequest, ENTER_VARIABLE, JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
 import type { Environment } from '../steps/current-job.ts';
 import type { Caller } from '../steps/step.ts';
 
@@ -60,6 +62,16 @@ export async function runStepInJob(
   });
   if (failure === undefined) return exitCode;
   throw new MesozooError('LAUNCH_FAILED', `Job step aborted in job ${jobId}: ${failure}`);
+}
+
+/** A shell command that waits for the steps that have called `registerEnteredStep`. */
+export const AWAIT_ENTERED_STEPS = `for step in "$${JOB_DIRECTORY_VARIABLE}"/entered.*; do while [ -e "/proc/\${step##*.}" ]; do sleep 0.2; done; done`;
+
+/** Inside the job: records this srun, which is no descendant of the job's main process. */
+export function registerEnteredStep(env: Environment): void {
+  const path = `${env[JOB_DIRECTORY_VARIABLE]}/entered.${process.pid}`;
+  writeFileSync(path, '');
+  process.on('exit', () => rmSync(path, { force: true }));
 }
 
 /** Inside the job: returns what `runStepInJob` sent, with the variables of the job and its node. */

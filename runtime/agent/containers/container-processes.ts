@@ -255,7 +255,7 @@ export class ContainerProcesses extends LinuxProcesses {
       return;
     }
     const record = new StopRecord(getRecordPath(run, 'signalled'));
-    const listMembers = () => this.listMembers(identity);
+    const listMembers = () => this.listMembers(identity, true);
     // As in Slurm, the children of a step's task get no signal, also after it has exited.
     const isOnlyStep = isSingleStep([identity]) && findStepTasks(listMembers()).length === 0;
     if (to === 'topmost' && !isOnlyStep) {
@@ -300,8 +300,8 @@ export class ContainerProcesses extends LinuxProcesses {
       : super.usage(identity);
   }
 
-  protected override listMembers(identity: ProcessIdentity) {
-    return this.findContainer(identity)?.members() ?? super.listMembers(identity);
+  protected override listMembers(identity: ProcessIdentity, withSteps = false) {
+    return this.findContainer(identity)?.members() ?? super.listMembers(identity, withSteps);
   }
 
   override setCpuWeight(identity: ProcessIdentity, cpus: number): void {

@@ -140,7 +140,7 @@ export class ProcessTree {
   }
 
   /** Without a cgroup, a step that an exec command started is not among the members. */
-  private addEnteredSteps(members: ProcessStat[]): ProcessStat[] {
+  addEnteredSteps(members: ProcessStat[]): ProcessStat[] {
     if (this.group !== undefined || this.leader() === undefined) return members;
     const { table } = this.hostContext;
     const { run, startTime } = this.started;

@@ -230,9 +230,10 @@ export class LinuxProcesses implements Processes {
   }
 
   /** The main process comes first. */
-  protected listMembers(identity: ProcessIdentity): readonly ProcessStat[] {
+  protected listMembers(identity: ProcessIdentity, withSteps = false): readonly ProcessStat[] {
     this.hostContext.table.invalidate();
-    return this.trees.get(getIdentityKey(identity))?.members() ?? [];
+    const tree = this.trees.get(getIdentityKey(identity));
+    return (withSteps ? tree?.addEnteredSteps(tree.members()) : tree?.members()) ?? [];
   }
 
   setCpuWeight(identity: ProcessIdentity, cpus: number): void {

@@ -32,6 +32,14 @@ describe.concurrent('signals', { timeout: 300_000 }, () => {
     expect(lines).toEqual(['2 main TERM', '2 main USR1', '2 main USR2', '2 ready', '2 saved']);
   });
 
+  it('leave a step under salloc its grace period', async () => {
+    const lines = await shell(`${SETUP} touch save
+      salloc -Q -N2 sh -c 'echo $SLURM_JOB_ID >id; srun perl train.pl stops-worker' >/dev/null 2>&1 &
+      await has 2 ready
+      scancel $(cat id); wait; await is $(cat id) CANCELLED; ${COUNT}`);
+    expect(lines).toEqual(['2 main TERM', '2 ready', '2 saved']);
+  });
+
   it.each(['--no-mpi', '--mpi'])(
     'reach the handler below the shell of each rank: %s',
     async (mpi) => {
