@@ -4,7 +4,12 @@ import type { VolumeSize } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
-import { hasVolumes, listImageVolumes } from '#protocol/services/application/image-volumes.ts';
+import {
+  findOverlapField,
+  hasVolumes,
+  listImageVolumes,
+  listMountTargets,
+} from '#protocol/services/application/image-volumes.ts';
 import {
   findMounts,
   getScope,
@@ -88,6 +93,7 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
   const current = listLiveVersions(service)[0]!;
   if (!hasVolumes(current)) return;
   checkPathsKept(current, definition);
+  checkImageVolumesKept(current, definition);
   // Even without instances, the next `scale` would start them.
   for (const index of new Set([0, ...listIndexes(deps, proposal)])) {
     const next = listInstanceVolumes(deps, definition, owner, index);
@@ -112,6 +118,18 @@ export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
       );
     }
   }
+}
+
+/** A version whose instances overlap gets no volumes for its image, so its program would find no data. */
+function checkImageVolumesKept(current: Version, next: Definition): void {
+  const field = findOverlapField(next.settings);
+  if (field === undefined || next.request.image === undefined) return;
+  const mounted = listMountTargets(next);
+  const volume = listImageVolumes(current).find(({ path }) => !mounted.includes(path!));
+  if (volume !== undefined)
+    throw refuse(
+      `${field}: two versions cannot share the image's VOLUME ${volume.path}, so instances would start without its data: remove this field. To start afresh, run "mesozoo service rm ${next.settings.name}" first, which deletes no volume`,
+    );
 }
 
 /** A program that is started as before would look for its data at the old path, and find none. */

@@ -66,6 +66,16 @@ test.each([{ maxSurge: 1 }, { maxUnavailable: 0 }, { canary: 1 }])(
   },
 );
 
+test('an overlap that is added later does not take the data of a VOLUME away', () => {
+  world.deploy(app);
+  for (const update of [{ maxSurge: 1 }, { maxUnavailable: 0 }, { canary: 1 }])
+    for (const image of ['app', 'app:2'])
+      expect(() => world.apply({ ...app, image, update })).toThrow('without its data');
+  const container = { parameters: [{ key: 'tmpfs' as const, value: '/var/db' }] };
+  world.deploy({ ...app, container, update: { maxSurge: 1 } });
+  expect(listPaths()).toEqual([]);
+});
+
 test('similar paths have different volumes', () => {
   const paths = ['/a/b', '/a.b', '/a-b', '/A/b', `/${'a'.repeat(50)}`, `/${'a'.repeat(51)}`];
   expect(new Set(paths.map(toPathVolumeName)).size).toBe(paths.length);
