@@ -228,6 +228,8 @@ function explainDrainDelay(version: Version, isBeforeDeadline: boolean): string 
   const { singleton, volumes = [] } = withImageVolumes(version);
   if (isBeforeDeadline && volumes.length > 0)
     return 'it cannot leave its volume, and stops only if the drain has a deadline';
+  if (version.settings.networks)
+    return 'its application has private networks, and moves only as a whole: stop it, and apply it again';
   const room = 'another agent has room for it';
   if (singleton) return `it stops once ${room}`;
   const needsRoom = isBeforeDeadline && resolveAuto(version).update.maxSurge === 0;

@@ -17,12 +17,6 @@ export function listBindingConstraints(store: ServiceStore, version: Definition)
   return equals === undefined ? [] : [{ attribute: 'agentId', equals, because }];
 }
 
-/** Whether the application's agent is past the deadline of its drain. */
-export function mustLeaveAgent({ store, serviceHost }: BindingDeps, version: Definition): boolean {
-  const agentId = findBoundAgent(store, version);
-  return agentId !== undefined && serviceHost.getAgent(agentId)?.state === 'pastDrainDeadline';
-}
-
 /** Returns why no task of the version can start on its application's agent now, if none can. */
 export function explainBindingWait(
   { store, serviceHost }: BindingDeps,

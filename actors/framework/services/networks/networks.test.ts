@@ -14,6 +14,8 @@ const define = (name: string, fields: object = {}) => ({
   ...fields,
 });
 const ports = [{ name: 'http', containerPort: 80, listen: 8080 }];
+const volumes = [{ name: 'data', sizeMiB: 10 }];
+const mounts = [{ source: '/srv', target: '/srv' }];
 
 class Shop extends ServiceCluster {
   constructor(cpus = [4, 4]) {
@@ -106,16 +108,36 @@ describe('the agent', () => {
   });
 
   test.each([
-    [{}, 3],
-    [{ volumes: [{ name: 'data', sizeMiB: 10 }] }, 0],
-    [{ container: { mounts: [{ source: '/srv', target: '/srv' }] } }, 0],
-  ])("is left at a drain's deadline, unless it has data: %j", (db, moved) => {
-    const shop = new Shop([8, 4]).applyAll(db);
-    shop.call('cluster.drain', { agentId: shop.agents[0]!.agentId, withinSeconds: 2 });
+    [{}, {}, ['a2', 'a2', 'a2']],
+    [{ volumes }, {}, ['a1']],
+    [{ volumes }, { update: { maxUnavailable: 2 } }, []],
+    [{ container: { mounts } }, {}, ['a1']],
+    [{}, { update: { maxUnavailable: 1 } }, ['a1']],
+    [{}, { constraints: [{ attribute: 'agentId', equals: 'a1' }] }, ['a1']],
+  ])("is left at a drain's deadline only if all can move: %j, %j", (db, web, agentIds) => {
+    const shop = new Shop([8, 4]).applyAll(db, web);
+    shop.call('cluster.drain', { agentId: 'a1', withinSeconds: 2 });
     shop.run(20_000);
-    expect(shop.running.map(({ agent }) => agent.agentId)).toEqual(
-      Array(moved).fill(shop.agents[1]!.agentId),
-    );
+    expect(shop.running.map(({ agent }) => agent.agentId)).toEqual(agentIds);
+    expect(shop.report.includes('moves only as a whole')).toBe(agentIds.includes('a1'));
+  });
+
+  test('stays beside the data of a service that is scaled to 0', () => {
+    const shop = new Shop([8, 4]).applyAll({ volumes });
+    shop.call('cluster.drain', { agentId: 'a1' });
+    shop.stopAll();
+    shop.applyAll({ volumes, count: 0 });
+    shop.call('cluster.undrain', { agentId: 'a1' });
+    shop.applyAll({ volumes, count: 1 }).expectOn('a1');
+  });
+
+  test('is the one with its host paths if a running application gets networks', () => {
+    const [db, without] = [{ container: { mounts } }, { networks: undefined }];
+    const shop = new Shop([4]).applyAll({ ...db, ...without }, without);
+    shop.addAgent({ docker: 'yes' }, { cpus: 8 });
+    shop.run(1_000);
+    shop.applyAll(db).run(10_000);
+    shop.expectOn('a1');
   });
 });
 

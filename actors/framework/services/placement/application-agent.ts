@@ -4,8 +4,10 @@
  */
 
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
+import { AUTO } from '#protocol/core/auto.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
+import { listMounts } from '#protocol/services/application/mounts.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints } from '../application/links.ts';
@@ -27,13 +29,11 @@ const ROUNDING = 0.0005;
 
 /** Call before the service submits any task in a pass. */
 export function updateBinding(deps: ApplicationDeps, service: Service): void {
-  const { store } = deps;
   if (!hasNetworks(service)) {
     setBinding(deps, service, undefined);
     return;
   }
-  const { application } = getTargetVersion(service).settings;
-  const members = listMembers(store, application).filter(hasNetworks);
+  const members = listBoundMembers(deps, service);
   // The previous leader may have committed a new choice in only some of the records.
   let [binding] = members
     .flatMap((one) => one.binding ?? [])
@@ -45,12 +45,40 @@ export function updateBinding(deps: ApplicationDeps, service: Service): void {
     if (fetching && !awaitsImage(service)) service.volatile.progress = undefined;
     const choice = fetching
       ? `the image of ${fetching.name} is not known yet`
-      : chooseAgent(deps, members, binding?.agentId);
+      : chooseAgent(deps, members, binding?.agentId ?? findUsedAgent(members));
     if (typeof choice === 'string') service.volatile.bindingObstacle = choice;
     else if (choice.agentId !== binding?.agentId)
       binding = { agentId: choice.agentId, generation: (binding?.generation ?? 0) + 1 };
   }
   for (const member of members) setBinding(deps, member, binding);
+}
+
+/**
+ * Whether all instances of the service's application stop now, so that it can move: its agent is past
+ * the deadline of a drain, another one can take it, and no written `maxUnavailable` forbids that.
+ */
+export function mustLeaveAgent(deps: ApplicationDeps, service: Service): boolean {
+  const agentId = service.binding?.agentId;
+  if (!agentId || deps.serviceHost.getAgent(agentId)?.state !== 'pastDrainDeadline') return false;
+  const members = listBoundMembers(deps, service);
+  if (members.some(mountsHostPath) || !members.every(mayStopAll)) return false;
+  return typeof chooseAgent(deps, members, agentId) !== 'string';
+}
+
+function mayStopAll(service: Service): boolean {
+  const { maxUnavailable } = getTargetVersion(service).settings.update;
+  if (maxUnavailable === AUTO || !service.chart.isActive) return true;
+  return maxUnavailable >= listWantedIndexes(service).length;
+}
+
+function listBoundMembers({ store }: ApplicationDeps, service: Service): Service[] {
+  return listMembers(store, getTargetVersion(service).settings.application).filter(hasNetworks);
+}
+
+/** A running application that gets networks stays where it is, above all beside its host paths. */
+function findUsedAgent(members: readonly Service[]): string | undefined {
+  const instances = [...members.filter(mountsHostPath), ...members].flatMap(listInstances);
+  return instances.find(({ location }) => location)?.location?.agentId;
 }
 
 function hasNetworks(service: Service): boolean {
@@ -89,11 +117,7 @@ function listLiveTasks({ tasks }: ApplicationDeps, service: Service) {
 
 /** The same path on another host would have other data. So would a volume of Docker's own. */
 function mountsHostPath(service: Service): boolean {
-  const { mounts = [], parameters = [] } = getTargetVersion(service).request.container ?? {};
-  return (
-    mounts.some(({ source }) => source.startsWith('/')) ||
-    parameters.some(({ key }) => key === 'volume')
-  );
+  return listMounts(getTargetVersion(service).request).some(({ kind }) => kind !== 'sandbox');
 }
 
 /** Returns the agent, or why there is none. */
@@ -134,7 +158,8 @@ function listConstraints(deps: ApplicationDeps, service: Service): Constraint[] 
 }
 
 function listServiceVolumes(deps: ApplicationDeps, service: Service) {
-  return listWantedIndexes(service).flatMap((index) =>
+  // A service that is scaled to 0 will need its data again.
+  return [...new Set([0, ...listWantedIndexes(service)])].flatMap((index) =>
     listInstanceVolumes(deps, getTargetVersion(service), service.owner, index),
   );
 }

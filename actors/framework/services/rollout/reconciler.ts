@@ -38,8 +38,7 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import { mustLeaveAgent } from '../networks/binding.ts';
-import { updateBinding } from '../placement/application-agent.ts';
+import { mustLeaveAgent, updateBinding } from '../placement/application-agent.ts';
 import { confirmEnds } from '../placement/singleton.ts';
 import { retireForShutdown } from './agent-shutdown.ts';
 import { DeploymentController } from './deployments.ts';
@@ -185,7 +184,7 @@ export class Reconciler {
     const { store } = this.deps;
     const { update } = resolveAuto(version);
     // No successor can start until the whole application has left its agent.
-    const maxUnavailable = mustLeaveAgent(this.deps, version)
+    const maxUnavailable = mustLeaveAgent(this.deps, service)
       ? indexes.length
       : update.maxUnavailable;
     for (const instance of instances) this.adopt(service, instance, version);
