@@ -8,7 +8,7 @@ import { countPorts } from '../tasks/spec/container-request.ts';
 import { CHECK_DELAY_SECONDS, CHECK_GRACE_SECONDS } from '../tasks/spec/health.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
 import type { ContainerUser } from './application/container-user.ts';
-import { hasVolumes } from './application/image-volumes.ts';
+import { findOverlapField, hasVolumes } from './application/image-volumes.ts';
 import type { ResolvedImage } from './application/images.ts';
 import { getReadinessCheck } from './lifecycle/image-health-check.ts';
 import type { ServiceSettings } from './service-spec.ts';
@@ -49,11 +49,8 @@ export interface ResolvedSettings {
 
 export function resolveAuto(service: WrittenService): ResolvedSettings {
   const { request, settings } = service;
-  const { update, shutdown, healthCheck, singleton, traefik } = settings;
-  const maxSurge = resolve(
-    update.maxSurge,
-    hasVolumes(service) || singleton || settings.networks ? 0 : 1,
-  );
+  const { update, shutdown, healthCheck, traefik } = settings;
+  const maxSurge = resolve(update.maxSurge, stopsFirstByDefault(service) ? 0 : 1);
   const isChecked = getReadinessCheck(service) !== undefined;
   const fullTrialSeconds = isChecked ? CHECKED_TRIAL_SECONDS : UNCHECKED_MIN_READY_SECONDS;
   // Half of a short deadline is left for the start.
@@ -119,4 +116,12 @@ export function listAutoFields({ request, settings }: WrittenService): string[] 
 
 function resolve<Value>(written: OrAuto, automatic: Value): number | Value {
   return written === AUTO ? automatic : written;
+}
+
+function stopsFirstByDefault(service: WrittenService): boolean {
+  const { request, settings } = service;
+  if (hasVolumes(service) || settings.singleton || settings.networks) return true;
+  // A program that may end, and has no port, may be a migration, which must not run beside the next.
+  const mayBeJob = settings.restart !== undefined && countPorts(request) === 0;
+  return mayBeJob && findOverlapField(settings) === undefined;
 }

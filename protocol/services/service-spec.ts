@@ -52,7 +52,7 @@ const seconds = z.number().min(0).max(86_400);
 
 const update = z.strictObject({
   maxSurge: orAuto(instances).describe(
-    'How many instances may run beyond `count`; `auto`: 1 and those that are slow to stop, or 0 with volumes, `networks` or `singleton`',
+    'How many instances may run beyond `count`; `auto`: 1 and those that are slow to stop, or 0 with volumes, `networks`, `singleton`, or a program without ports that may end',
   ),
   maxUnavailable: orAuto(instances).describe(
     'How many instances of `count` may be missing; `auto`: 0, or 1 without surge or without room for it',

@@ -59,6 +59,17 @@ test('a completed instance runs again with a new version, a restart or a start',
   expect(world.started).toHaveLength(4);
 });
 
+test.each([
+  [0, {}, 1],
+  [0, { maxUnavailable: 0 }, 2],
+  [1, {}, 2],
+])('with %i ports and the update %j, %i versions run at once', (ports, update, runningMax) => {
+  const spec = { ...once, listen: undefined, resources: { cpus: 0.1, mem: 64, ports }, update };
+  world.deploy(spec);
+  world.deploy({ ...spec, command: 'v2' });
+  expect(world.bounds.runningMax).toBe(runningMax);
+});
+
 test('apply replaces only a failed instance, and a bad update of a server rolls back', () => {
   const spec = { ...once, count: 2, update: { maxSurge: 0 } };
   world.deploy(spec);
