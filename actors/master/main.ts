@@ -32,7 +32,7 @@ import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { SqliteHistory } from '#runtime/storage/history/store.ts';
 import { withWebUi } from '#web/server/middleware.ts';
-import { bundledTasks } from '../framework/tasks/tasks-framework.ts';
+import { bundledTasks } from '../framework/tasks/bundled-tasks.ts';
 import { MasterActor } from './master.ts';
 
 reduceMajorGcFrequency();

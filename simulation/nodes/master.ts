@@ -1,8 +1,8 @@
 /** A simulated master. */
 
+import { bundledTasks } from '#actors/framework/tasks/bundled-tasks.ts';
 import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
 import type { Retention } from '#actors/framework/tasks/history/options.ts';
-import { bundledTasks } from '#actors/framework/tasks/tasks-framework.ts';
 import type { MasterTiming } from '#actors/master/config/options.ts';
 import { MasterActor } from '#actors/master/master.ts';
 import type { Clock } from '#actors/ports/actor.ts';

@@ -7,7 +7,7 @@
 import { AgentActor } from '#actors/agent/agent.ts';
 import type { AgentOptions } from '#actors/agent/model/options.ts';
 import type { AgentPorts } from '#actors/agent/model/ports.ts';
-import { bundledTasks } from '#actors/framework/tasks/tasks-framework.ts';
+import { bundledTasks } from '#actors/framework/tasks/bundled-tasks.ts';
 import { MasterActor, type MasterOptions } from '#actors/master/master.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import type { MasterId } from '#protocol/core/ids.ts';

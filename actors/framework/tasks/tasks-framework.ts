@@ -11,18 +11,14 @@ import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
-import { taskBuckets } from '#protocol/znodes/paths.ts';
 import {
   type BundledDeps,
   type BundledFramework,
-  type BundledFrameworkFactory,
   concatWriteGroups,
   type WriteGroup,
 } from '../../client/system/bundled-framework.ts';
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
-import type { Ports } from '../../ports/actor.ts';
-import type { HistoryStore } from '../../ports/history-store.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
 import { Scheduler } from '../sdk/scheduler.ts';
 import { ServicesFramework } from '../services/services-framework.ts';
@@ -40,13 +36,11 @@ import { CronScheduler } from './cron/schedules.ts';
 import { listScheduledTasks } from './cron/store.ts';
 import { EndRequests } from './ends/requests.ts';
 import { EndSequence } from './ends/sequence.ts';
-import { FRAMEWORK_ID, FRAMEWORK_INFO } from './framework-info.ts';
 import { listPastAllocations } from './history/accounting.ts';
 import { Archiver } from './history/archiver.ts';
 import { HistoryHealth } from './history/health.ts';
-import { MemoryHistory } from './history/memory-store.ts';
-import { defaultRetention, type Retention } from './history/options.ts';
-import { HistoryReplica, type ReplicaOptions } from './history/replica.ts';
+import type { Retention } from './history/options.ts';
+import type { HistoryReplica } from './history/replica.ts';
 import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
 import { addLaunchZnodes, type Backlogs, reconcileLaunchZnodes } from './launch-recovery-v1-0.ts';
 import { AttemptController } from './lifecycle/attempts.ts';
@@ -60,45 +54,13 @@ import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
 import { encodeEarlierTaskState } from './model/task-codec-v1-0.ts';
 import { assertStateConsistent } from './model/task-consistency.ts';
 import { authorizeSubmission } from './queries/authorization.ts';
-import { readTasks, TaskRecovery } from './recovery.ts';
+import { TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
 import { type Orphan, TaskStore } from './store/task-store.ts';
 import { TaskDirectories } from './submit/directories.ts';
 import { collectSecretIds } from './submit/secrets.ts';
 import { submitTask } from './submit/submit.ts';
-
-export interface TasksOptions extends ReplicaOptions {
-  readonly retention?: Partial<Retention>;
-  /** The buckets that may contain tasks; by default all. The simulator leaves out the empty ones. */
-  readonly listBuckets?: (() => Iterable<string>) | undefined;
-}
-
-/**
- * Called once per master, because its history replica outlives each leadership. Without a history
- * store, the replica is kept in memory.
- */
-export function bundledTasks(
-  ports: Ports & { readonly history?: HistoryStore },
-  options: TasksOptions,
-): BundledFrameworkFactory {
-  const history = ports.history ?? new MemoryHistory((run) => ports.clock.after(0, run));
-  const replica = new HistoryReplica({ ...ports, history }, options);
-  const timeMs = Math.min(defaultRetention.timeMs, replica.historyLimits.timeMs);
-  const retention = { ...defaultRetention, timeMs, ...options.retention };
-  const { listBuckets = () => taskBuckets } = options;
-  return {
-    id: FRAMEWORK_ID,
-    info: FRAMEWORK_INFO,
-    create: (deps) => new TasksFramework(deps, replica, retention, listBuckets),
-    preload: (reader, found) =>
-      readTasks(reader, listBuckets(), (task) => {
-        // An element's launch needs its array, and one that has not started will change soon.
-        if ('node' in task || task.attempt?.startedAtMs === undefined) return;
-        for (const launch of listStoredLaunches(task)) found(launch);
-      }),
-  };
-}
 
 export class TasksFramework implements BundledFramework, TaskComponents, TaskObserver {
   readonly attempts: AttemptController;
