@@ -210,7 +210,7 @@ export class AgentActor implements Actor {
       uptimeRecord: options.uptimeRecord,
       intervalMs: this.timing.usageIntervalMs,
     });
-    this.catalog = new CatalogReplica(registration, ports.proxy, ports.processes.networks);
+    this.catalog = new CatalogReplica(registration, ports.proxy, ports.processes);
     this.dispatcher = new MessageDispatcher({
       devices: this.devices,
       onRetiring: (attemptIds) => this.shutdown?.instances?.onRetiring(attemptIds),

@@ -337,6 +337,7 @@ export class Host<P extends HostedPorts> {
         processes.watch(sandbox, identity, (end) => this.input(() => ended(end))),
       abandon: (sandbox) => processes.abandon?.(sandbox),
       networks: processes.networks,
+      images: processes.images,
       find: (sandbox) => processes.find(sandbox),
       signal: (identity, signal, to) => processes.signal(identity, signal, to),
       replaceFiles: (sandbox, files) => processes.replaceFiles?.(sandbox, files),

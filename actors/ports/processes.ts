@@ -204,6 +204,8 @@ export interface Processes {
   abandon?(sandbox: string): void;
   /** `retain` removes all private networks but those with these keys, each once it is unused. */
   readonly networks?: { retain(keys: readonly string[]): void } | undefined;
+  /** `retain` lets the engine delete the local images of services, except those with these ids. */
+  readonly images?: { retain(ids: readonly string[]): void } | undefined;
   /**
    * Calls `ended` once when the process has exited, even if a previous agent process started it or
    * it has already exited.

@@ -76,6 +76,8 @@ export const catalogEntry = record({
   bridgedLinks: optional(list(text(64))),
   /** The keys of its private networks. Agents remove the networks that no entry has. */
   networks: optional(list(anyText)),
+  /** The ids of the local images that its restarts and its next rollback need. Agents keep them. */
+  localImages: optional(list(anyText)),
   /** While this is set, the proxies count the requests to each version, from zero. */
   countsRequests: flag,
   /** Absent from a master of release 1.0. */

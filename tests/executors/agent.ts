@@ -14,10 +14,8 @@ import { silentLog } from '#actors/testing/silent-log.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { NOTHING } from '#protocol/resources/resources.ts';
 import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
-import {
-  type ContainerOptions,
-  ContainerProcesses,
-} from '#runtime/agent/containers/container-processes.ts';
+import { ContainerProcesses } from '#runtime/agent/containers/container-processes.ts';
+import type { ContainerOptions } from '#runtime/agent/containers/engine-setup.ts';
 
 const seal = new Seal('system:secret');
 export const RESOURCES = { ...NOTHING, cpus: 1, mem: 128 };

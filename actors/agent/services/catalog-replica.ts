@@ -15,18 +15,18 @@ import type { Registration } from '../master/registration.ts';
 export class CatalogReplica {
   private readonly registration: Pick<Registration, 'sendToMaster'>;
   private readonly proxy: ServiceProxy | undefined;
-  private readonly networks: Processes['networks'];
+  private readonly engine: Pick<Processes, 'networks' | 'images'>;
   private catalog = EMPTY_CATALOG;
   private report = EMPTY_REPORT;
 
   constructor(
     registration: Pick<Registration, 'sendToMaster'>,
     proxy: ServiceProxy | undefined,
-    networks?: Processes['networks'],
+    engine: Pick<Processes, 'networks' | 'images'> = {},
   ) {
     this.registration = registration;
     this.proxy = proxy;
-    this.networks = networks;
+    this.engine = engine;
     proxy?.watch((status) => this.confirm(status));
   }
 
@@ -36,8 +36,10 @@ export class CatalogReplica {
       this.catalog = mergeCatalogs(before, { epoch, revision, names, entries: changed });
     const { entries } = this.catalog;
     // A large catalog arrives in pages.
-    if (this.catalog !== before && entries.length === names.length)
-      this.networks?.retain(entries.flatMap(({ networks = [] }) => networks));
+    if (this.catalog !== before && entries.length === names.length) {
+      this.engine.networks?.retain(entries.flatMap(({ networks = [] }) => networks));
+      this.engine.images?.retain(entries.flatMap(({ localImages = [] }) => localImages));
+    }
     if (this.proxy === undefined) this.confirm({ ...this.catalog, report: EMPTY_REPORT });
     else if (this.catalog === before) this.proxy.requestStatus();
     else this.proxy.apply(this.catalog);

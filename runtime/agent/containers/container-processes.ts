@@ -22,7 +22,6 @@ import type {
 } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
-import { anyText, optional, record } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ImageRequest, ImageResult } from '#protocol/services/application/images.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
@@ -44,34 +43,27 @@ import { buildExecSpec, findSandboxCommand, prepareSandbox, probeSandbox } from 
 import { findBridgeAddress } from './docker/bridge.ts';
 import { ContainerCheckpoint } from './docker/checkpoint.ts';
 import { Container, maySignal } from './docker/container.ts';
-import { Engine } from './docker/engine.ts';
 import { DockerExec } from './docker/exec.ts';
-import { ContainerInventory } from './docker/inventory.ts';
-import type { ListedMount } from './docker/permissions.ts';
-import { PrivateNetworks } from './docker/private-networks.ts';
+import type { PrivateNetworks } from './docker/private-networks.ts';
+import {
+  type ContainerOptions,
+  createDockerDeps,
+  findDriverObstacle,
+  PING_MS,
+} from './engine-setup.ts';
 import { fetchImage } from './image-inspection.ts';
+import { KeptImages } from './kept-images.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
 import type { PreparedLaunch } from './launch/prepared.ts';
 import { createRunAsRoot } from './ownership/root-programs.ts';
 import { type PreparationDeps, prepareContainer } from './prepare-image.ts';
 
-const PING_MS = 5_000;
-const ENGINE_OUTAGE_MS = 120_000;
-const engineInfo = record({ CgroupDriver: optional(anyText) });
-
 type Launched = ProcessIdentity | LaunchFailure;
-
-export interface ContainerOptions {
-  /** The path of the Docker engine's socket, or `off`. */
-  readonly dockerSocket: string;
-  readonly containerMounts?: readonly ListedMount[];
-  /** See `ContainerDeps`. */
-  readonly engineOutageMs?: number;
-}
 
 export class ContainerProcesses extends LinuxProcesses {
   readonly networks: PrivateNetworks;
+  readonly images: KeptImages;
   readonly runAsRoot: RunAsRoot;
   private readonly sandboxesRoot: string;
   private readonly docker: PreparationDeps;
@@ -90,25 +82,11 @@ export class ContainerProcesses extends LinuxProcesses {
     options: ContainerOptions,
   ) {
     super(root, log, cgroups);
-    const {
-      dockerSocket,
-      containerMounts: listed = [],
-      engineOutageMs = ENGINE_OUTAGE_MS,
-    } = options;
     this.sandboxesRoot = resolve(root);
-    const engine = new Engine(dockerSocket);
-    const inventory = new ContainerInventory(engine, `${hostname()}:${this.sandboxesRoot}`, log);
-    const networks = new PrivateNetworks(engine, inventory, log);
-    this.networks = networks;
-    this.docker = {
-      engine,
-      inventory,
-      networks,
-      log,
-      listed,
-      engineOutageMs,
-      closed: this.closing.signal,
-    };
+    const agent = `${hostname()}:${this.sandboxesRoot}`;
+    this.docker = createDockerDeps(options, agent, log, this.closing.signal);
+    this.networks = this.docker.networks;
+    this.images = new KeptImages(this.docker.engine, agent, log);
     this.runAsRoot = this.trash.runAsRoot = createRunAsRoot(this.docker);
   }
 
@@ -129,7 +107,7 @@ export class ContainerProcesses extends LinuxProcesses {
 
   fetchImage(request: ImageRequest, done: (result: ImageResult) => void): void {
     const { engine, closed } = this.docker;
-    void fetchImage(engine, request, closed).then(this.guardUntilClosed(done));
+    void fetchImage(engine, this.images, request, closed).then(this.guardUntilClosed(done));
   }
 
   /**
@@ -154,16 +132,7 @@ export class ContainerProcesses extends LinuxProcesses {
   private async findImageObstacle(): Promise<string | undefined> {
     if (!this.lending!.yieldsToImages)
       return "idle priority reaches Docker's cgroups only from the top of cgroup v1: no cpus are lent to a container, or while one runs";
-    return this.docker.engine
-      .request('GET /info', { reply: engineInfo, idleTimeoutMs: PING_MS })
-      .then(
-        ({ CgroupDriver }) =>
-          CgroupDriver === 'cgroupfs'
-            ? undefined
-            : "a revocable container needs Docker's cgroup driver cgroupfs",
-        ({ message }: Error) =>
-          `Docker did not report its cgroup driver (${message}): restart the agent to lend to containers`,
-      );
+    return findDriverObstacle(this.docker.engine);
   }
 
   /** See `findBridgeAddress`. Call after `probeContainerCapabilities`. */

@@ -19,7 +19,8 @@ import {
   resolvedImage,
 } from '#protocol/services/application/images.ts';
 import type { Engine } from './docker/engine.ts';
-import { ensureImage } from './docker/images.ts';
+import { ensureImage, isInRegistry } from './docker/images.ts';
+import type { KeptImages } from './kept-images.ts';
 
 const words = nullish(list(anyText));
 const keys = nullish(check<object>(isMap));
@@ -49,6 +50,7 @@ const imageConfig = record({
 const reply = record({
   Id: anyText,
   Created: text,
+  RepoTags: words,
   RepoDigests: words,
   Config: nullish(imageConfig),
 });
@@ -56,6 +58,7 @@ const reply = record({
 /** Never rejects. */
 export async function fetchImage(
   engine: Engine,
+  kept: KeptImages,
   { name, pull }: ImageRequest,
   closed: AbortSignal,
 ): Promise<ImageResult> {
@@ -66,9 +69,16 @@ export async function fetchImage(
       await ensureImage(engine, { image: name, alwaysPull: pull === 'always' }, signal);
     const found = await engine.find(`GET /images/${name}/json`, { signal, reply });
     if (found === undefined) return {};
+    const digest = findDigest(name, found.RepoDigests ?? []);
+    // The containerd image store reports an image's id as its digest, also for a local build.
+    const isContainerdStore = found.RepoDigests?.some((one) => one.endsWith(`@${found.Id}`));
+    const isUnproven = isContainerdStore && pull === 'never' && !name.includes('@');
+    const isLocal = !digest || (isUnproven && !(await isInRegistry(engine, digest, signal)));
+    // The master asks by id only for the local image of a version.
+    if (isContainerdStore && name === found.Id) await kept.keep(found.Id, found.RepoTags ?? []);
     const image = {
       id: found.Id,
-      digest: findDigest(name, found.RepoDigests ?? []),
+      digest: isLocal ? undefined : digest,
       createdAtMs: Date.parse(found.Created ?? '') || 0,
       declarations: toDeclarations(found.Config ?? {}),
     };

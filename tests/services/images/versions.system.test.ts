@@ -1,6 +1,9 @@
 /** A version has one image: with a real engine, and a registry that needs a password. */
+
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { silentLog } from '#actors/testing/silent-log.ts';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { KeptImages } from '#runtime/agent/containers/kept-images.ts';
 import { ImageHost } from './host.ts';
 
 const GOOD = ['CMD ["sleep", "600"]', 'EXPOSE 80'];
@@ -44,6 +47,25 @@ test('a local image runs once the engine starts, and is replaced only by a rebui
   expect((await apply(spec)).output).toContain('version 2 is deployed');
   expect(await host.docker('ps', '--no-trunc', '--format={{.Image}}')).toBe(`${id}\n`);
   expect(await host.mesozoo('service', 'history', 'local')).toContain(`local@${id.slice(7, 19)}`);
+}, 300_000);
+
+test('a broken rebuild of a local image rolls back', async () => {
+  await host.build('local', ['CMD ["false"]'], { broken: '' });
+  expect((await apply({ name: 'local', image: 'local' })).output).toContain(
+    'rolled back to version 2; 1 of 1 instances ready',
+  );
+}, 300_000);
+
+test("an agent's tag keeps an image until that agent releases it", async () => {
+  const id = await host.build('kept', ['ENV KEPT=1']);
+  const [own, other] = ['a', 'b'].map((agent) => new KeptImages(host.engine, agent, silentLog));
+  await own!.keep(id, []);
+  await host.docker('rmi', 'kept');
+  await other!.retain([]);
+  await own!.retain([id]);
+  expect(await host.engine.find(`GET /images/${id}/json`)).toBeDefined();
+  await own!.retain([]);
+  expect(await host.engine.find(`GET /images/${id}/json`)).toBeUndefined();
 }, 300_000);
 
 test('a failed pull stops nothing, and a rollback returns to the digest', async () => {

@@ -48,6 +48,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
   );
   const bridgedLinks = [...new Set(versions.flatMap(listBridgedLinks))];
   const networks = versions.flatMap((one) => listNetworks(service, one)).map(({ key }) => key);
+  const localImages = listLocalImages(service);
   return {
     name: service.name,
     listeners: isServing(service) ? buildListeners(service, versions) : [],
@@ -56,11 +57,20 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
     ...(bridgedLinks.length > 0 && { bridgedLinks }),
     ...(networks.length > 0 && { networks: [...new Set(networks)] }),
+    ...(localImages.length > 0 && { localImages }),
     unlisted: instances.flatMap(toUnlisted),
     ...(expectsInstance(service) && { expectsInstance: true }),
     countsRequests: hasCanaries(service),
     stop: toStopSettings(service),
   };
+}
+
+function listLocalImages(service: Service): string[] {
+  const previous = service.volatile.versions.get(service.previousVersion ?? 0);
+  const ids = listPlacedVersions(service)
+    .concat(previous ?? [])
+    .flatMap(({ image }) => (image && image.digest === undefined ? image.id : []));
+  return [...new Set(ids)];
 }
 
 function toUnlisted({ taskId, chart: { value } }: Instance): UnlistedEndpoint[] {

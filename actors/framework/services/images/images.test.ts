@@ -193,3 +193,14 @@ test.each([{ count: 'per-agent' as const }, { volumes }])(
     expect(world.running).toHaveLength(1);
   },
 );
+
+test('agents keep the local images of the current and of the previous version', () => {
+  const { world, first } = createWorld();
+  const ids = ['v1', 'v2', 'v3'].map((command) => {
+    const id = first.engine.build('app');
+    world.deploy({ ...app, command });
+    return id;
+  });
+  world.run(1_000);
+  expect(first.catalog.get('web')!.localImages).toEqual([ids[2], ids[1]]);
+});

@@ -11,6 +11,7 @@ import { type Engine, EngineError } from './engine.ts';
 
 /** The key under which `docker login` stores Docker Hub credentials. */
 const HUB = 'https://index.docker.io/v1/';
+const REGISTRY_REPLY_MS = 10_000;
 
 const words = nullish(list(anyText));
 const inspectedImage = record({
@@ -45,6 +46,23 @@ export async function ensureImage(
     );
   });
   return engine.request(route, { signal, reply: inspectedImage });
+}
+
+/** Whether its registry confirms the image now. A registry refuses an unknown repository like a wrong login. */
+export async function isInRegistry(
+  engine: Engine,
+  image: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const options = {
+    signal,
+    headers: await readAuthHeader(image),
+    idleTimeoutMs: REGISTRY_REPLY_MS,
+  };
+  return engine.request(`GET /distribution/${image}/json`, options).then(
+    () => true,
+    () => false,
+  );
 }
 
 async function pull(engine: Engine, image: string, signal: AbortSignal): Promise<void> {
