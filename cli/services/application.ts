@@ -1,4 +1,5 @@
 /** The commands that act on all services of a file. */
+
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { Context, Interrupt } from '../core/context.ts';
@@ -7,6 +8,7 @@ import type { ServiceFile } from './file/service-file.ts';
 import { type FollowOptions, followChange, printResult } from './follow.ts';
 import { formatMessage, formatPlan } from './format.ts';
 import { reportLeftovers } from './leftovers.ts';
+import { type OwnerOptions, requireApplicationOwner } from './owner.ts';
 import { send } from './requests.ts';
 
 /** Like the other functions here, returns the exit code. */
@@ -14,8 +16,9 @@ export async function applyFile(
   context: Context,
   file: ServiceFile,
   services: ServiceInput[],
-  options: FollowOptions,
+  options: FollowOptions & OwnerOptions,
 ): Promise<number> {
+  await requireApplicationOwner(context, file.application, options);
   if (!file.isApplication) {
     const reply = await locateError(file, send(context, 'service.apply', services[0]!));
     return followChange(context, reply, options);
@@ -29,7 +32,9 @@ export async function planFile(
   context: Context,
   file: ServiceFile,
   services: ServiceInput[],
+  options: OwnerOptions,
 ): Promise<number> {
+  await requireApplicationOwner(context, file.application, options);
   await reportLeftovers(context, services);
   const reply = file.isApplication
     ? await locateError(file, send(context, 'service.planAll', { services }))

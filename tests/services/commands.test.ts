@@ -292,3 +292,19 @@ test('an application is applied, listed, stopped, started and removed as a whole
   expect([await list('service ls'), await list('volume ls')]).toEqual([['web'], ['db-own-0']]);
   expect((await run('service rm -a shop')).stderr).toContain('no service of the application shop');
 });
+
+test("an operator's file reaches another user's application only with --owner", async () => {
+  ask('user.add', { name: 'ada' });
+  ask('as.ada.service.apply', { ...web, name: 'shop-db', application: 'shop', count: 0 });
+  for (const line of ['apply -', 'plan -', 'stop --file -', 'rm --volumes --file -'])
+    expect((await runApplication(`service ${line}`, 'shop')).stderr).toContain('add --owner ada');
+  expect((await runApplication('service apply --owner ada -', 'blog')).stderr).toContain(
+    'ada has no application blog',
+  );
+  expect(ask('service.status', { name: 'shop-db' })).toMatchObject({
+    version: 1,
+    state: 'healthy',
+  });
+  await runApplication('service apply --detach --owner ada -', 'shop');
+  expect(ask('service.status', { name: 'shop-web' }).owner).toBe('ada');
+});

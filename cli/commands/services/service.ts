@@ -1,4 +1,5 @@
 /** `mesozoo service …`: deploys and manages long-running services. */
+
 import { randomUUID } from 'node:crypto';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -13,6 +14,7 @@ import type { VariableOptions } from '../../services/file/variables.ts';
 import { type FollowOptions, followChange, printResult } from '../../services/follow.ts';
 import { formatHistory, formatServices, formatStatus } from '../../services/format.ts';
 import { printLogs } from '../../services/logs.ts';
+import { requireApplicationOwner } from '../../services/owner.ts';
 import { send } from '../../services/requests.ts';
 import { runOnce } from '../../services/run.ts';
 import {
@@ -30,6 +32,7 @@ interface SelectionOptions extends FollowOptions, VariableOptions {
   readonly file?: string;
   readonly application?: string;
   readonly volumes?: boolean;
+  readonly owner?: string;
 }
 
 export function addService(program: Command, deps: CommandDeps): void {
@@ -101,6 +104,7 @@ function addFileCommands(service: Command, deps: CommandDeps): void {
 function addVariableOptions(command: Command): Command {
   const append = (value: string, earlier: string[] = []) => [...earlier, value];
   return command
+    .option('--owner <user>', "for operators: the file's application is that of this user")
     .option('--var <NAME=VALUE>', 'set a variable of the file; repeatable', append)
     .option('--env-file <file>', 'read variables and secrets from this file; repeatable', append);
 }
@@ -251,7 +255,11 @@ function setSelectionAction(
   addClusterOptions(addVariableOptions(command)).action(
     async (names: string[], options: SelectionOptions) => {
       const selection = await readSelection(names, deps.platform, options);
-      await runWithCluster(deps, command, (context) => run(context, selection, options));
+      await runWithCluster(deps, command, async (context) => {
+        if (selection.isFromFile || options.owner !== undefined)
+          await requireApplicationOwner(context, selection.application, options);
+        return run(context, selection, options);
+      });
     },
   );
 }
