@@ -25,7 +25,10 @@ export function readScript(argv: readonly string[]): Script {
   const [program, option, command] = argv;
   const shell = /(^|\/)(sh|bash)$/.test(program ?? '') && option === '-c';
   // Unwrap the command line with which the agent starts a custom executor, or links volumes.
-  if (shell && /^(export .*|\[ -d .*(\ncommand -p mkdir .*)+)\nexec "\$@"$/.test(command ?? ''))
+  if (
+    shell &&
+    /^(export .*|\[ -d .*(\n(\[ -d|command -p mkdir) .*)+)\nexec "\$@"$/.test(command ?? '')
+  )
     return readScript(argv.slice(4));
   if (shell) return readCommands((command ?? '').split(/;|&&/));
   const script = readCommands([argv.join(' ')]);
