@@ -22,7 +22,7 @@ function exit(command: string, how: 'completes' | 'fails'): void {
 
 test.each([
   ['completes', 'completed', 'succeeded', undefined],
-  ['fails', 'failed', 'failed', 'down'],
+  ['fails', 'failed', 'failed', 'ended'],
 ] as const)('an instance that %s stays %s, without resources', (how, state, outcome, alert) => {
   const resources = { cpus: 3, mem: 64, ports: 1 };
   world.apply({ ...once, resources, update: { minReadySeconds: 5 } });
@@ -66,7 +66,8 @@ test.each([
 ])('with %i ports and the update %j, %i versions run at once', (ports, update, runningMax) => {
   const spec = { ...once, listen: undefined, resources: { cpus: 0.1, mem: 64, ports }, update };
   world.deploy(spec);
-  world.deploy({ ...spec, command: 'v2' });
+  world.apply({ ...spec, command: 'v2' });
+  expect(world.finish().state).toBe('succeeded');
   expect(world.bounds.runningMax).toBe(runningMax);
 });
 
