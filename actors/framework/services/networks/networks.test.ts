@@ -107,7 +107,7 @@ describe('the agent', () => {
     shop.applyAll().expectOn(shop.agents[1]!.agentId);
   });
 
-  test.each([
+  test.each<[object, object, string[]]>([
     [{}, {}, ['a2', 'a2', 'a2']],
     [{ volumes }, {}, ['a1']],
     [{ volumes }, { update: { maxUnavailable: 2 } }, []],
