@@ -55,6 +55,18 @@ export const schedulingMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'replan-reads-stale-index',
+    description:
+      'A reservation that has moved is listed on its old agent while the next is planned.',
+    edits: [
+      {
+        file: 'actors/master/scheduling/backfill/reservations.ts',
+        find: 'GPU models.\n      this.index();',
+        replace: 'GPU models.',
+      },
+    ],
+  },
+  {
     name: 'reservation-withholds-agent',
     description: 'A backfill reservation withholds its whole agent.',
     edits: [

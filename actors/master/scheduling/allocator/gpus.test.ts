@@ -98,3 +98,26 @@ it.each<[string, number, number, Partial<PendingRequest>, string]>([
   for (let at = 0; at < count; at++) master.enqueue(createRequest(`r${at}`, { gpus }, more));
   expect(master.allocate().map(getPlacedAgent).join(' ')).toBe(expected);
 });
+
+it('a reservation with GPUs is planned on an agent that an earlier one has just left', () => {
+  const master = new SmallMaster('fcfs');
+  master.addAgent(createAgent('a', { gpus: 1 }));
+  master.enqueue(createRequest('long', { cpus: 3, gpus: 1 }, { timeLimitMs: 60_000 }));
+  expect(master.placed()).toEqual(['long']);
+  master.addAgent(createAgent('b'));
+  master.enqueue(
+    createRequest('longer', { cpus: 2 }, { timeLimitMs: 90_000 }),
+    createRequest('short', { cpus: 2 }, { timeLimitMs: 30_000 }),
+    createRequest('wide', { cpus: 4 }),
+    createRequest('gpu', { cpus: 0, gpus: 1 }),
+    createRequest('overtaker', { cpus: 0 }),
+  );
+  const listReserved = () =>
+    master.allocator.reservations.all.map(({ plan }) => [...plan.claims.keys()][0]!.agentId);
+  expect(master.placed()).toEqual(['longer', 'short', 'overtaker']);
+  expect(listReserved()).toEqual(['a', 'a']);
+  master.end('longer');
+  master.nowMs += 1000;
+  expect(master.placed()).toEqual([]);
+  expect(listReserved()).toEqual(['b', 'a']);
+});

@@ -263,6 +263,7 @@ export class BackfillReservations {
     if (!this.isStale && !comparesAgents && !this.reservations.some(hasStalled)) return false;
     this.isStale = false;
     if (comparesAgents) this.agentsComparedAtMs = nowMs;
+    const before = this.byPool;
     const kept: Reservation[] = [];
     for (const reservation of this.reservations) {
       const plan = this.improvePlan(reservation, kept, comparesAgents);
@@ -272,9 +273,11 @@ export class BackfillReservations {
       }
       reservation.plan = plan;
       kept.push(reservation);
+      // The next demand calls `getAvailable` to choose its GPU models.
+      this.index();
     }
     this.reservations = kept;
-    this.publish();
+    this.publish(before);
     return true;
   }
 
@@ -358,8 +361,7 @@ export class BackfillReservations {
   }
 
   /** Applies changed plans, and reports the pools in which more may be available now. */
-  private publish(): void {
-    const before = this.byPool;
+  private publish(before = this.byPool): void {
     this.index();
     for (const pool of before.keys())
       if (this.deps.candidates.has(pool)) this.deps.onReleased(pool);
