@@ -17,6 +17,7 @@ export class ProbeChecker {
   private readonly agent: AgentNode;
   private readonly hasOtherServers: boolean;
   private pingIntervalMs = PING_INTERVAL_MS;
+  private pingedAtUs: number | undefined;
   private deadline: ReturnType<World['scheduler']['after']> | undefined;
 
   constructor(world: World, agent: AgentNode) {
@@ -31,11 +32,14 @@ export class ProbeChecker {
   onReceived(message: MasterMessage): void {
     if (message.type !== 'ping') return;
     this.cancelDeadline();
+    this.pingedAtUs = this.world.scheduler.nowUs;
     this.pingIntervalMs = Math.max(this.pingIntervalMs, message.nextInMs ?? 0);
   }
 
   onSent({ type }: AgentMessage): void {
     if (type !== 'pong' || !this.hasOtherServers) return;
+    // An agent also sends a pong unasked, to report withdrawn resources.
+    if (this.pingedAtUs !== this.world.scheduler.nowUs) return;
     const { name, process } = this.agent;
     const { probeCount, connectedAtMs } = process;
     const limitMs = this.pingIntervalMs + LATENESS_MS_MAX;
