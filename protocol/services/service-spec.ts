@@ -20,7 +20,11 @@ import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-requ
 import { runAs } from './application/container-user.ts';
 import { hasVolumes } from './application/image-volumes.ts';
 import { applicationName, findNameErrors, serviceName } from './application/names.ts';
-import { findNetworkOverlaps, type PrivateNetworkSettings } from './application/networks.ts';
+import {
+  findNetworkOverlaps,
+  type PrivateNetworkSettings,
+  publishesSeveralPorts,
+} from './application/networks.ts';
 import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './application/volumes.ts';
 import { resolveAuto, type WrittenService } from './auto-values.ts';
 import { configKey } from './config-api.ts';
@@ -314,7 +318,7 @@ function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck']
     return serviceReadinessRequest.parse({ command, argv, http, tcp, timeoutSeconds });
   }
   const index = findServedPort(spec);
-  if (index === undefined) return undefined;
+  if (index === undefined || publishesSeveralPorts(spec)) return undefined;
   return serviceReadinessRequest.parse({ tcp: { port: `PORT${index}` } });
 }
 

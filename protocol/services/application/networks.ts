@@ -135,6 +135,17 @@ export function* findNetworkOverlaps(
     yield { path, message: 'only one instance can bind a port of hostPorts: use 1, or listen' };
 }
 
+/** A container may leave some of them closed, such as a debugger's, so none shows that it is ready. */
+export function publishesSeveralPorts({
+  networks,
+  ports = [],
+  hostPorts = [],
+}: NetworkedSpec): boolean {
+  return (
+    networks !== undefined && ports.filter(({ listen }) => listen).length + hostPorts.length > 1
+  );
+}
+
 export function isOnlyInternal(settings: PrivateNetworkSettings): boolean {
   return joinsNetworks(settings) && Object.values(settings.networks!).every((one) => one.internal);
 }
