@@ -3,6 +3,7 @@
 export const proxyProtocols = ['tcp', 'http'] as const;
 /** Bounds the size of catalog entries and of records. */
 export const SERVICE_PORTS_MAX = 8;
+export const PRIVILEGED_PORT_MAX = 1023;
 /** A DNS label that leaves room for the `_` of an SRV name. It cannot be mistaken for `PORT0`. */
 export const portNamePattern = /^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$/;
 

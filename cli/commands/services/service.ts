@@ -10,7 +10,7 @@ import type { Context, Platform } from '../../core/context.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { applyFile, planFile } from '../../services/application.ts';
-import type { VariableOptions } from '../../services/file/variables.ts';
+import type { ComposeOptions } from '../../services/compose/compose-file.ts';
 import { type FollowOptions, followChange, printResult } from '../../services/follow.ts';
 import { formatHistory, formatServices, formatStatus } from '../../services/format.ts';
 import { printLogs } from '../../services/logs.ts';
@@ -28,7 +28,7 @@ import { addSubcommand, detachOption, parseNonNegative, setAction } from './subc
 const serviceArgument = ['<service>', 'service name'] as const;
 const applicationOption = ['-a, --application <name>', 'the services of this application'] as const;
 
-interface SelectionOptions extends FollowOptions, VariableOptions {
+interface SelectionOptions extends FollowOptions, ComposeOptions {
   readonly file?: string;
   readonly application?: string;
   readonly volumes?: boolean;
@@ -75,19 +75,25 @@ Examples:
 
 function addFileCommands(service: Command, deps: CommandDeps): void {
   const setFileAction = (command: Command, run: typeof applyFile) =>
-    addClusterOptions(addVariableOptions(command))
-      .argument('<file>', 'file with one or several services, in YAML or JSON; - reads stdin')
-      .action(async (path: string, options: FollowOptions & VariableOptions) => {
+    addClusterOptions(addFileOptions(command))
+      .argument('<file>', 'a service file in YAML or JSON, or a compose.yaml; - reads stdin')
+      .action(async (path: string, options: FollowOptions & ComposeOptions & { print?: true }) => {
+        const { openFile, checkComposeHost } = await importOpenFile();
         const file = await openFile(path, deps.platform, options);
+        if (options.print) return void deps.platform.stdout.write(file.text);
         const services = file.readServices(deps.platform.env);
         for (const warning of file.warnings)
           deps.platform.stderr.write(`mesozoo: warning: ${warning}\n`);
-        await runWithCluster(deps, command, (context) => run(context, file, services, options));
+        await runWithCluster(deps, command, async (context) => {
+          if (file.isTranslation) await checkComposeHost(context, services);
+          return run(context, file, services, options);
+        });
       });
 
   const apply = addSubcommand(service, 'apply', 'create or update the services of a file', [
     'web.yaml',
     'app.yaml --var TAG=v2 --env-file .env',
+    'compose.yaml',
     '--detach - < web.json',
   ]).option(...detachOption);
   setFileAction(apply, applyFile);
@@ -96,23 +102,26 @@ function addFileCommands(service: Command, deps: CommandDeps): void {
     service,
     'plan',
     'show what apply would do; fail if it would be refused or does not fit',
-    ['web.yaml'],
-  );
+    ['web.yaml', '--print compose.yaml'],
+  ).option('--print', 'only print the service file that a Compose file is translated to');
   setFileAction(plan, planFile);
 }
 
-function addVariableOptions(command: Command): Command {
+function addFileOptions(command: Command): Command {
   const append = (value: string, earlier: string[] = []) => [...earlier, value];
   return command
     .option('--owner <user>', "for operators: the file's application is that of this user")
     .option('--var <NAME=VALUE>', 'set a variable of the file; repeatable', append)
-    .option('--env-file <file>', 'read variables and secrets from this file; repeatable', append);
+    .option('--env-file <file>', 'read variables and secrets from this file; repeatable', append)
+    .option('--compose', 'read a Compose file (default: if it is named [docker-]compose.y[a]ml)')
+    .option('--no-compose', 'read a service file, whatever its name')
+    .option('-p, --project-name <name>', "Compose's project name")
+    .option('--profile <name>', 'enable a profile of the Compose file; repeatable', append);
 }
 
-/** Loads its module lazily, which needs the request schemas that the other subcommands do not. */
-async function openFile(path: string, platform: Platform, options: VariableOptions) {
-  const { ServiceFile } = await import('../../services/file/service-file.ts');
-  return ServiceFile.open(path, platform, options);
+/** The module needs the request schemas, which the other subcommands do not load. */
+function importOpenFile() {
+  return import('../../services/open-file.ts');
 }
 
 function addQueries(service: Command, deps: CommandDeps): void {
@@ -252,7 +261,7 @@ function setSelectionAction(
     .option('-f, --file <file>', "the services of this file, or of the file's application")
     .option(...applicationOption)
     .option(...detachOption);
-  addClusterOptions(addVariableOptions(command)).action(
+  addClusterOptions(addFileOptions(command)).action(
     async (names: string[], options: SelectionOptions) => {
       const selection = await readSelection(names, deps.platform, options);
       await runWithCluster(deps, command, async (context) => {
@@ -276,12 +285,7 @@ async function readSelection(
       'give either the names of services, --file or --application',
     );
   if (path === undefined) return { names, application, isFromFile: false };
-  const file = await openFile(path, platform, options);
-  return {
-    names: file.application ? [] : file.listNames(),
-    application: file.application,
-    isFromFile: true,
-  };
+  return (await importOpenFile()).selectByFile(path, platform, options);
 }
 
 function addChange(service: Command, name: string, description: string, examples = ['web']) {

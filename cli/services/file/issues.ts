@@ -48,6 +48,8 @@ const formRemedies = new Map(
   }),
 );
 
+/** Common fields of a service that Compose does not have. */
+const OWN_FIELD = /^(argv|count|env|files|listen|resources)$|[A-Z]/;
 const SHELL_VARIABLE = /\$\{?(PORT\d+|MESOZOO_INSTANCE)\b\}?/;
 
 /** Gives each unknown field an issue of its own, so that each has its line. */
@@ -62,6 +64,14 @@ export function explainIssue(issue: z.core.$ZodIssue): FieldIssue[] {
     return [{ path, message: `${issue.message}: ${remedy}` }];
   if (issue.code !== 'unrecognized_keys') return [issue];
   return issue.keys.map((key) => ({ path: [...path, key], message: explainUnknown(path, key) }));
+}
+
+/** Decides only whether an error mentions `--compose`. */
+export function mayBeCompose({ services }: { services?: unknown }): boolean {
+  const keys = Object.values(services ?? {}).flatMap((service) => Object.keys(service ?? {}));
+  return (
+    (keys.includes('image') || keys.includes('build')) && !keys.some((key) => OWN_FIELD.test(key))
+  );
 }
 
 /** Finds the field to which a master's refusal of the service refers. */

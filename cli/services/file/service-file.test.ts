@@ -159,3 +159,15 @@ test.each([
   );
   expect(result).toMatchObject({ exitCode: 2, sent: [], stderr: expect.stringMatching(message) });
 });
+
+test('only the name or an option makes a file a Compose file', async () => {
+  const compose = 'services: {web: {image: app, ports: ["80:80"]}}';
+  expect((await apply(compose, 'prod.yaml')).stderr).toMatch(/is a Compose file, pass --compose/);
+  expect((await apply(head, 'web.yaml', ['-p', 'shop'])).stderr).toMatch(/are for Compose files/);
+  expect((await apply(head, 'compose.yaml', ['--no-compose'])).sent).toHaveLength(1);
+  const withoutDocker = await apply(compose, 'compose.yaml', ['--var', `PATH=${directory}`]);
+  expect(withoutDocker).toMatchObject({
+    sent: [],
+    stderr: expect.stringMatching(/install Compose/),
+  });
+});

@@ -19,7 +19,7 @@ import {
   parseFields,
   readText,
 } from '../../tasks/jobs/document.ts';
-import { findLiteralReferences, locateRefusal } from './issues.ts';
+import { findLiteralReferences, locateRefusal, mayBeCompose } from './issues.ts';
 import type { ApplicationScope } from './scope.ts';
 import { fillFields, readService } from './service-reader.ts';
 import { type VariableOptions, Variables } from './variables.ts';
@@ -43,8 +43,10 @@ export class ServiceFile {
   readonly application: string | undefined;
   /** Filled by `readServices`. Each begins with the file and the line. */
   readonly warnings: string[] = [];
+  /** The text was generated from a Compose file, so its lines mean nothing to the user. */
+  readonly isTranslation: boolean;
+  readonly text: string;
   private readonly path: string;
-  private readonly text: string;
   private readonly variables: Variables;
   /** The services as they are written. `prefix` is the path of each in the file. */
   private readonly entries: { prefix: FieldPath; fields: unknown; isInterpolated: boolean }[];
@@ -58,18 +60,24 @@ export class ServiceFile {
     return new ServiceFile(path, text, options);
   }
 
-  private constructor(path: string, text: string, options: VariableOptions) {
+  /** `text` must name local files by absolute paths. */
+  static fromTranslation(label: string, text: string) {
+    return new ServiceFile(label, text, {}, true);
+  }
+
+  private constructor(path: string, text: string, options: VariableOptions, isTranslation = false) {
+    this.isTranslation = isTranslation;
     this.path = path;
     this.text = text;
     const document = this.parse();
     const isMap = typeof document === 'object' && document !== null && !Array.isArray(document);
     const { $schema, variables, ...rest } = (isMap ? document : {}) as Record<string, unknown>;
+    this.document = rest;
     this.isApplication = Object.hasOwn(rest, 'services');
     const schema = this.isApplication ? unfilledSchema : fileHeader;
     const { error } = schema.safeParse(isMap ? document : {});
     if (error) throw this.createError(error.issues.flatMap(explainHeaderIssue));
     this.variables = new Variables(this.readDefaults(variables ?? {}), options);
-    this.document = rest;
     this.application = this.isApplication ? this.readTopLevel('name') : undefined;
     const toEntry = (prefix: FieldPath, fields: unknown, byDefault: boolean) => {
       const isInterpolated = (getField(fields, ['interpolate']) ?? byDefault) === true;
@@ -114,6 +122,7 @@ export class ServiceFile {
         resolveLocal: (file) => resolve(dirname(this.path), file),
         createError: (issues) => this.createError(issues.map(addPrefix)),
       });
+      if (this.isTranslation) return service;
       for (const issue of findLiteralReferences(service, isInterpolated).take(ISSUES_MAX))
         this.warnings.push(this.format(addPrefix(issue)));
       return service;
@@ -207,10 +216,14 @@ export class ServiceFile {
 
   private createError(issues: readonly FieldIssue[]): MesozooError {
     const lines = issues.slice(0, ISSUES_MAX).map((issue) => this.format(issue));
+    if (!this.isTranslation && mayBeCompose(this.document))
+      lines.push(`if ${this.label} is a Compose file, pass --compose`);
     return new MesozooError('BAD_ARGUMENT', lines.join('\nmesozoo: '));
   }
 
   private format(issue: FieldIssue): string {
+    if (this.isTranslation)
+      return `${this.label}, as "service plan --print" translates it: ${formatIssue(issue)}`;
     return `${this.label}:${findLine(this.text, issue.path)}: ${formatIssue(issue)}`;
   }
 }

@@ -83,7 +83,7 @@ export class Variables {
   }
 }
 
-function parseAssignment(word: string): [name: string, value: string] {
+export function parseAssignment(word: string): [name: string, value: string] {
   const [, name, value] = /^([A-Za-z_]\w*)=(.*)$/s.exec(word) ?? [];
   if (name !== undefined) return [name, value!];
   throw new MesozooError('BAD_ARGUMENT', '--var takes NAME=VALUE, for example TAG=v2');

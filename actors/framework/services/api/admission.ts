@@ -5,6 +5,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { requireSupportedFields } from '#protocol/services/new-fields.ts';
+import { PRIVILEGED_PORT_MAX } from '#protocol/services/ports.ts';
 import {
   findOverlaps,
   type InstanceCount,
@@ -39,8 +40,6 @@ import {
   checkVolumesKept,
   listResized,
 } from './volume-checks.ts';
-
-const PRIVILEGED_PORT_MAX = 1023;
 
 /** Returns a service that the caller owns or manages. Throws NO_SERVICE or NOT_ALLOWED. */
 export function getManaged({ store }: RolloutDeps, name: string, caller: Caller): Service {

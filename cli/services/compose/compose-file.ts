@@ -1,0 +1,153 @@
+/** Has `docker compose config` read a Compose file, and turns the result into a service file. */
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { dirname, join } from 'node:path';
+import { stringify } from 'yaml';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { quoteShellWordIfNeeded } from '#protocol/core/shell-quote.ts';
+import type { Platform } from '../../core/context.ts';
+import { formatIssue } from '../../tasks/jobs/document.ts';
+import { parseAssignment, type VariableOptions } from '../file/variables.ts';
+import { listLocalImages } from './container-rules.ts';
+import type { LocalFacts, Project } from './rule.ts';
+import { listSecretVariables } from './storage-rules.ts';
+import { toApplicationName, translateProject } from './translate.ts';
+
+/** Compose takes the first that exists. */
+const OVERRIDE_NAMES = [
+  'compose.override.yml',
+  'compose.override.yaml',
+  'docker-compose.override.yml',
+  'docker-compose.override.yaml',
+];
+const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
+
+export interface ComposeOptions extends VariableOptions {
+  /** Undefined lets the file's name decide. */
+  readonly compose?: boolean;
+  readonly projectName?: string;
+  readonly profile?: readonly string[];
+}
+
+/** All methods throw BAD_ARGUMENT. */
+export class ComposeFile {
+  /** The file and its override file, for messages. */
+  readonly label: string;
+  private readonly platform: Platform;
+  private readonly env: Platform['env'];
+  private readonly paths: readonly string[];
+  /** The options of `docker compose`, except for the files. */
+  private readonly flags: readonly string[];
+  private readonly project: Project;
+
+  /** `-` is stdin. */
+  static async open(path: string, platform: Platform, options: ComposeOptions) {
+    return new ComposeFile(path, platform, options, path === '-' ? await platform.readStdin() : '');
+  }
+
+  private constructor(
+    path: string,
+    platform: Platform,
+    options: ComposeOptions,
+    input: Uint8Array | string,
+  ) {
+    const { compose, projectName, profile = [], envFile = [], var: assignments = [] } = options;
+    const override = OVERRIDE_NAMES.map((name) => join(dirname(path), name)).find(existsSync);
+    this.platform = platform;
+    this.env = { ...platform.env, ...Object.fromEntries(assignments.map(parseAssignment)) };
+    this.paths = compose || override === undefined ? [path] : [path, override];
+    this.label = path === '-' ? 'stdin' : this.paths.join(' with ');
+    this.flags = [
+      ...(projectName === undefined ? [] : ['-p', projectName]),
+      ...profile.flatMap((name) => ['--profile', name]),
+      ...envFile.flatMap((file) => ['--env-file', file]),
+    ];
+    this.project = { services: {}, ...this.readConfig(this.fileFlags, input) };
+  }
+
+  /** Needs no translation, so a file that is refused still names its application. */
+  get application(): string {
+    return toApplicationName(this.project.name);
+  }
+
+  /** Returns the text of the service file, and prints the notes. The error names every refused key. */
+  translate(): string {
+    const { file, issues, notes } = translateProject(this.project, {
+      hostname: hostname(),
+      images: new Set(listLocalImages(this.project).filter((image) => this.hasImage(image))),
+      ...this.probeCompose(listSecretVariables(this.project)),
+      composeCommand: ['docker', 'compose', ...this.fileFlags, ...this.flags]
+        .map(quoteShellWordIfNeeded)
+        .join(' '),
+    });
+    const lines = issues.map((issue) => `${this.label}: ${formatIssue(issue)}`);
+    if (lines.length > 0) throw new MesozooError('BAD_ARGUMENT', lines.join('\nmesozoo: '));
+    if (this.paths.length > 1) notes.unshift(`${this.paths[1]} applies too`);
+    for (const note of notes) this.platform.stderr.write(`mesozoo: note: ${note}\n`);
+    return stringify(file, { aliasDuplicateObjects: false, lineWidth: 0 });
+  }
+
+  private get fileFlags(): string[] {
+    return this.paths.flatMap((path) => ['-f', path]);
+  }
+
+  private readConfig(fileFlags: readonly string[], input: Uint8Array | string) {
+    const args = ['compose', ...fileFlags, ...this.flags, 'config', '--format', 'json'];
+    const { status, stdout, stderr, error } = this.runDocker(args, input);
+    if (status !== 0) {
+      const reason =
+        this.runDocker(['compose', 'version']).status === 0
+          ? `Compose cannot read it: ${error?.message ?? stderr.trim()}`
+          : 'a Compose file needs "docker compose" on this machine: install Compose 2 or later';
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        `${this.label}: ${reason}\nmesozoo: if it is a service file of mesozoo, pass --no-compose`,
+      );
+    }
+    // Compose warns of variables that are not set.
+    this.platform.stderr.write(stderr);
+    // The output is a Compose file again, in which a dollar is written twice.
+    return JSON.parse(stdout.replaceAll('$$', '$'));
+  }
+
+  /**
+   * Has Compose read a document of ours. That gives the variables as it finds them, also in `.env`,
+   * and shows how it prints a bind mount, which its version does not tell: some builds have none.
+   */
+  private probeCompose(
+    names: readonly string[],
+  ): Pick<LocalFacts, 'variables' | 'createsHostPathByDefault'> {
+    const document = {
+      name: this.project.name,
+      services: { probe: { image: 'probe', volumes: ['/probe:/probe'] } },
+      // The name comes back empty if the variable is not set.
+      'x-entries': names.map((name) => [`\${${name}+${name}}`, `\${${name}-}`]),
+    };
+    const flags = ['--project-directory', dirname(this.paths[0]!), '-f', '-'];
+    const { services, 'x-entries': entries } = this.readConfig(flags, JSON.stringify(document));
+    return {
+      variables: Object.fromEntries(entries ?? []),
+      createsHostPathByDefault: !services.probe.volumes[0].bind.create_host_path,
+    };
+  }
+
+  private hasImage(image: string): boolean {
+    if (this.runDocker(['image', 'inspect', '--', image]).status === 0) return true;
+    const { status, stderr } = this.runDocker(['version']);
+    if (status === 0) return false;
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `${this.label}: cannot look for the image ${image}: ${stderr.trim()}\nmesozoo: build it with "docker compose build" on a host of the cluster, and apply the file there`,
+    );
+  }
+
+  private runDocker(args: readonly string[], input: Uint8Array | string = '') {
+    return spawnSync('docker', args, {
+      env: this.env,
+      input,
+      encoding: 'utf8',
+      maxBuffer: OUTPUT_BYTES_MAX,
+    });
+  }
+}

@@ -1,0 +1,176 @@
+/** The keys of a Compose service that say when it starts and stops, and what it may use. */
+import { constants } from 'node:os';
+import { z } from 'zod';
+import { UNLIMITED } from '#protocol/tasks/spec/task-limits.ts';
+import {
+  allowKeys,
+  allowValues,
+  amount,
+  defineRule,
+  duration,
+  type Fragment,
+  type RuleContext,
+  texts,
+  toServiceName,
+} from './rule.ts';
+
+const MIB = 1024 * 1024;
+/** Small enough for twenty instances on one cpu. These amounts limit nothing. */
+const DEFAULT_RESOURCES = { cpus: 0.05, mem: 32 };
+/** Docker's default. */
+const STOP_GRACE_SECONDS = 10;
+
+const conditions = {
+  service_started: 'started',
+  service_healthy: 'ready',
+  service_completed_successfully: 'completed',
+} as const;
+const restartPolicies = {
+  no: 'never',
+  none: 'never',
+  always: 'always',
+  any: 'always',
+  'unless-stopped': 'always',
+  'on-failure': 'on-failure',
+} as const;
+
+const dependency = allowKeys({
+  condition: allowValues('service_started', 'service_healthy', 'service_completed_successfully'),
+  required: z.boolean(),
+  restart: z.boolean(),
+});
+const healthcheck = allowKeys({
+  test: texts,
+  disable: z.boolean(),
+  interval: duration,
+  timeout: duration,
+  retries: z.int(),
+  start_period: duration,
+  start_interval: duration,
+});
+
+/** To Docker, 0 and -1 mean no limit. */
+const positive = amount.transform((value) => (value > 0 ? value : undefined));
+const mebibytes = positive.transform((bytes) => bytes && Math.ceil(bytes / MIB));
+const gpus = allowKeys({
+  capabilities: z.array(allowValues('gpu')),
+  driver: allowValues('nvidia'),
+  count: z.int(),
+}).refine(({ count = 0 }) => count > 0, { path: ['count'], message: 'give the number of GPUs' });
+const deploy = allowKeys({
+  mode: allowValues('replicated'),
+  replicas: z.int(),
+  placement: allowKeys({}),
+  restart_policy: allowKeys({
+    condition: allowValues('none', 'on-failure', 'any'),
+    max_attempts: positive,
+  }),
+  resources: allowKeys({
+    limits: allowKeys({ cpus: positive, memory: mebibytes, pids: positive }),
+    reservations: allowKeys({ cpus: positive, memory: mebibytes, devices: z.array(gpus).max(1) }),
+  }),
+});
+
+export const lifecycleRules = {
+  depends_on: defineRule(z.record(z.string(), dependency), (all, context) =>
+    Object.entries(all).map(([name, one]) => translateDependency(name, one, context)),
+  ),
+  healthcheck: defineRule(healthcheck, translateHealthcheck),
+  restart: defineRule(
+    z
+      .string()
+      .regex(
+        /^(no|always|unless-stopped|on-failure(:\d+)?)$/,
+        'expected no, always, unless-stopped or on-failure[:N]',
+      ),
+    translateRestart,
+  ),
+  stop_grace_period: defineRule(duration, (killGraceSeconds) => ({ killGraceSeconds })),
+  stop_signal: defineRule(z.string(), translateSignal),
+  scale: defineRule(z.int(), (count) => ({ count })),
+  cpus: defineRule(positive, (cpus) => ({ limits: { cpus } })),
+  mem_limit: defineRule(mebibytes, (mem) => ({ limits: { mem } })),
+  mem_reservation: defineRule(mebibytes, (mem) => (mem ? { resources: { mem } } : [])),
+  pids_limit: defineRule(positive, (processes) => ({ limits: { processes } })),
+  deploy: defineRule(deploy, translateDeploy),
+};
+
+/** Returns the values of the fields that no key has set in `written`. */
+export function buildDefaults({ limits }: Fragment): Fragment {
+  const cap = (name: 'cpus' | 'mem') =>
+    Math.min(DEFAULT_RESOURCES[name], Number(limits?.[name] ?? UNLIMITED));
+  return {
+    count: 1,
+    killGraceSeconds: STOP_GRACE_SECONDS,
+    resources: { cpus: cap('cpus'), mem: cap('mem') },
+    limits: { mem: UNLIMITED, processes: UNLIMITED },
+  };
+}
+
+function translateDependency(
+  name: string,
+  { condition = 'service_started', required = true, restart }: z.output<typeof dependency>,
+  { project, service, refuse }: RuleContext,
+): Fragment {
+  // An optional dependency whose profile is off.
+  if (!Object.hasOwn(project.services, name)) return {};
+  if (!required) refuse('not supported while that service is enabled: remove it', name, 'required');
+  // Compose sets it by itself for these keys. A link needs no restart here, where addresses last.
+  const implied = [service.links, service.volumes_from, service.network_mode].flat();
+  if (restart && !implied.some((one) => String(one).split(':').includes(name)))
+    refuse('not supported: remove it; the dependency keeps its address', name, 'restart');
+  return { dependsOn: [{ service: toServiceName(name), condition: conditions[condition] }] };
+}
+
+/** To Docker, a 0 means the image's value. */
+function translateHealthcheck(check: z.output<typeof healthcheck>): Fragment {
+  const [kind, ...words] = check.test ?? [];
+  if (check.disable || kind === 'NONE') return { imageHealthCheck: false };
+  return {
+    imageHealthCheck: {
+      ...(kind === 'CMD' ? { argv: words } : { command: words[0] }),
+      intervalSeconds: check.interval || undefined,
+      startIntervalSeconds: check.start_interval || undefined,
+      startPeriodSeconds: check.start_period || undefined,
+      timeoutSeconds: check.timeout || undefined,
+      consecutiveFailures: check.retries || undefined,
+    },
+  };
+}
+
+function translateRestart(text: string): Fragment {
+  const [policy, attempts] = text.split(':');
+  return {
+    restart: restartPolicies[policy as keyof typeof restartPolicies],
+    maxRestarts: Number(attempts) || undefined,
+  };
+}
+
+/** Docker accepts `SIGINT`, `int` and `2`. */
+function translateSignal(text: string): Fragment {
+  const numbered = Object.entries(constants.signals).find(([, number]) => `${number}` === text);
+  const name = numbered?.[0] ?? text.toUpperCase().replace(/^(SIG)?/, 'SIG');
+  return name === 'SIGKILL'
+    ? { killGraceSeconds: 0 }
+    : { killSignal: name as Fragment['killSignal'] };
+}
+
+function translateDeploy({
+  replicas,
+  restart_policy,
+  resources,
+}: z.output<typeof deploy>): Fragment {
+  const { limits = {}, reservations = {} } = resources ?? {};
+  const { cpus, memory, devices: [device] = [] } = reservations;
+  return {
+    count: replicas,
+    restart: restart_policy?.condition && restartPolicies[restart_policy.condition],
+    maxRestarts: restart_policy?.max_attempts,
+    limits: { cpus: limits.cpus, mem: limits.memory, processes: limits.pids },
+    resources: {
+      ...(cpus && { cpus }),
+      ...(memory && { mem: memory }),
+      ...(device && { gpus: device.count! }),
+    },
+  };
+}

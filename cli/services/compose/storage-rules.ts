@@ -1,0 +1,110 @@
+/** The keys of a Compose service that mount something. */
+import { posix } from 'node:path';
+import { z } from 'zod';
+import { toPathVolumeName } from '#protocol/services/application/image-volumes.ts';
+import {
+  allowKeys,
+  allowValues,
+  amount,
+  defineRule,
+  type Fragment,
+  type Project,
+  type RuleContext,
+  refuseWith,
+  requireThisHost,
+  toParameters,
+} from './rule.ts';
+
+const mount = allowKeys({
+  type: allowValues('volume', 'bind', 'tmpfs'),
+  source: z.string(),
+  target: z
+    .string()
+    .startsWith(
+      '/',
+      'expected an absolute path. Compose takes a volume name of one letter for a drive',
+    ),
+  read_only: z.boolean(),
+  // It has no effect on Linux.
+  consistency: z.string(),
+  bind: allowKeys({ create_host_path: z.boolean(), propagation: allowValues('rprivate') }),
+  volume: allowKeys({}),
+  tmpfs: allowKeys({ size: amount, mode: amount }),
+});
+
+const permission = refuseWith("remove it; all of the container's users can read the file");
+const grant = allowKeys({
+  source: z.string(),
+  target: z.string(),
+  uid: permission,
+  gid: permission,
+  mode: permission,
+});
+
+export const storageRules = {
+  volumes: defineRule(z.array(mount), (all, context) =>
+    all.map((one) => translateMount(one, context)),
+  ),
+  secrets: defineFileRule('secrets', '/run/secrets'),
+  configs: defineFileRule('configs', '/'),
+};
+
+/** Returns the variables whose values are the content of a secret or config. */
+export function listSecretVariables({ secrets = {}, configs = {} }: Project): string[] {
+  return [...Object.values(secrets), ...Object.values(configs)].flatMap((one) =>
+    one?.content === undefined ? (one?.environment ?? []) : [],
+  );
+}
+
+function translateMount(written: z.output<typeof mount>, context: RuleContext): Fragment {
+  const { type, source, read_only: readOnly, bind, tmpfs = {} } = written;
+  const path = posix.resolve(written.target!);
+  if (type === 'tmpfs') {
+    const { size, mode } = tmpfs;
+    const options = [
+      readOnly && 'ro',
+      size && `size=${size}`,
+      mode && `mode=${mode.toString(8)}`,
+    ].filter(Boolean);
+    return toParameters('tmpfs', options.length === 0 ? path : `${path}:${options.join()}`);
+  }
+  if (type === 'bind') {
+    const hostPath = posix.normalize(source!);
+    // Only the parameter creates a missing directory.
+    const isCreated = bind && (bind.create_host_path ?? context.local.createsHostPathByDefault);
+    const fragment = isCreated
+      ? toParameters('volume', `${hostPath}:${path}${readOnly ? ':ro' : ''}`)
+      : { container: { mounts: [{ source: hostPath, target: path, readOnly }] } };
+    return { ...fragment, ...requireThisHost(context) };
+  }
+  if (source === undefined)
+    return { volumes: [{ name: toPathVolumeName(path), path, readOnly, scope: 'instance' }] };
+  const { external, name = source } = context.project.volumes?.[source] ?? {};
+  return {
+    volumes: [
+      external ? { name, path, readOnly, scope: 'external' } : { name: source, path, readOnly },
+    ],
+  };
+}
+
+/** The content is part of the version, so a change is deployed and can be rolled back. */
+function defineFileRule(kind: 'secrets' | 'configs', directory: string) {
+  return defineRule(z.array(grant), (grants, { project, local, refuse }) =>
+    grants.map(({ source: name = '', target = name }, index) => {
+      const { file, environment, content } = project[kind]?.[name] ?? {};
+      const data = content ?? (environment ? local.variables[environment] : '');
+      if (data === undefined)
+        return refuse(
+          `the variable ${environment} is not set: export it, or set it in .env`,
+          index,
+        );
+      const path = `${kind}/${name}`;
+      return {
+        files: [file === undefined ? { path, data } : { path, source: file }],
+        container: {
+          mounts: [{ source: path, target: posix.resolve(directory, target), readOnly: true }],
+        },
+      };
+    }),
+  );
+}

@@ -1,0 +1,226 @@
+/**
+ * Translates the output of `docker compose config` into a service file (decision 126). A key is
+ * honoured by a row of `rules`, or else refused.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { OPENING } from '#protocol/services/interpolation/syntax.ts';
+import { serviceFields } from '#protocol/services/service-file.ts';
+import type { FieldIssue } from '../../tasks/jobs/document.ts';
+import { containerRules } from './container-rules.ts';
+import { buildDefaults, lifecycleRules } from './lifecycle-rules.ts';
+import { networkRules } from './network-rules.ts';
+import {
+  allowKeys,
+  allowValues,
+  dropUnsetKeys,
+  type Fragment,
+  type LocalFacts,
+  type Project,
+  type Rule,
+  type RuleContext,
+  refuseWith,
+  toServiceName,
+} from './rule.ts';
+import { storageRules } from './storage-rules.ts';
+
+/** Rows apply in this order, so a later one overrides a value, and appends to a list. */
+export const rules: Readonly<Record<string, Rule>> = {
+  ...containerRules,
+  ...networkRules,
+  ...storageRules,
+  ...lifecycleRules,
+};
+
+const UNSUPPORTED = 'not supported: remove it';
+/** Several keys may ask for the same entry of these lists. */
+const SET_FIELDS = ['constraints', 'files'];
+
+const fragmentSchema = serviceFields.partial();
+const definitions = (shape: z.ZodRawShape) =>
+  z.record(z.string(), allowKeys({ name: z.string(), ...shape }));
+const contents = definitions({
+  file: z.string(),
+  content: z.string(),
+  environment: z.string(),
+  external: z.literal(false, 'not supported: give file or environment'),
+});
+const projectSchema = allowKeys({
+  name: z.string(),
+  services: z.unknown(),
+  networks: definitions({
+    driver: allowValues('bridge'),
+    internal: z.boolean(),
+    ipam: allowKeys({}),
+    external: z.literal(false, 'not supported: applications share no network, so publish a port'),
+  }),
+  volumes: definitions({
+    driver: allowValues('local'),
+    external: z.boolean(),
+    driver_opts: refuseWith('mount a directory of the host instead'),
+  }),
+  secrets: contents,
+  configs: contents,
+});
+
+interface Findings {
+  /** What is refused, by its path in the Compose file. */
+  readonly issues: FieldIssue[];
+  /** Where the result differs from what a user of Compose expects. */
+  readonly notes: string[];
+}
+
+export interface Translation extends Findings {
+  /** Incomplete if there are issues. */
+  readonly file: {
+    name: string;
+    networks: object;
+    volumes?: object;
+    services: Record<string, Fragment>;
+  };
+}
+
+/** Throws like `toApplicationName`. */
+export function translateProject(project: Project, local: LocalFacts): Translation {
+  const findings: Findings = { issues: findProjectIssues(project), notes: [] };
+  const name = toApplicationName(project.name);
+  if (name !== project.name)
+    findings.notes.push(`the project ${project.name} is the application ${name}`);
+  const services = new Map<string, Fragment>();
+  for (const key of Object.keys(project.services)) {
+    const ownName = toServiceName(key);
+    if (services.has(ownName))
+      findings.issues.push({
+        path: ['services', key],
+        message: `two services would be named ${ownName}: rename one`,
+      });
+    services.set(ownName, translateService(project, key, local, findings));
+  }
+  findings.notes.push(...addRestartPolicies(project, services));
+  // With a network, even an unused one, all services run on one agent.
+  const { networks = { default: {} }, volumes = {} } = project;
+  const ownVolumes = Object.keys(volumes).filter((key) => !volumes[key]?.external);
+  const file = {
+    name,
+    networks: Object.fromEntries(
+      Object.entries(networks).map(([key, one]) => [key, one?.internal ? { internal: true } : {}]),
+    ),
+    ...(ownVolumes.length > 0 && {
+      volumes: Object.fromEntries(ownVolumes.map((key) => [key, {}])),
+    }),
+    services: Object.fromEntries(services),
+  };
+  return { file, ...findings };
+}
+
+/**
+ * Two projects must never share an application and its volumes, so `a_b` becomes `a--b` and not
+ * `a-b`. Throws BAD_ARGUMENT for a name that would still be ambiguous.
+ */
+export function toApplicationName(project: string): string {
+  if (!/[-_]([-_]|$)/.test(project)) return project.replaceAll('_', '--');
+  throw new MesozooError(
+    'BAD_ARGUMENT',
+    `the project name ${project} has a "-" or "_" at its end or beside another: choose one with --project-name`,
+  );
+}
+
+function findProjectIssues(project: Project): FieldIssue[] {
+  const issues = listIssues(projectSchema.safeParse(project).error);
+  for (const kind of ['networks', 'volumes'] as const)
+    for (const [key, definition] of Object.entries(project[kind] ?? {})) {
+      const { name, external } = dropUnsetKeys(definition);
+      if (external || name === undefined || name === `${project.name}_${key}`) continue;
+      issues.push({
+        path: [kind, key, 'name'],
+        message: `${UNSUPPORTED}; an application's ${kind} are named after it`,
+      });
+    }
+  if (Object.keys(project.services).length === 0)
+    issues.push({ path: ['services'], message: 'none is enabled: add one, or pass --profile' });
+  return issues;
+}
+
+function translateService(
+  project: Project,
+  name: string,
+  local: LocalFacts,
+  { issues, notes }: Findings,
+): Fragment {
+  const service = dropUnsetKeys(project.services[name]);
+  for (const key of Object.keys(service).filter((one) => !Object.hasOwn(rules, one)))
+    issues.push({ path: ['services', name, key], message: UNSUPPORTED });
+  const fragments = Object.entries(rules).flatMap(([key, rule]) => {
+    if (service[key] === undefined) return [];
+    const refuse: RuleContext['refuse'] = (message, ...path) => {
+      issues.push({ path: ['services', name, key, ...path], message });
+      return {};
+    };
+    return applyRule(rule, service[key], {
+      project,
+      local,
+      name,
+      service,
+      refuse,
+      note: (text) => notes.push(text),
+    });
+  });
+  const written = mergeFragments(fragments);
+  // The first entry only puts the written fields first.
+  const result = { ...written, ...mergeFragments([buildDefaults(written), written]) };
+  return JSON.stringify(result).includes(OPENING) ? { ...result, interpolate: false } : result;
+}
+
+function applyRule(rule: Rule, value: unknown, context: RuleContext): Fragment {
+  const { data, error } = rule.schema.safeParse(value);
+  for (const { path, message } of listIssues(error)) context.refuse(message, ...path);
+  if (error) return {};
+  const fragment = mergeFragments([rule.translate(data, context)].flat());
+  // A value that a service cannot have is reported under the key that the user wrote.
+  for (const { path, message } of listIssues(fragmentSchema.safeParse(fragment).error))
+    context.refuse(`this value is not supported (${path.join('.')}: ${message})`);
+  return fragment;
+}
+
+/** Sets `restart` where the file does not, and returns the notes that say so. */
+function addRestartPolicies(project: Project, services: ReadonlyMap<string, Fragment>): string[] {
+  const awaited = Object.values(project.services)
+    .flatMap(({ depends_on = {} }) => Object.entries(depends_on))
+    .filter(([, one]) => one?.condition === 'service_completed_successfully')
+    .map(([name]) => toServiceName(name));
+  const restarted: string[] = [];
+  for (const [name, service] of services) {
+    if (service.restart !== undefined) continue;
+    service.restart = awaited.includes(name) ? 'never' : 'on-failure';
+    if (service.restart !== 'never') restarted.push(name);
+  }
+  if (restarted.length === 0) return [];
+  return [
+    `${restarted.join(', ')} will be restarted after a failure; to prevent that, write restart: "no"`,
+  ];
+}
+
+function listIssues(error: z.ZodError | undefined): FieldIssue[] {
+  return (error?.issues ?? []).flatMap((issue): FieldIssue[] =>
+    issue.code === 'unrecognized_keys'
+      ? issue.keys.map((key) => ({ path: [...issue.path, key], message: UNSUPPORTED }))
+      : [issue],
+  );
+}
+
+function mergeFragments(fragments: readonly Fragment[]): Fragment {
+  return fragments.reduce((merged, next) => merge(merged, next) as Fragment, {});
+}
+
+function merge(earlier: unknown, later: unknown, field = ''): unknown {
+  if (typeof earlier !== 'object' || typeof later !== 'object') return later ?? earlier;
+  if (Array.isArray(earlier) && Array.isArray(later)) {
+    const isNew = (entry: unknown) => !earlier.some((one) => isDeepStrictEqual(one, entry));
+    return [...earlier, ...(SET_FIELDS.includes(field) ? later.filter(isNew) : later)];
+  }
+  const merged = new Map(Object.entries(earlier!));
+  for (const [key, value] of Object.entries(later!))
+    merged.set(key, merge(merged.get(key), value, key));
+  return Object.fromEntries(merged);
+}
