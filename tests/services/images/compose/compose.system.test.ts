@@ -1,0 +1,110 @@
+/** Runs the same files under Compose and under mesozoo. MESOZOO_TEST_LONG=1 runs all cases. */
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { listGuideSteps } from '../../../guide-steps.ts';
+import { isLong } from '../../../long-form.ts';
+import { ImageHost } from '../host.ts';
+import { cases } from './cases.ts';
+import { buildImages } from './images.ts';
+import { POLLING, RunningProject } from './project.ts';
+
+const read = (path: string) =>
+  readFileSync(resolve(import.meta.dirname, '../../../..', path), 'utf8');
+let host: ImageHost;
+
+beforeAll(async () => {
+  const env = { MESOZOO_CPUS: '1', MESOZOO_MEM: '1024' };
+  host = await ImageHost.open({ up: ['--proxy-host=0.0.0.0'], env });
+  await buildImages(host);
+}, 300_000);
+afterAll(() => host?.close(), 300_000);
+
+describe('a Compose file', { concurrent: true, timeout: 900_000 }, () => {
+  test.each(cases.filter(({ isShort }) => isLong || isShort))(
+    '$name behaves as under Compose through a crash, an update, down and up',
+    async (example) => {
+      const expected = new Map<string, string>();
+      const theirs = new RunningProject(host, 'compose', example);
+      for await (const phase of theirs.runPhases())
+        expected.set(phase, await vi.waitFor(() => theirs.observe(phase), POLLING));
+      expect(expected.get('update')).toContain(example.shows);
+
+      const ours = new RunningProject(host, 'mesozoo', example);
+      for await (const phase of ours.runPhases())
+        await vi.waitFor(
+          async () => expect(await ours.observe(phase), phase).toBe(expected.get(phase)),
+          POLLING,
+        );
+    },
+  );
+
+  test('of the guide runs as written, and its bad update rolls back by itself', async () => {
+    const guide = read('docs/guides/compose-files.md');
+    const compose = read('examples/compose/compose.yaml');
+    expect(guide).toContain(compose);
+    const cwd = host.write('guide', { 'compose.yaml': compose });
+    await host.build('busybox:1.37');
+    const steps = listGuideSteps(guide);
+    expect(steps.length).toBeGreaterThan(5);
+    for (const { command, pattern } of steps) {
+      const output = await host.shell(`exec 2>&1; ${command}`, { cwd });
+      // A busy host causes notices about slow replies.
+      expect(output.replace(/^.*still trying\n/gm, ''), command).toMatch(pattern);
+    }
+  });
+
+  test.each(isLong ? ['compose', 'mesozoo'] : [])(
+    'whose tag moves to a broken image: %s',
+    async (system) => {
+      const image = `127.0.0.1:5001/moving-${system}`;
+      const port = system === 'compose' ? 8020 : 8021;
+      const cwd = host.write(`moving-${system}`, {
+        'compose.yaml': `services: { web: { image: "${image}", pull_policy: always, ports: ["${port}:3000"] } }`,
+      });
+      const publishAndUpdate = async (source: string) => {
+        await host.shell(
+          `docker tag ${source} ${image}; docker push ${image}; docker rmi ${image}`,
+        );
+        const up =
+          system === 'compose' ? 'docker compose up --wait' : 'mesozoo service apply compose.yaml';
+        await host.run(up.split(' '), { cwd });
+        return (await host.run(['curl', '-fsm30', `127.0.0.1:${port}/log`])).stdout;
+      };
+      expect(await publishAndUpdate('app:1')).toContain('started 1');
+      const reply = await publishAndUpdate(await host.build(`broken-${system}`, ['CMD ["false"]']));
+      expect(reply).toBe(system === 'compose' ? '' : 'started 1 as 1000\n');
+      if (system === 'mesozoo')
+        expect(await host.request('service.status', { name: 'moving-mesozoo-web' })).toMatchObject({
+          deploymentState: 'rolledBack',
+        });
+    },
+  );
+
+  test('is refused with every key that cannot be honoured, and changes nothing', async () => {
+    const cwd = host.write('refused', {
+      'prod.yaml': `
+services:
+  fine: { image: "app:1" }
+  web:
+    build: .
+    profiles: [site]
+    platform: wasi/wasm
+    stdin_open: true
+    networks: { default: { ipv4_address: 172.20.0.2 } }
+networks: { default: { ipam: { config: [{ subnet: 172.20.0.0/24 }] } } }`,
+    });
+    const apply = 'mesozoo service apply --compose prod.yaml --profile site -p other';
+    const { code, output } = await host.run(apply.split(' '), { cwd });
+    expect(code).toBe(2);
+    expect(output.match(/(?<=^mesozoo: prod.yaml: )[\w.]+/gm)).toEqual([
+      'networks.default.ipam.config',
+      'services.web.platform',
+      'services.web.stdin_open',
+      'services.web.build',
+      'services.web.networks.default.ipv4_address',
+    ]);
+    expect(output).toContain('Run: docker compose -f prod.yaml -p other --profile site build web');
+    expect(JSON.stringify(await host.request('service.list'))).not.toContain('other');
+  });
+});
