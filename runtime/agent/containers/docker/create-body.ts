@@ -55,6 +55,8 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
     WorkingDir: parameters.last('workdir') ?? spec.directory ?? chooseDirectory(container, image),
     Hostname: parameters.last('hostname') ?? container.hostname,
     Labels: { ...parameters.pairs('label'), ...resolved.labels, 'mesozoo.attempt': spec.sandbox },
+    // The agent runs a service's checks. The engine would repeat the image's, even if it is turned off.
+    ...(declared && { Healthcheck: { Test: ['NONE'] } }),
     // These apply when the engine itself shuts down before the agent.
     StopSignal: spec.killSignal,
     StopTimeout: spec.graceMs && Math.ceil(spec.graceMs / 1000),
