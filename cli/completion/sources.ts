@@ -76,7 +76,7 @@ export const sources: Readonly<Record<string, Source>> = {
 /** Placeholders for free-form values, which have no completion. */
 export const freePlaceholders: readonly string[] = [
   ...['words', 'mode', 'directories', 'program', 'path[:target', 'port[/udp'],
-  ...['arguments', 'variable', 'amounts', 'value', 'values', 'index', 'prefix'],
+  ...['arguments', 'variable', 'amounts', 'value', 'values', 'index', 'prefix', 'SIGNAL@TIME'],
   ...[
     'acl',
     'address',
