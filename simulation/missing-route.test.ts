@@ -184,7 +184,8 @@ test('an agent that can only send gives up its launch, and returns after the rep
   const { world, masters, agent, request } = startCluster();
   request('task.submit', { name: 'running', command: 'sleep 300' });
   world.server.block(masters[0]!.name, agent.name);
-  const { taskId } = request('task.submit', { name: 'late', command: 'sleep 300' })!;
+  const late = { name: 'late', command: 'sleep 300', unreachableSeconds: 30 };
+  const { taskId } = request('task.submit', late)!;
   world.runForMs(70_000);
   expect(request('task.get', { taskId })).toMatchObject({ state: 'TASK_QUEUED' });
   world.server.healPartitions();
