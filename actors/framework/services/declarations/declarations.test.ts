@@ -136,3 +136,21 @@ test("another account gets the image's user only while it has the grant, and wit
   expect(world.commands).toEqual([]);
   expect(world.cluster.ask('as.ada.task.retry', { taskId })).toHaveProperty('error');
 });
+
+test('an option that the agents would refuse is refused before anything changes', () => {
+  const apply = (container: object) =>
+    world.cluster.ask('as.ada.service.apply', {
+      ...web,
+      ...app,
+      container: { network: 'bridge', ...container },
+    }).error?.message;
+  const user = { key: 'user', value: '70' };
+  expect(apply({ privileged: true })).toMatch(/^container.privileged: .* account ada/);
+  expect(apply({ parameters: [user] })).toContain('the parameter user');
+  world.call('user.grant', grant);
+  expect(apply({ parameters: [user, { key: 'cap-add', value: 'ALL' }] })).toMatch(
+    /^container.parameters.1: /,
+  );
+  expect(world.call('service.list').services).toEqual([]);
+  expect(apply({ parameters: [user] })).toBeUndefined();
+});

@@ -9,7 +9,7 @@ import { listMounts } from '#protocol/services/application/mounts.ts';
 import { PRIVATE_NETWORK } from '#protocol/services/application/networks.ts';
 import type { WrittenService } from '#protocol/services/auto-values.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
-import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
+import { getParameterValues, isOperatorParameter } from '#protocol/tasks/spec/docker-parameters.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { ServiceDeps } from '../model/contract.ts';
 import { hasWorked, listLiveVersions, type Service } from '../model/records.ts';
@@ -53,6 +53,31 @@ export function chooseContainerUser(
   );
 }
 
+/**
+ * Throws NOT_ALLOWED for an option that every agent would refuse at the launch, when the old
+ * instance may have stopped already.
+ */
+export function checkOperatorOptions(
+  deps: ServiceDeps,
+  { request, containerUser }: WrittenService,
+  owner: string,
+): void {
+  const { privileged, parameters = [] } = request.container ?? {};
+  const index = parameters.findIndex((one) => isOperatorParameter(one, containerUser === 'image'));
+  if (!privileged && index < 0) return;
+  const account = findOrdinaryAccount(deps, request, owner);
+  if (account === undefined) return;
+  const agents = listAgentsFor(deps, request, account);
+  if (agents.length === 0 || agents.some(runsWithoutRoot)) return;
+  const subject = privileged
+    ? 'privileged: a privileged container'
+    : `parameters.${index}: the parameter ${parameters[index]!.key}`;
+  throw new MesozooError(
+    'NOT_ALLOWED',
+    `container.${subject} is not allowed for the account ${account}: remove it, or have an operator run the service as root`,
+  );
+}
+
 /** Returns a clause if the image runs as another user than it declares, and the file did not ask for that. */
 export function explainUser(
   deps: ServiceDeps,
@@ -77,17 +102,24 @@ export function explainUser(
 
 /** Returns the service's account, unless that is root or the agents' own, which can use the engine anyway. */
 function findOrdinaryAccount(
-  { getAccount, serviceHost }: ServiceDeps,
+  deps: ServiceDeps,
   request: TaskRequest,
   owner: string,
 ): string | undefined {
-  const account = request.user ?? getAccount(owner);
+  const account = request.user ?? deps.getAccount(owner);
   if (account === undefined || isRoot(account)) return undefined;
-  const agents = serviceHost
+  const agents = listAgentsFor(deps, request, account);
+  return agents.length > 0 && agents.every(runsWithoutRoot) ? undefined : account;
+}
+
+function listAgentsFor({ serviceHost }: ServiceDeps, request: TaskRequest, account: string) {
+  return serviceHost
     .listAgents(request.constraints)
     .filter((agent) => canRunAs(agent.account, account));
-  const isAgentAccount = agents.length > 0 && agents.every((one) => (one.account?.uid ?? 0) !== 0);
-  return isAgentAccount ? undefined : account;
+}
+
+function runsWithoutRoot({ account }: ReturnType<typeof listAgentsFor>[number]): boolean {
+  return (account?.uid ?? 0) !== 0;
 }
 
 /** Returns the remedy if the request reaches beyond its sandbox and volumes. */

@@ -4,18 +4,8 @@
  * may mount only its own paths and those that operators have listed.
  */
 import type { ImageSpec } from '#actors/ports/containers.ts';
-import type { ParameterKey } from '#protocol/tasks/spec/docker-parameters.ts';
+import { isOperatorParameter } from '#protocol/tasks/spec/docker-parameters.ts';
 import type { FoundMount } from '../launch/mounts.ts';
-
-/**
- * Parameters that give access neither to unallocated resources nor to other users' data. A `volume`
- * is checked like any mount.
- */
-const UNPRIVILEGED_PARAMETERS: readonly ParameterKey[] = [
-  ...(['entrypoint', 'workdir', 'env', 'label', 'init', 'read-only', 'cap-drop'] as const),
-  ...(['hostname', 'add-host', 'dns', 'dns-search', 'dns-option'] as const),
-  ...(['net-alias', 'network-alias', 'volume', 'shm-size', 'cpus'] as const),
-];
 
 /** A directory tree that every account may mount. */
 export interface ListedMount {
@@ -39,13 +29,7 @@ export function checkContainerPermissions(
   if (privileged) return `a privileged container ${advice}`;
   // Docker volumes have no owner, and their options can name any directory.
   if (engineVolumes.length > 0) return `a Docker volume ${advice}`;
-  // Whoever may run as the image's user could build an image with any other.
-  const allowed = UNPRIVILEGED_PARAMETERS.concat(
-    declared?.user === 'image' ? ['user', 'group-add'] : [],
-  );
-  const parameter = parameters.find(({ key, value }) =>
-    key === 'volume-driver' ? !/^(local)?$/.test(value) : !allowed.includes(key),
-  );
+  const parameter = parameters.find((one) => isOperatorParameter(one, declared?.user === 'image'));
   if (parameter !== undefined) return `the parameter ${parameter.key} ${advice}`;
   for (const { source, readOnly, owner } of mounts) {
     if (owner === undefined || owner === uid) continue;
