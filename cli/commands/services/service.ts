@@ -11,6 +11,7 @@ import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { applyFile, planFile } from '../../services/application.ts';
 import type { ComposeOptions } from '../../services/compose/compose-file.ts';
+import { checkComposeHost } from '../../services/compose/host-checks.ts';
 import { type FollowOptions, followChange, printResult } from '../../services/follow.ts';
 import { formatHistory, formatServices, formatStatus } from '../../services/format.ts';
 import { printLogs } from '../../services/logs.ts';
@@ -78,14 +79,14 @@ function addFileCommands(service: Command, deps: CommandDeps): void {
     addClusterOptions(addFileOptions(command))
       .argument('<file>', 'a service file in YAML or JSON, or a compose.yaml; - reads stdin')
       .action(async (path: string, options: FollowOptions & ComposeOptions & { print?: true }) => {
-        const { openFile, checkComposeHost } = await importOpenFile();
-        const file = await openFile(path, deps.platform, options);
+        const { openFile } = await importOpenFile();
+        const { file, compose } = await openFile(path, deps.platform, options);
         if (options.print) return void deps.platform.stdout.write(file.text);
         const services = file.readServices(deps.platform.env);
         for (const warning of file.warnings)
           deps.platform.stderr.write(`mesozoo: warning: ${warning}\n`);
         await runWithCluster(deps, command, async (context) => {
-          if (file.isTranslation) await checkComposeHost(context, services);
+          if (compose) await checkComposeHost(context, compose, services);
           return run(context, file, services, options);
         });
       });

@@ -8,11 +8,12 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWordIfNeeded } from '#protocol/core/shell-quote.ts';
 import type { Platform } from '../../core/context.ts';
 import { formatIssue } from '../../tasks/jobs/document.ts';
+import { ServiceFile } from '../file/service-file.ts';
 import { parseAssignment, type VariableOptions } from '../file/variables.ts';
 import { listLocalImages } from './container-rules.ts';
 import type { LocalFacts, Project } from './rule.ts';
 import { listSecretVariables } from './storage-rules.ts';
-import { toApplicationName, translateProject } from './translate.ts';
+import { findComposeKey, toApplicationName, translateProject } from './translate.ts';
 
 /** Compose takes the first that exists. */
 const OVERRIDE_NAMES = [
@@ -39,7 +40,7 @@ export class ComposeFile {
   private readonly paths: readonly string[];
   /** The options of `docker compose`, except for the files. */
   private readonly flags: readonly string[];
-  private readonly project: Project;
+  readonly project: Project;
 
   /** `-` is stdin. */
   static async open(path: string, platform: Platform, options: ComposeOptions) {
@@ -71,21 +72,37 @@ export class ComposeFile {
     return toApplicationName(this.project.name);
   }
 
-  /** Returns the text of the service file, and prints the notes. The error names every refused key. */
-  translate(): string {
-    const { file, issues, notes } = translateProject(this.project, {
+  /** `docker compose` with the options that select the project. */
+  get command(): string {
+    return ['docker', 'compose', ...this.fileFlags, ...this.flags]
+      .map(quoteShellWordIfNeeded)
+      .join(' ');
+  }
+
+  /** Prints the notes. The error names every refused key. */
+  translate(): ServiceFile {
+    const translation = translateProject(this.project, {
       hostname: hostname(),
       images: new Set(listLocalImages(this.project).filter((image) => this.hasImage(image))),
       ...this.probeCompose(listSecretVariables(this.project)),
-      composeCommand: ['docker', 'compose', ...this.fileFlags, ...this.flags]
-        .map(quoteShellWordIfNeeded)
-        .join(' '),
+      composeCommand: this.command,
     });
+    const { file, issues, notes } = translation;
     const lines = issues.map((issue) => `${this.label}: ${formatIssue(issue)}`);
     if (lines.length > 0) throw new MesozooError('BAD_ARGUMENT', lines.join('\nmesozoo: '));
     if (this.paths.length > 1) notes.unshift(`${this.paths[1]} applies too`);
     for (const note of notes) this.platform.stderr.write(`mesozoo: note: ${note}\n`);
-    return stringify(file, { aliasDuplicateObjects: false, lineWidth: 0 });
+    const text = stringify(file, { aliasDuplicateObjects: false, lineWidth: 0 });
+    return ServiceFile.fromTranslation(this.label, text, (path) =>
+      findComposeKey(translation, path),
+    );
+  }
+
+  /** Returns the lines that a listing command of Docker prints for the project, or undefined if it fails. */
+  listInEngine(...args: string[]): string[] | undefined {
+    const filter = `label=com.docker.compose.project=${this.project.name}`;
+    const { status, stdout } = this.runDocker([...args, '--filter', filter]);
+    return status === 0 ? stdout.split('\n').filter(Boolean) : undefined;
   }
 
   private get fileFlags(): string[] {

@@ -33,6 +33,13 @@ const device = z
       ({ source, target = source, permissions = 'rwm' }) => `${source}:${target}:${permissions}`,
     ),
   );
+/** Compose handles these values itself, and the engine would reject them. */
+const securityOption = z
+  .string()
+  .refine(
+    (option) => !/^(systempaths|seccomp[=:](?!(unconfined|builtin)$))/.test(option),
+    'not supported: remove it',
+  );
 
 export const containerRules = {
   image: defineRule(z.string(), (image) => ({ image })),
@@ -87,7 +94,7 @@ export const containerRules = {
   pid: passAs('pid'),
   read_only: passAs('read-only'),
   runtime: passAs('runtime'),
-  security_opt: passAs('security-opt'),
+  security_opt: defineRule(z.array(securityOption), (all) => toParameters('security-opt', ...all)),
   shm_size: passAs('shm-size'),
   storage_opt: passAs('storage-opt'),
   sysctls: passAs('sysctl'),
@@ -132,10 +139,12 @@ function translateEnvironment(
   variables: Record<string, string | null>,
   { name, note }: RuleContext,
 ): Fragment[] {
-  return Object.entries(variables).map(([variable, value]) => {
-    if (value !== null)
-      return { [NOT_INHERITABLE.test(variable) ? 'env' : 'sealedEnv']: { [variable]: value } };
-    note(`${variable} is not set, so ${name} gets it only if its image defines it`);
-    return {};
-  });
+  const unset = Object.keys(variables).filter((variable) => variables[variable] === null);
+  if (unset.length > 0)
+    note(`not set, so ${name} gets only what its image defines: ${unset.join(', ')}`);
+  return Object.entries(variables).map(([variable, value]) =>
+    value === null
+      ? {}
+      : { [NOT_INHERITABLE.test(variable) ? 'env' : 'sealedEnv']: { [variable]: value } },
+  );
 }

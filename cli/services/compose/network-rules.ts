@@ -60,7 +60,7 @@ function listNames({ project, name, service }: RuleContext): string[] {
 
 function translatePorts(
   ports: z.output<typeof port>[],
-  { name, service, note }: RuleContext,
+  { name, service, note, refuse }: RuleContext,
 ): Fragment[] {
   const mode = service.network_mode;
   if (mode === 'host' || mode === 'none') {
@@ -73,7 +73,9 @@ function translatePorts(
     .filter(({ protocol, host_ip }) => protocol !== 'udp' && !host_ip)
     .filter(({ published = 0 }) => published > (needsProxy ? 0 : PRIVILEGED_PORT_MAX))
     .slice(0, SERVICE_PORTS_MAX);
-  return ports.map((one) => {
+  return ports.map((one, index) => {
+    if (mode === 'bridge' && !proxied.includes(one))
+      return refuse('not supported with network_mode: bridge: remove network_mode', index);
     const { target, published, host_ip: address, protocol } = one;
     return proxied.includes(one)
       ? { ports: [{ name: `port-${published}`, containerPort: target, listen: published }] }

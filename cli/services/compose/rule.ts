@@ -24,6 +24,7 @@ export interface ComposeService {
   readonly [key: string]: unknown;
   readonly image?: string;
   readonly container_name?: string;
+  readonly volumes?: readonly { type: string; source?: string; read_only?: boolean }[];
   readonly links?: readonly string[];
   readonly depends_on?: Definitions<{ condition: string }>;
   readonly scale?: number;

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { ServiceFile } from '../file/service-file.ts';
 import type { LocalFacts } from './rule.ts';
-import { rules, toApplicationName, translateProject } from './translate.ts';
+import { findComposeKey, rules, toApplicationName, translateProject } from './translate.ts';
 
 const local: LocalFacts = {
   hostname: 'here',
@@ -26,11 +26,17 @@ function translate(web: object, topLevel: object = {}, facts = local) {
   return translateProject({ ...project, ...topLevel }, facts);
 }
 
+function open(...args: Parameters<typeof translate>) {
+  const translation = translate(...args);
+  expect(translation.issues).toEqual([]);
+  return ServiceFile.fromTranslation('compose.yaml', stringify(translation.file), (path) =>
+    findComposeKey(translation, path),
+  );
+}
+
 /** Returns the requests that `apply` would send. */
 function read(...args: Parameters<typeof translate>) {
-  const { file, issues } = translate(...args);
-  expect(issues).toEqual([]);
-  return ServiceFile.fromTranslation('compose.yaml', stringify(file)).readServices({});
+  return open(...args).readServices({});
 }
 
 test.each<[object, object]>([
@@ -166,6 +172,32 @@ test('names every key and value that it cannot honour', () => {
       'deploy.update_config',
     ],
   ]);
+});
+
+test.each<[object, string]>([
+  [{ security_opt: ['seccomp:unconfined', 'seccomp=./profile.json'] }, 'security_opt.1'],
+  [{ network_mode: 'bridge', ports: [{ target: 53, protocol: 'udp' }] }, 'ports.0'],
+])('refuses %j', (web, key) => {
+  expect(translate(web).issues.map(({ path }) => path.slice(2).join('.'))).toEqual([key]);
+});
+
+test('accepts a network that spells out what a bridge does anyway', () => {
+  const networks = { default: { attachable: true, ipam: { driver: 'default' } } };
+  expect(translate({}, { networks }).issues).toEqual([]);
+});
+
+test('the errors of the reader and of the master name the key that the user wrote', () => {
+  const secrets = { key: { file: '/no/such/file' } };
+  expect(() => read({ secrets: [{ source: 'key' }] }, { secrets })).toThrow(
+    'compose.yaml: services.web.secrets: ',
+  );
+  const My_db = { image: 'db', ulimits: { core: 1 }, cap_add: ['ALL'], init: true };
+  const file = open({}, { services: { My_db } });
+  file.readServices({});
+  expect(file.locate('services.shop-my-db: container.parameters.1: no')).toBe(
+    'compose.yaml: services.My_db.cap_add: no',
+  );
+  expect(file.locate('services.shop-my-db: resources: no')).toContain('plan --print');
 });
 
 test('different names stay different', () => {

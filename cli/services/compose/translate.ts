@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { getField } from '#protocol/services/interpolation/fields.ts';
 import { OPENING } from '#protocol/services/interpolation/syntax.ts';
 import { serviceFields } from '#protocol/services/service-file.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
@@ -52,7 +53,9 @@ const projectSchema = allowKeys({
   networks: definitions({
     driver: allowValues('bridge'),
     internal: z.boolean(),
-    ipam: allowKeys({}),
+    // Any container can be attached to a bridge.
+    attachable: z.boolean(),
+    ipam: allowKeys({ driver: allowValues('default') }),
     external: z.literal(false, 'not supported: applications share no network, so publish a port'),
   }),
   volumes: definitions({
@@ -69,6 +72,8 @@ interface Findings {
   readonly issues: FieldIssue[];
   /** Where the result differs from what a user of Compose expects. */
   readonly notes: string[];
+  /** What each key of a service has added, in the order of `rules`. */
+  readonly origins: { name: string; key: string; fragment: Fragment }[];
 }
 
 export interface Translation extends Findings {
@@ -83,7 +88,7 @@ export interface Translation extends Findings {
 
 /** Throws like `toApplicationName`. */
 export function translateProject(project: Project, local: LocalFacts): Translation {
-  const findings: Findings = { issues: findProjectIssues(project), notes: [] };
+  const findings: Findings = { issues: findProjectIssues(project), notes: [], origins: [] };
   const name = toApplicationName(project.name);
   if (name !== project.name)
     findings.notes.push(`the project ${project.name} is the application ${name}`);
@@ -112,6 +117,22 @@ export function translateProject(project: Project, local: LocalFacts): Translati
     services: Object.fromEntries(services),
   };
   return { file, ...findings };
+}
+
+/** Returns the path of the Compose key that gave a field of the service file its value, if one did. */
+export function findComposeKey(
+  { origins }: Translation,
+  path: FieldIssue['path'],
+): string[] | undefined {
+  const [section, service, ...field] = path;
+  if (section !== 'services' || field.length === 0) return undefined;
+  const own = origins.filter(({ name }) => toServiceName(name) === service);
+  const getValueAfter = (count: number) =>
+    getField(mergeFragments(own.slice(0, count).map(({ fragment }) => fragment)), field);
+  const origin = own.findLast(
+    (_, index) => !isDeepStrictEqual(getValueAfter(index), getValueAfter(index + 1)),
+  );
+  return origin && ['services', origin.name, origin.key];
 }
 
 /**
@@ -146,7 +167,7 @@ function translateService(
   project: Project,
   name: string,
   local: LocalFacts,
-  { issues, notes }: Findings,
+  { issues, notes, origins }: Findings,
 ): Fragment {
   const service = dropUnsetKeys(project.services[name]);
   for (const key of Object.keys(service).filter((one) => !Object.hasOwn(rules, one)))
@@ -157,7 +178,7 @@ function translateService(
       issues.push({ path: ['services', name, key, ...path], message });
       return {};
     };
-    return applyRule(rule, service[key], {
+    const fragment = applyRule(rule, service[key], {
       project,
       local,
       name,
@@ -165,6 +186,8 @@ function translateService(
       refuse,
       note: (text) => notes.push(text),
     });
+    origins.push({ name, key, fragment });
+    return fragment;
   });
   const written = mergeFragments(fragments);
   // The first entry only puts the written fields first.
@@ -179,7 +202,11 @@ function applyRule(rule: Rule, value: unknown, context: RuleContext): Fragment {
   const fragment = mergeFragments([rule.translate(data, context)].flat());
   // A value that a service cannot have is reported under the key that the user wrote.
   for (const { path, message } of listIssues(fragmentSchema.safeParse(fragment).error))
-    context.refuse(`this value is not supported (${path.join('.')}: ${message})`);
+    context.refuse(
+      path[1] === 'parameters' && path[3] === 'value'
+        ? `not supported: expected ${message}`
+        : `this value is not supported (${path.join('.')}: ${message})`,
+    );
   return fragment;
 }
 

@@ -36,6 +36,9 @@ const unfilledSchema = applicationSchema.extend({
   networks: z.unknown().optional(),
 });
 
+/** Returns the path of the key from which a field was translated. */
+type FindOrigin = (path: FieldIssue['path']) => FieldIssue['path'] | undefined;
+
 export class ServiceFile {
   /** The file has `services`. */
   readonly isApplication: boolean;
@@ -43,9 +46,9 @@ export class ServiceFile {
   readonly application: string | undefined;
   /** Filled by `readServices`. Each begins with the file and the line. */
   readonly warnings: string[] = [];
-  /** The text was generated from a Compose file, so its lines mean nothing to the user. */
-  readonly isTranslation: boolean;
   readonly text: string;
+  /** Set if the text was generated from a Compose file, so that its lines mean nothing to the user. */
+  private readonly findOrigin: FindOrigin | undefined;
   private readonly path: string;
   private readonly variables: Variables;
   /** The services as they are written. `prefix` is the path of each in the file. */
@@ -61,12 +64,17 @@ export class ServiceFile {
   }
 
   /** `text` must name local files by absolute paths. */
-  static fromTranslation(label: string, text: string) {
-    return new ServiceFile(label, text, {}, true);
+  static fromTranslation(label: string, text: string, findOrigin: FindOrigin) {
+    return new ServiceFile(label, text, {}, findOrigin);
   }
 
-  private constructor(path: string, text: string, options: VariableOptions, isTranslation = false) {
-    this.isTranslation = isTranslation;
+  private constructor(
+    path: string,
+    text: string,
+    options: VariableOptions,
+    findOrigin?: FindOrigin,
+  ) {
+    this.findOrigin = findOrigin;
     this.path = path;
     this.text = text;
     const document = this.parse();
@@ -173,6 +181,10 @@ export class ServiceFile {
     return data[field];
   }
 
+  private get isTranslation(): boolean {
+    return this.findOrigin !== undefined;
+  }
+
   private get label(): string {
     return this.path === '-' ? 'stdin' : this.path;
   }
@@ -222,6 +234,8 @@ export class ServiceFile {
   }
 
   private format(issue: FieldIssue): string {
+    const path = this.findOrigin?.(issue.path);
+    if (path !== undefined) return `${this.label}: ${formatIssue({ ...issue, path })}`;
     if (this.isTranslation)
       return `${this.label}, as "service plan --print" translates it: ${formatIssue(issue)}`;
     return `${this.label}:${findLine(this.text, issue.path)}: ${formatIssue(issue)}`;
