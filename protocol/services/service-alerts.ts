@@ -93,6 +93,7 @@ export function listServices({ service, affected }: Incident): readonly Assessed
 /** Returns what follows "the": `service db is down`, `agent a1 is unavailable`, with the agent's id. */
 export function formatIncident({ cause: { kind, name }, service }: Incident): string {
   if (kind === 'agent') return `agent ${name} is unavailable`;
+  if (kind === 'engine') return `agent ${name} has no running Docker engine`;
   if (kind === 'volume') return `volume ${name} is lost or full`;
   if (service === undefined) return `service ${name} blocks its dependents`;
   const { isUnschedulable, ready, condition } = service;

@@ -166,8 +166,11 @@ export interface InstanceView {
 
 /** Something outside a service that keeps its instances or its deployment from succeeding. */
 export interface Blocker {
-  readonly kind: 'agent' | 'volume' | 'service';
-  /** The id of an unavailable agent, or the name of a lost or full volume, or of a dependency. */
+  readonly kind: 'agent' | 'engine' | 'volume' | 'service';
+  /**
+   * The id of an agent that is unavailable or has no Docker engine, or the name of a lost or full
+   * volume, or of a dependency.
+   */
   readonly name: string;
 }
 

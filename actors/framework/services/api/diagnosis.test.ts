@@ -117,3 +117,23 @@ test('a full volume is the cause of a crash loop', () => {
   world.run(3_000);
   expect(listAlerts()).toEqual(['volume db-data-0 is lost or full: api,db,web']);
 });
+
+test('a Docker engine that has not started, or has stopped, gives one alert', () => {
+  world = new ServiceCluster([]);
+  const agent = world.addAgent({ docker: 'no' });
+  const setEngine = (docker: string) => {
+    agent.attributes.docker = docker;
+    agent.register();
+    world.run(20_000);
+  };
+  const alerts = [expect.stringMatching(/^agent \S+ has no running Docker engine: a,b$/)];
+  for (const name of ['a', 'b']) world.call('service.apply', { name, image: 'app' });
+  world.run(20_000);
+  expect(listAlerts()).toEqual(alerts);
+  setEngine('yes');
+  expect(listAlerts()).toEqual([]);
+  setEngine('no');
+  for (const task of world.running) world.crash(task);
+  world.run(20_000);
+  expect(listAlerts()).toEqual(alerts);
+});

@@ -2,7 +2,9 @@
 import { formatVolumeName, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import type { Blocker, EndCause, ServiceSummary } from '#protocol/services/service-views.ts';
 import { listUnmet } from '../application/dependencies.ts';
+import { listEngineAgents } from '../images/placement.ts';
 import {
+  awaitsImage,
   getDeployment,
   getPlaceId,
   getTargetVersion,
@@ -36,7 +38,8 @@ export function diagnose(
   // The loss of one agent must not hide that the program crashes on the others.
   const finders = service.chart.value === 'crashLoop' ? [findVolume] : [findVolume, findAgent];
   const [own] = finders.flatMap((find) => missing.flatMap((one) => find(deps, service, one) ?? []));
-  const blockedBy = own ?? findDependency(deps, service, missing);
+  const blockedBy =
+    own ?? findDependency(deps, service, missing) ?? findEngine(deps, service, missing);
   if (blockedBy !== undefined) return { blockedBy };
   const unplaced = missing.find(
     (one) => !one.location && !isRetired(one) && one.chart.context.crashes === 0,
@@ -80,6 +83,25 @@ function findAgent(deps: RolloutDeps, service: Service, instance: Instance): Blo
     (id) => id && serviceHost.getAgent(id)?.state !== 'open' && !serviceHost.isAgentGone(id),
   );
   return name === undefined ? undefined : { kind: 'agent', name };
+}
+
+/** Names one of the service's possible agents, if it needs an engine and none of them has one. */
+function findEngine(
+  deps: RolloutDeps,
+  service: Service,
+  missing: readonly Instance[],
+): Blocker | undefined {
+  const version = getTargetVersion(service);
+  if (version.request.image === undefined) return undefined;
+  if (!awaitsImage(service) && missing.every(({ location }) => location)) return undefined;
+  const isPossible = (agentId: string) => agentId === (service.binding?.agentId ?? agentId);
+  if (listEngineAgents(deps, version).some(isPossible)) return undefined;
+  const [name] = deps.serviceHost
+    .listAgents(version.request.constraints)
+    .filter((agent) => isPossible(agent.agentId) && agent.getAttribute('docker') !== 'yes')
+    .map(({ agentId }) => agentId)
+    .sort();
+  return name === undefined ? undefined : { kind: 'engine', name };
 }
 
 function findDependency(
