@@ -11,7 +11,7 @@ import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { applyFile, planFile } from '../../services/application.ts';
 import type { ComposeOptions } from '../../services/compose/compose-file.ts';
-import { checkComposeHost } from '../../services/compose/host-checks.ts';
+import { checkComposeHost } from '../../services/compose-host.ts';
 import { type FollowOptions, followChange, printResult } from '../../services/follow.ts';
 import { formatHistory, formatServices, formatStatus } from '../../services/format.ts';
 import { printLogs } from '../../services/logs.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
-import type { Context } from '../../core/context.ts';
-import { checkComposeHost } from './host-checks.ts';
+import type { Context } from '../core/context.ts';
+import { checkComposeHost } from './compose-host.ts';
 
 const volumes = [
   { type: 'bind', source: '/srv/db/' },

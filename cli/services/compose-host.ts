@@ -1,9 +1,9 @@
 /** Compares a Compose file with this machine: its agent, and what Compose itself has created here. */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
-import type { Context } from '../../core/context.ts';
-import { send } from '../requests.ts';
-import type { ComposeFile } from './compose-file.ts';
+import type { Context } from '../core/context.ts';
+import type { ComposeFile } from './compose/compose-file.ts';
+import { send } from './requests.ts';
 
 type Source = Pick<ComposeFile, 'application' | 'command' | 'project' | 'listInEngine'>;
 
