@@ -138,12 +138,14 @@ test("another account gets the image's user only while it has the grant, and wit
 });
 
 test('an option that the agents would refuse is refused before anything changes', () => {
-  const apply = (container: object) =>
-    world.cluster.ask('as.ada.service.apply', {
+  const apply = (container: object) => {
+    const { error } = world.cluster.ask('as.ada.service.apply', {
       ...web,
       ...app,
       container: { network: 'bridge', ...container },
-    }).error?.message;
+    });
+    return (error as { message: string } | undefined)?.message;
+  };
   const user = { key: 'user', value: '70' };
   expect(apply({ privileged: true })).toMatch(/^container.privileged: .* account ada/);
   expect(apply({ parameters: [user] })).toContain('the parameter user');
