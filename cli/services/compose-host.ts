@@ -44,7 +44,9 @@ async function requireAgent(context: Context, specs: readonly ServiceInput[]): P
 
 /** A client needs no access to an engine, and then sees none. */
 function listContainers(file: Source): Container[] {
-  const lines = file.listInEngine('ps', '--all', '--no-trunc', '--format', CONTAINER_FORMAT) ?? [];
+  // Our own containers inherit the project's label from an image that Compose has built.
+  const options = ['--all', '--no-trunc', '--filter=label=com.docker.compose.config-hash'];
+  const lines = file.listInEngine('ps', ...options, '--format', CONTAINER_FORMAT) ?? [];
   return lines.map((line) => {
     const [service = '', state, ...mounts] = line.split(',');
     return {
