@@ -79,6 +79,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: 'the overhead of a task, beside other schedulers',
   },
   {
+    name: 'commands',
+    file: 'commands/main.ts',
+    measures: 'ps, squeue and submit with short and long queues, beside the previous release',
+  },
+  {
     name: 'requests',
     file: 'tasks/requests/main.ts',
     measures:

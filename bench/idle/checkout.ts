@@ -17,6 +17,7 @@ import {
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
+import { resolveRevision } from '#tests/operations/releases/build.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 /** Entries of node_modules that are not symlinked: Node, and those that `npm start` writes. */
@@ -28,11 +29,14 @@ export interface Checkout {
   readonly bin: string;
 }
 
-/** Checks out the git `revision`, or copies the working tree if it is undefined. */
+/** Checks out a Git revision or a release such as `1.1.0`, or else copies the working tree. */
 export async function checkOut(directory: string, revision?: string): Promise<Checkout> {
   mkdirSync(directory, { recursive: true });
   if (revision === undefined) copyWorkingFiles(directory);
-  else execFileSync('tar', ['-x', '-C', directory], { input: git('archive', revision) });
+  else
+    execFileSync('tar', ['-x', '-C', directory], {
+      input: git('archive', resolveRevision(revision)),
+    });
   const modules = join(directory, 'node_modules');
   copy(process.execPath, join(modules, 'node', 'bin', 'node'));
   mkdirSync(join(modules, '.bin'));
@@ -43,7 +47,8 @@ export async function checkOut(directory: string, revision?: string): Promise<Ch
   // Write the stamp so that the checkout uses this tree's packages instead of installing from its
   // own lock file.
   const lock = readFileSync(join(directory, 'package-lock.json'));
-  writeFileSync(join(modules, '.mesozoo-stamp'), createHash('sha256').update(lock).digest('hex'));
+  const digest = createHash('sha256').update(lock).digest('hex');
+  writeFileSync(join(modules, '.mesozoo-stamp'), `${digest} dev`);
   const bin = join(directory, 'bin');
   copy((await ensureNatsServer(console.error)).path, join(bin, 'nats-server'));
   copy(process.env.npm_node_execpath ?? process.execPath, join(bin, 'node'));

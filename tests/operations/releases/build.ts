@@ -56,6 +56,18 @@ export async function buildEarlierRelease(release: EarlierRelease): Promise<Buil
   return { packageFile: join(cached, 'package.tgz'), installation };
 }
 
+/** Packs this checkout and installs it in the empty `directory`. Returns the package's directory. */
+export async function installCheckout(directory: string): Promise<string> {
+  renameSync(await packInstallation(directory, root), join(directory, 'package.tgz'));
+  await install(directory);
+  return realpathSync(join(directory, 'package'));
+}
+
+/** Maps the number of a release to its commit, and leaves any other Git revision as it is. */
+export function resolveRevision(revision: string): string {
+  return COMMITS[revision as EarlierRelease] ?? revision;
+}
+
 async function pack(release: EarlierRelease, destination: string): Promise<string> {
   const commit = COMMITS[release];
   // CI may run as another account than the one that made the clone.
