@@ -44,9 +44,14 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** Leaves out the example of the Python module, which python.system.test.ts runs. */
+/**
+ * Appends its reference page to the NATS guide, because that has further examples. Leaves out the
+ * example of the Python module, which python.system.test.ts runs.
+ */
 function readGuide(name: string): string {
   const text = readFileSync(join(root, 'docs', 'guides', name), 'utf8');
+  if (name === 'publish-tasks.md')
+    return text + readFileSync(join(root, 'docs/reference/tasks/nats.md'), 'utf8');
   return name === 'publish-tasks-python.md' ? text.split('\n## With NATS alone\n')[1]! : text;
 }
 
