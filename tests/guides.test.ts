@@ -1,4 +1,4 @@
-/** Checks the framework guide against the API schemas and the example. */
+/** Checks the framework guide and its reference against the API schemas and the example. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { readEvent } from '#actors/framework/sdk/event-stream.ts';
@@ -6,14 +6,15 @@ import { frameworkCall } from '#protocol/frameworks/framework-api.ts';
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 const guide = read('docs/guides/frameworks.md');
-const lines = [...guide.matchAll(/```json\n([\s\S]*?)```/g)].flatMap(([, text]) =>
+const reference = read('docs/reference/integrations/frameworks.md');
+const lines = [...reference.matchAll(/```json\n([\s\S]*?)```/g)].flatMap(([, text]) =>
   text!.trim().split('\n'),
 );
 const messages = lines.map((line) => JSON.parse(line) as { type: string; sequence?: number });
 const listMessageTypes = (isEvent: boolean) =>
   messages.filter(({ sequence }) => (sequence !== undefined) === isEvent).map(({ type }) => type);
 
-describe('docs/guides/frameworks.md', () => {
+describe('the documentation of frameworks', () => {
   test('shows a valid example of every call', () => {
     const known = frameworkCall.options.map(({ shape }) => shape.type.value);
     expect(listMessageTypes(false).sort()).toEqual([...known].sort());

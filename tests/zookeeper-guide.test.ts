@@ -1,4 +1,4 @@
-/** Checks the ZooKeeper security and monitoring guide against what a coord parses and serves. */
+/** Checks the ZooKeeper security guide and its reference against what a coord parses and serves. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { adminCommandNames } from '#actors/coord/api/zookeeper/admin/commands.ts';
@@ -6,10 +6,11 @@ import { parseZooCfg, zooCfgKeys } from '#actors/coord/api/zookeeper/config/zoo-
 import { explainUnsupported } from '#actors/coord/api/zookeeper/config/zoo-cfg-keys.ts';
 import { parseJaas } from '#actors/coord/api/zookeeper/sasl/jaas.ts';
 
-const guide = readFileSync(
-  new URL('../docs/guides/zookeeper-security-and-monitoring.md', import.meta.url),
-  'utf8',
-);
+const read = (path: string) => readFileSync(new URL(`../docs/${path}`, import.meta.url), 'utf8');
+const settings = read('reference/integrations/zookeeper.md')
+  .split(/^## /m)
+  .find((section) => section.startsWith('Settings\n'));
+const guide = read('guides/zookeeper-security-and-monitoring.md') + settings;
 const extractCodeBlocks = (language: string) =>
   [...guide.matchAll(/```(\w*)\n([\s\S]*?)```/g)].flatMap(([, name, text]) =>
     name === language ? [text as string] : [],
