@@ -1,4 +1,4 @@
-/** `npm run screenshots`: starts a cluster, runs a sample workload, and writes the README's images to docs/images/. */
+/** `npm run screenshots`: starts a cluster, runs a sample workload, and writes the documentation's images to docs/images/. */
 import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -86,6 +86,42 @@ async function captureStatechart(browser: Browser, url: string): Promise<void> {
   await close();
 }
 
+async function captureTasks(browser: Browser, url: string): Promise<void> {
+  const { page, see, close } = await openClusterPage(browser, `${url}#/tasks`, {
+    width: WIDTH,
+    height: 560,
+  });
+  await see('train-model');
+  await saveImage(page, 'tasks');
+  await close();
+}
+
+/** Shows a service whose canary awaits promotion, as in docs/guides/services.md. */
+async function captureCanary(browser: Browser, url: string, client: NatsConnection): Promise<void> {
+  const apply = (audience: string) =>
+    request(client, 'service.apply', {
+      name: 'web',
+      count: 2,
+      command: 'python3 -m http.server $PORT0',
+      env: { AUDIENCE: audience },
+      resources: { cpus: 0.1, mem: 64, ports: 1 },
+      readinessCheck: { http: { path: '/' } },
+      update: { canary: 1 },
+    });
+  // The array has filled the cluster.
+  await request(client, 'task.bulk', { do: 'kill', search: 'param-sweep' });
+  await apply('world');
+  const { page, see, close } = await openClusterPage(browser, `${url}#/services/web`, {
+    width: WIDTH,
+    height: 640,
+  });
+  await see('Version 1 was deployed');
+  await apply('cluster');
+  await see('Version 2 is awaiting promotion');
+  await saveImage(page, 'service');
+  await close();
+}
+
 mkdirSync(IMAGE_DIRECTORY, { recursive: true });
 const cluster = await startCluster({
   http: true,
@@ -98,12 +134,15 @@ const cluster = await startCluster({
   },
 });
 try {
-  await submitWorkload(await cluster.client());
+  const client = await cluster.client();
+  await submitWorkload(client);
   const browser = await launchBrowser();
   try {
     const url = `http://localhost:${cluster.httpPorts.masters[0]}/`;
     await captureOverview(browser, url);
     await captureStatechart(browser, url);
+    await captureTasks(browser, url);
+    await captureCanary(browser, url, client);
   } finally {
     await browser.close();
   }
