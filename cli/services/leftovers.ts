@@ -49,7 +49,7 @@ async function reportUnnamed(
       );
     if (left.length > 0)
       context.report(
-        `mesozoo: warning: ${spec.name} does not get the data in ${left.join(', ')}; to move it, see "Naming an existing application" in docs/guides/applications.md`,
+        `mesozoo: warning: ${spec.name} does not get the data in ${left.join(', ')}; to move it, see "Naming an existing application" in docs/reference/services/applications.md`,
       );
   }
 }

@@ -207,10 +207,10 @@ test('different names stay different', () => {
   expect(translate({}, { services }).issues).toMatchObject([{ path: ['services', 'a_b'] }]);
 });
 
-test('the guide lists every key', () => {
-  const guide = readFileSync(
-    new URL('../../../docs/guides/compose-files.md', import.meta.url),
+test('the reference lists every key', () => {
+  const reference = readFileSync(
+    new URL('../../../docs/reference/services/compose.md', import.meta.url),
     'utf8',
   );
-  expect(Object.keys(rules).filter((key) => !guide.includes(`\`${key}\``))).toEqual([]);
+  expect(Object.keys(rules).filter((key) => !reference.includes(`\`${key}\``))).toEqual([]);
 });
