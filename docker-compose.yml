@@ -87,7 +87,7 @@ x-nats: &nats
   restart: unless-stopped
   logging: *logging
   volumes:
-    # To add users, point MESOZOO_NATS_CONF to the output of "mesozoo user nats-config" (docs/guides/users-and-permissions.md).
+    # To add users, point MESOZOO_NATS_CONF to the output of "mesozoo user nats-config" (docs/reference/operations/access.md).
     - ${MESOZOO_NATS_CONF:-./infra/nats.conf}:/etc/mesozoo/nats.conf:ro
     - ./infra/nats-cluster.conf:/etc/mesozoo/nats-cluster.conf:ro
   healthcheck:

@@ -4,14 +4,17 @@ import { World } from '../world/world.ts';
 import { bounds, healthyLimits, SESSION_TIMEOUT_MS } from './bounds.ts';
 import { Deadlines } from './deadlines.ts';
 
-test('the guide states the limits and bounds that are checked', () => {
-  const guide = readFileSync(new URL('../../docs/guides/operations.md', import.meta.url), 'utf8');
+test('the reference states the limits and bounds that are checked', () => {
+  const reference = readFileSync(
+    new URL('../../docs/reference/operations/capacity.md', import.meta.url),
+    'utf8',
+  );
   for (const [goal, { seconds, syncs }] of Object.entries(bounds))
-    expect(guide).toContain(`| ${goal} | ${seconds} s + ${syncs} syncs |`);
-  expect(guide).toContain(`disk takes at most ${healthyLimits.syncMs / 1000} s`);
-  expect(guide).toContain(`arrive within ${healthyLimits.messageDelayMs} ms`);
-  expect(guide).toContain(`pauses for at most ${healthyLimits.pauseMs} ms`);
-  expect(guide).toContain(`session timeout of ${SESSION_TIMEOUT_MS / 1000} s`);
+    expect(reference).toContain(`| ${goal} | ${seconds} s + ${syncs} syncs |`);
+  expect(reference).toContain(`disk takes at most ${healthyLimits.syncMs / 1000} s`);
+  expect(reference).toContain(`arrive within ${healthyLimits.messageDelayMs} ms`);
+  expect(reference).toContain(`pauses for at most ${healthyLimits.pauseMs} ms`);
+  expect(reference).toContain(`session timeout of ${SESSION_TIMEOUT_MS / 1000} s`);
 });
 
 test('only a goal that misses its bound is a violation', () => {

@@ -48,9 +48,9 @@ describe('a job without a login', { timeout: 300_000, concurrent: true }, () => 
     expect(lines).toEqual(['Restarts=1', REFUSAL]);
   });
 
-  test("requeues itself with the guide's curl, in a sandbox of another account", async () => {
-    const guide = new URL('../../../docs/guides/users-and-permissions.md', import.meta.url);
-    const [curl] = /^echo "Authorization.*\n.*/m.exec(readFileSync(guide, 'utf8'))!;
+  test("requeues itself with the reference's curl, in a sandbox of another account", async () => {
+    const reference = new URL('../../../docs/reference/operations/access.md', import.meta.url);
+    const [curl] = /^echo "Authorization.*\n.*/m.exec(readFileSync(reference, 'utf8'))!;
     const script = `[ -z "$MESOZOO_RESTARTS" ] || exec echo again\n${curl} && sleep 600`;
     writeFileSync(lab.getPath('curl.sh'), script);
     const options = '--on gpu2 --cpus 0.1 --sandbox --user nobody --include curl.sh --export NONE';
