@@ -10,8 +10,8 @@ import { type ProcessStat, readProc } from './proc.ts';
 const SHELL_NAME = /^-?(a|ba|da|k|z)?sh$/;
 /**
  * The agent's own bubblewrap, and the launchers that docs/reference/services/instances.md names.
- * What they do with a signal is of no use: `su` kills its child two seconds later, `timeout` signals all workers, and
- * `npm` only its shell.
+ * What they do with a signal is of no use: `su` kills its child two seconds later, `timeout` signals
+ * all workers, and `npm` only its shell.
  */
 const LAUNCHER_NAME = /^Name:\t(bwrap|npm( .*)?|su|runuser|sudo|timeout)$/m;
 /** An init process would forward a reload signal to a shell, which dies of it. */
