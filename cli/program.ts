@@ -138,7 +138,7 @@ async function selectRelease(command: Command, args: readonly string[]): Promise
 
 /**
  * Builds the program with only the command that `args` name, or with all commands if they name none
- * (help, typos).
+ * (help, typos). `--version` needs none.
  */
 export async function createProgram(
   deps: CommandDeps,
@@ -171,6 +171,7 @@ Examples:
 ${exitCodesHelp}`,
     );
   addClusterOptions(program);
+  if (args[0] === '--version' || args[0] === '-V') return program;
   const commands = Object.entries({ 'Start and stop:': extraCommands, ...commandGroups }).flatMap(
     ([heading, table]) => Object.entries(table).map(([name, load]) => ({ heading, name, load })),
   );

@@ -9,35 +9,38 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { OutputChunk } from 'rolldown';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { getProgramArgs } from '../runtime/process/programs.ts';
 import { version } from '../runtime/process/version.ts';
 import { bundleProgram, makeRequiresLazy } from './bundle.ts';
+import { COMMAND_TABLES } from './plugins/command-modules.ts';
 
 const root = fileURLToPath(new URL('../', import.meta.url));
 /** The test bundle is built inside node_modules, so that its external packages resolve. */
 const cache = fileURLToPath(new URL('../node_modules/.cache/', import.meta.url));
 let directory: string;
+let chunks: OutputChunk[];
 beforeAll(async () => {
   mkdirSync(cache, { recursive: true });
   directory = mkdtempSync(join(cache, 'mesozoo-test-'));
-  await bundleProgram(directory, 'commands');
+  chunks = await bundleProgram(directory, 'commands');
+  writeFileSync(
+    join(directory, 'start.cjs'),
+    `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('./commands/${readManifest().entry}');`,
+  );
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-function readManifest(): { entry: string; inputs: [string, number][] } {
-  return JSON.parse(readFileSync(join(directory, 'commands', 'manifest.json'), 'utf8'));
+function readManifest(name = 'manifest.json'): { entry: string; inputs: [string, number][] } {
+  return JSON.parse(readFileSync(join(directory, 'commands', name), 'utf8'));
 }
 
 /** Runs the bundled command line. The last line of stderr lists the files that it loaded. */
 function run(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
   const start = join(directory, 'start.cjs');
-  writeFileSync(
-    start,
-    `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('./commands/${readManifest().entry}');`,
-  );
   const child = spawn(process.execPath, [start, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
   let stdout = '';
   let stderr = '';
@@ -50,6 +53,14 @@ function run(...args: string[]): Promise<{ code: number | null; stdout: string; 
   return new Promise((resolve) => child.on('close', (code) => resolve({ code, stdout, stderr })));
 }
 
+/** Returns the modules in the files that `run` reports as loaded. */
+function listLoadedModules(stderr: string): string[] {
+  const [_start, ...files] = /^loaded (.*)/m.exec(stderr)![1]!.split(',');
+  return files.flatMap(
+    (file) => chunks.find(({ fileName }) => fileName === basename(file))?.moduleIds ?? [file],
+  );
+}
+
 describe('the bundle', () => {
   test('runs the command line and finds files relative to its sources', async () => {
     expect(await run('--version')).toMatchObject({ code: 0, stdout: `${version}\n` });
@@ -58,18 +69,55 @@ describe('the bundle', () => {
       expect(help.stdout).toMatch(new RegExp(`^ +${command} `, 'm'));
   });
 
-  test.each([['ps'], ['submit', 'true']])('%s does not load the schemas', async (...args) => {
-    const result = await run('--nats', 'nats://127.0.0.1:1', ...args);
-    expect(result.stderr).toMatch(/^mesozoo: No cluster answers/);
-    expect(result.code).toBe(3);
-    expect(result.stderr).toMatch(/^loaded .*main-.*\.cjs/m);
-    expect(result.stderr).not.toMatch(/zod|job-|nacl/);
+  test.concurrent.each([
+    'ps',
+    'submit true',
+    'slurm squeue',
+    'slurm sbatch --wrap true',
+    'slurm srun true',
+  ])('%s loads only the packages that it needs to connect', async (line) => {
+    const { stderr } = await run('--nats', 'nats://127.0.0.1:1', ...line.split(' '));
+    expect(stderr).toContain('No cluster answers');
+    const packages = listLoadedModules(stderr).flatMap(
+      (id) => /.*\/node_modules\/([^/]+)/.exec(id)?.[1] ?? [],
+    );
+    expect(new Set(packages)).toEqual(new Set(['commander', 'msgpackr', 'nats']));
+  });
+
+  test('loads no command for --version', async () => {
+    const modules = listLoadedModules((await run('--version')).stderr);
+    expect(modules).toContain(`${root}cli/program.ts`);
+    expect(modules.filter((id) => id.startsWith(`${root}cli/commands/`))).toEqual([]);
   });
 
   test('lists its inputs in the manifest', () => {
     const paths = readManifest().inputs.map(([path]) => path);
     expect(paths).toContain('cli/main.ts');
     expect(paths).toContain('package-lock.json');
+  });
+
+  test('lists for a frequent command what it can load at any time, and no other command', () => {
+    const paths = readManifest('manifest.slurm.squeue.json').inputs.map(([path]) => path);
+    for (const path of [
+      'cli/main.ts',
+      'cli/slurm/commands/squeue.ts',
+      'runtime/net/agent-connection.ts',
+      'package-lock.json',
+    ])
+      expect(paths).toContain(path);
+    expect(paths).not.toContain('cli/up/commands.ts');
+  });
+
+  // Those manifests omit whatever these files import on demand.
+  test('has command tables that import on demand only commands, and what --data needs', () => {
+    const others = COMMAND_TABLES.flatMap(
+      (file) =>
+        readFileSync(file, 'utf8').match(/(?<!: async \(\) => \(await )import\(.*\)/g) ?? [],
+    );
+    expect(others).toEqual([
+      "import('#supervisor/config/options.ts')",
+      "import('#supervisor/upgrade/handover.ts')",
+    ]);
   });
 
   test('contains no absolute path of the build host', () => {

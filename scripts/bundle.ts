@@ -4,15 +4,7 @@
  * that are evaluated on first use (decision 27); each long-lived program is a single file (decision
  * 53).
  */
-import {
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -26,7 +18,9 @@ import {
 } from 'rolldown';
 import { programSources } from '../runtime/process/programs.ts';
 import { compileLibrary } from './library/code.ts';
+import { findCommandModules, findSharedModules } from './plugins/command-modules.ts';
 import { plainMessagePack, withoutJetStream } from './plugins/dependencies.ts';
+import { ImportGraph } from './plugins/import-graph.ts';
 
 const require = createRequire(import.meta.url);
 const { COMMANDS, LIBRARY, toDirectoryName } = require('../cli/launcher/bundle-loader.cjs') as {
@@ -39,7 +33,9 @@ const root = fileURLToPath(new URL('../', import.meta.url));
 const BUILD_INPUTS = [
   'scripts/bundle.ts',
   'scripts/library/code.ts',
+  'scripts/plugins/command-modules.ts',
   'scripts/plugins/dependencies.ts',
+  'scripts/plugins/import-graph.ts',
   'package-lock.json',
 ];
 const COMMAND_LINE = 'cli/main.ts';
@@ -66,20 +62,20 @@ export async function bundleAll(directory: string): Promise<void> {
 /**
  * Builds one program: "commands", "library", or a source path relative to the repository. Writes
  * `manifest.json` (the entry file, and every input with its modification time) last, so that
- * concurrent builders and readers never see a partial bundle.
+ * concurrent builders and readers never see a partial bundle. A frequent command also gets
+ * `manifest.COMMAND.json`, with only its own inputs. Returns the program's chunks.
  */
-export async function bundleProgram(parent: string, program: string): Promise<void> {
+export async function bundleProgram(parent: string, program: string): Promise<OutputChunk[]> {
   const directory = resolve(parent, toDirectoryName(program));
-  const files = await compileProgram(program, directory);
+  const graph = new ImportGraph();
+  const files = await compileProgram(program, directory, graph);
   const browserChunks =
     program === programSources.master ? await Promise.all(WEB_ENTRIES.map(bundleForBrowser)) : [];
-  const sources = [...files, ...browserChunks]
-    .flatMap(({ moduleIds }) => moduleIds)
-    .filter(isOwnSource);
-  const inputs = [...sources, ...BUILD_INPUTS.map((file) => join(root, file))].map((path) => [
-    relative(root, path),
-    statSync(path).mtimeMs,
-  ]);
+  const bundled = [...files, ...browserChunks].flatMap(({ moduleIds }) => moduleIds);
+  // A module whose constants were all inlined is in no chunk.
+  const manifests = new Map([['manifest.json', listInputs([...bundled, ...graph.listModules()])]]);
+  for (const [command, ids] of program === COMMANDS ? findCommandModules(graph) : [])
+    manifests.set(`manifest.${command}.json`, listInputs(ids));
   mkdirSync(directory, { recursive: true });
   for (const file of files) {
     writeAtomically(join(directory, file.fileName), file.code);
@@ -91,21 +87,34 @@ export async function bundleProgram(parent: string, program: string): Promise<vo
   }
   for (const { fileName, code } of browserChunks) writeAtomically(join(directory, fileName), code);
   const entry = files.find(({ isEntry }) => isEntry)!.fileName;
-  writeAtomically(join(directory, 'manifest.json'), JSON.stringify({ entry, inputs }));
+  for (const [name, inputs] of manifests)
+    writeAtomically(join(directory, name), JSON.stringify({ entry, inputs }));
   removeOutdated(directory);
+  return files;
 }
 
-function compileProgram(program: string, directory: string): Promise<OutputChunk[]> {
+function listInputs(moduleIds: Iterable<string>): [path: string, mtimeMs: number][] {
+  const sources = [...new Set(moduleIds)].filter(isOwnSource).map((id) => relative(root, id));
+  return [...sources, ...BUILD_INPUTS].map((path) => [path, statSync(join(root, path)).mtimeMs]);
+}
+
+function compileProgram(
+  program: string,
+  directory: string,
+  graph: ImportGraph,
+): Promise<OutputChunk[]> {
   if (program === LIBRARY) return compileLibrary();
-  return program === COMMANDS ? bundleChunks(directory) : bundleSingleFile(program, directory);
+  return program === COMMANDS
+    ? bundleChunks(directory, graph)
+    : bundleSingleFile(program, directory, graph);
 }
 
-/** Such a module builds its schemas when it is evaluated, which most commands do not need. */
-function definesSchemas(id: string): boolean {
-  return isOwnSource(id) && readFileSync(id, 'utf8').includes("import { z } from 'zod'");
-}
-
-function bundleChunks(directory: string): Promise<OutputChunk[]> {
+function bundleChunks(directory: string, graph: ImportGraph): Promise<OutputChunk[]> {
+  let shared: Set<string> | undefined;
+  const isShared = (id: string) => {
+    shared ??= findSharedModules(graph);
+    return shared.has(id);
+  };
   return generate(
     COMMAND_LINE,
     {
@@ -113,23 +122,23 @@ function bundleChunks(directory: string): Promise<OutputChunk[]> {
       external: ['koffi', 'pino', 'ws'],
       // `nats` uses Web Crypto only for an inbox name that we never use, and loading it is slow.
       transform: { define: { 'globalThis.crypto': 'undefined' } },
-      plugins: [sourceRelativeMeta(directory), withoutJetStream, lazyRequire, plainMessagePack],
+      plugins: [
+        sourceRelativeMeta(directory),
+        withoutJetStream,
+        lazyRequire,
+        plainMessagePack,
+        graph.plugin,
+      ],
     },
     {
       // code-cache.cjs provides only `require` to the chunks.
       dynamicImportInCjs: false,
       codeSplitting: {
         includeDependenciesRecursively: false,
-        // Merge widely shared modules: each chunk takes a millisecond to find and open.
-        groups: [
-          {
-            name: 'common',
-            minShareCount: 8,
-            test: (id) =>
-              !/\/(zod|asn1js|re2js|tweetnacl|cli\/slurm)\//.test(id) && !definesSchemas(id),
-          },
-        ],
+        // Merge the shared modules: each chunk takes a millisecond to find and open.
+        groups: [{ name: 'common', test: isShared }],
       },
+      comments: false,
       // Names are kept for stack traces. V8 stores ASCII source in one byte a character.
       minify: {
         compress: false,
@@ -140,7 +149,11 @@ function bundleChunks(directory: string): Promise<OutputChunk[]> {
   );
 }
 
-function bundleSingleFile(source: string, directory: string): Promise<OutputChunk[]> {
+function bundleSingleFile(
+  source: string,
+  directory: string,
+  graph: ImportGraph,
+): Promise<OutputChunk[]> {
   return generate(
     source,
     {
@@ -150,6 +163,7 @@ function bundleSingleFile(source: string, directory: string): Promise<OutputChun
         withoutJetStream,
         lazyRequire,
         lazyPackages,
+        graph.plugin,
         ...(source === programSources.master ? [webScripts] : []),
       ],
     },

@@ -19,12 +19,24 @@ const LIBRARY = 'library';
 
 /** Runs a short-lived command. Loads only the chunks that it needs, with V8's cached code. */
 function runCommand(source, args) {
-  const file = findBundle(COMMANDS);
+  const command = getCommandName(args);
+  const file = findBundle(COMMANDS, command);
   // The cache holds the functions that the first run called, so each command has its own.
-  const isHelp = args.includes('--help') || args.includes('-h');
-  const command = isHelp ? 'help' : /^[a-z]{0,20}/.exec(args[0] ?? '')[0];
   if (file === undefined) runSources(source);
-  else runWithCodeCache(file, (name) => join(cache, COMMANDS, `${name}.${command}.compiled`));
+  else runWithCodeCache(file, (name) => `${cache}/${COMMANDS}/${name}.${command}.compiled`);
+}
+
+/** Returns a name such as `ps`, `slurm.squeue` or `help`. It is empty after a global option. */
+function getCommandName(args) {
+  const isName = (word = '') => /^[a-z][a-z-]{0,20}$/.test(word);
+  const isVersion = (word) => word === '--version' || word === '-V';
+  const [first, second, third] = args;
+  if (isVersion(first)) return '--version';
+  if (args.includes('--help')) return 'help';
+  // Before the test for -h, with which squeue and sinfo omit their header.
+  if (first === 'slurm' && isName(second)) return isVersion(third) ? 'help' : `slurm.${second}`;
+  if (args.includes('-h')) return 'help';
+  return isName(first) ? first : '';
 }
 
 /** Runs a long-lived program from a single file, so that a later upgrade cannot affect it. */
@@ -55,20 +67,26 @@ function toDirectoryName(program) {
   return program.replace(/\.ts$/, '').replaceAll('/', '-');
 }
 
-/** Returns the entry file of an up-to-date bundle, or undefined if none can be built. */
-function findBundle(program) {
+/**
+ * Returns the entry file of an up-to-date bundle, or undefined if none can be built. For a `command`
+ * with a manifest of its own, only the sources that it can load must be unchanged.
+ */
+function findBundle(program, command) {
   if (process.env.MESOZOO_FROM_SOURCES === '1') return undefined;
   const name = toDirectoryName(program);
   // A package has no lock file. dist/ is no test for a package: a clone has it during `npm pack`.
   if (!existsSync(join(root, 'package-lock.json')))
     return readEntry(join(shipped, name), () => true);
   const findCached = () => readEntry(join(cache, name), isUnchanged);
-  return findCached() ?? (buildBundle(program) ? findCached() : undefined);
+  const own = command
+    ? readEntry(join(cache, name), isUnchanged, `manifest.${command}.json`)
+    : undefined;
+  return own ?? findCached() ?? (buildBundle(program) ? findCached() : undefined);
 }
 
-function readEntry(directory, isCurrent) {
+function readEntry(directory, isCurrent, manifest = 'manifest.json') {
   try {
-    const { entry, inputs } = JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8'));
+    const { entry, inputs } = JSON.parse(readFileSync(join(directory, manifest), 'utf8'));
     return inputs.every(isCurrent) ? join(directory, entry) : undefined;
   } catch {
     // The bundle was never built, or one of its sources has been removed.

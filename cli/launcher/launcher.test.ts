@@ -1,5 +1,16 @@
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -17,4 +28,54 @@ test('the launcher passes the caller’s environment on unchanged', () => {
     encoding: 'utf8',
   });
   expect(JSON.parse(seen)).toMatchObject(own);
+});
+
+const BUNDLE = 'node_modules/.cache/mesozoo/commands';
+
+/** A clone without a bundler, whose sources print "sources" and whose bundle prints "bundle". */
+function createClone(): string {
+  const home = mkdtempSync(join(tmpdir(), 'mesozoo-launcher-'));
+  onTestFinished(() => rmSync(home, { recursive: true }));
+  for (const name of ['launcher', 'mesozoo', 'slurm/bin', 'slurm/start.sh'])
+    cpSync(join(import.meta.dirname, '..', name), join(home, 'cli', name), { recursive: true });
+  for (const name of [BUNDLE, 'node_modules/node/bin', 'links'])
+    mkdirSync(join(home, name), { recursive: true });
+  symlinkSync(process.execPath, join(home, 'node_modules/node/bin/node'));
+  for (const name of ['package-lock.json', 'squeue.ts', 'other.ts'])
+    writeFileSync(join(home, name), '');
+  writeFileSync(join(home, 'cli/main.ts'), 'console.log("sources")');
+  writeFileSync(join(home, BUNDLE, 'main.cjs'), 'console.log("bundle")');
+  const writeManifest = (name: string, sources: string[]) => {
+    const inputs = sources.map((path) => [path, statSync(join(home, path)).mtimeMs]);
+    writeFileSync(join(home, BUNDLE, name), JSON.stringify({ entry: 'main.cjs', inputs }));
+  };
+  writeManifest('manifest.json', ['squeue.ts', 'other.ts']);
+  writeManifest('manifest.slurm.squeue.json', ['squeue.ts']);
+  return home;
+}
+
+const run = (program: string, ...args: string[]) =>
+  execFileSync(program, args, { env: { PATH: process.env.PATH }, encoding: 'utf8' }).trim();
+
+test.each([
+  ['cli/mesozoo', 'mesozoo', ''],
+  ['cli', 'cli', '/mesozoo'],
+  ['cli/slurm', 'slurm', '/../mesozoo'],
+  ['cli/slurm/bin/squeue', 'squeue', ''],
+  ['cli/slurm/bin', 'bin', '/squeue'],
+  ['cli/slurm', 'slurm', '/bin/squeue'],
+])('a command starts through a link to %s, as %s%s', (target, link, rest) => {
+  const home = createClone();
+  symlinkSync(join(home, target), join(home, 'links', link));
+  expect(run(`${home}/links/${link}${rest}`)).toBe('bundle');
+});
+
+test('a command uses its own code cache, until one of its own sources changes', () => {
+  const home = createClone();
+  utimesSync(join(home, 'other.ts'), 1, 1);
+  expect(run(`${home}/cli/slurm/bin/squeue`, '-h')).toBe('bundle');
+  expect(readdirSync(join(home, BUNDLE))).toContain('main.cjs.slurm.squeue.compiled');
+  expect(run(`${home}/cli/slurm/bin/sprio`)).toBe('sources');
+  utimesSync(join(home, 'squeue.ts'), 1, 1);
+  expect(run(`${home}/cli/slurm/bin/squeue`)).toBe('sources');
 });
