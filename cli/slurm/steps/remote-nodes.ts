@@ -20,7 +20,9 @@ import { onMessage, sendMessage, verifyToken } from './wire.ts';
 
 /** The batch script may start before the step servers of the other nodes, or during a partition. */
 const CONNECT_TIMEOUT_MS = 310_000;
-const RETRY_MS = 100;
+/** A step server is usually only milliseconds late, so the delay grows with the time waited. */
+const RETRY_MS_MIN = 10;
+const RETRY_MS_MAX = 100;
 const LOST = 'lost the connection to its node';
 
 /** A route to one port of a node. */
@@ -50,9 +52,9 @@ export class RemoteNodes {
     const routes = await this.findRoutes(node, failed);
     const open = async () => {
       for (
-        const untilMs = performance.now() + CONNECT_TIMEOUT_MS;
-        performance.now() < untilMs;
-        await pause(RETRY_MS)
+        const startedMs = performance.now();
+        performance.now() < startedMs + CONNECT_TIMEOUT_MS;
+        await pause(getRetryDelayMs(performance.now() - startedMs))
       )
         for (const route of routes) {
           const socket = route.connect();
@@ -116,6 +118,10 @@ export class RemoteNodes {
       }
     return routes;
   }
+}
+
+function getRetryDelayMs(waitedMs: number): number {
+  return Math.min(RETRY_MS_MIN + waitedMs / 5, RETRY_MS_MAX);
 }
 
 /** Resolves with the reason why the node cannot serve PMIx, if there is one. Closes the socket. */
