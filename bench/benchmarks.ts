@@ -18,7 +18,7 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: 'coord',
     file: 'coord/main.ts',
-    measures: "the quorum in ZooKeeper's protocol, beside ZooKeeper",
+    measures: "the quorum in ZooKeeper's protocol, beside ZooKeeper and the previous release",
   },
   {
     name: 'coord-faults',

@@ -1,5 +1,6 @@
 /** The queues of `npm run bench -- commands`, and the commands that are measured with each. */
-import { join } from 'node:path';
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { type MeasuredCluster, waitFor } from '../scale/measured-cluster.ts';
 import { type CommandCost, runProgram } from '../tasks/contenders/run-command.ts';
@@ -37,12 +38,15 @@ const IN_FLIGHT = 64;
 const NAMES = ['align', 'convert', 'filter', 'index', 'merge', 'plot', 'score'];
 const MEMORY_MIB = [64, 128, 256, 512, 1024];
 
-/** Runs a command line, whose words are separated by spaces, through the release's own script. */
+/** Runs a command line, split at spaces, through a link such as `mesozoo up` puts in the PATH. */
 export function runLine({ installation, cluster }: Release, line: string): Promise<CommandCost> {
   const [name, ...args] = line.split(' ');
   const script = join(installation, name === 'mesozoo' ? 'cli' : 'cli/slurm/bin', name!);
   const { directory, natsUrl } = cluster.release;
-  return runProgram([script, ...args], { XDG_CONFIG_HOME: directory, MESOZOO_NATS: natsUrl });
+  const link = join(directory, `bin/${name}`);
+  mkdirSync(dirname(link), { recursive: true });
+  if (!existsSync(link)) symlinkSync(script, link);
+  return runProgram([link, ...args], { XDG_CONFIG_HOME: directory, MESOZOO_NATS: natsUrl });
 }
 
 /**

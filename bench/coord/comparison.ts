@@ -1,4 +1,4 @@
-/** Compares the results of two ensembles. */
+/** Compares the results of ensembles. */
 import { cpus } from 'node:os';
 import { median } from '../load/histogram.ts';
 import { printTable } from '../report.ts';
@@ -34,29 +34,28 @@ export class Comparisons {
   }
 }
 
-/** The ensembles' names. `other` is undefined if only one ensemble ran. */
+/** The ensembles' names. */
 interface Sides {
   readonly ours: string;
-  readonly other: string | undefined;
+  readonly other: string;
 }
 
 /** Returns our median divided by the other's, or undefined if either is missing. */
 function ratio({ values }: Comparison, { ours, other }: Sides): number | undefined {
-  if (other === undefined) return undefined;
   const [of, to] = [values.get(ours), values.get(other)];
   if (of === undefined || to === undefined || median(to) === 0) return undefined;
   return median(of) / median(to);
 }
 
 /** Returns an empty string if there is no goal or it cannot be evaluated. */
-function verdict(comparison: Comparison, sides: Sides): string {
+function verdict(comparison: Comparison, ours: string): string {
   const { goal, values } = comparison;
-  const mine = values.get(sides.ours);
+  const mine = values.get(ours);
   if (goal === undefined || mine === undefined) return '';
   if ('atMost' in goal)
     return `at most ${goal.atMost} ${comparison.unit}: ${median(mine) <= goal.atMost ? 'reached' : 'MISSED'}`;
-  const times = ratio(comparison, sides);
-  if (times === undefined || sides.other !== ZOOKEEPER) return '';
+  const times = ratio(comparison, { ours, other: ZOOKEEPER });
+  if (times === undefined) return '';
   return 'ratioAtLeast' in goal
     ? `at least ${goal.ratioAtLeast}×: ${times >= goal.ratioAtLeast ? 'reached' : 'MISSED'}`
     : `at most ${goal.ratioAtMost}×: ${times <= goal.ratioAtMost ? 'reached' : 'MISSED'}`;
@@ -64,19 +63,16 @@ function verdict(comparison: Comparison, sides: Sides): string {
 
 /** Returns the header row, then one row per comparison. */
 export function tableOf(all: readonly Comparison[], ours: string): string[][] {
-  const other = all.flatMap(({ values }) => [...values.keys()]).find((name) => name !== ours);
-  const sides = { ours, other };
-  const names = other === undefined ? [ours] : [other, ours];
-  const rows = all.map((comparison) => {
-    const times = ratio(comparison, sides);
-    return [
-      comparison.what,
-      ...names.map((name) => cell(comparison.values.get(name), comparison.unit)),
-      times === undefined ? '' : `${times.toFixed(2)}×`,
-      verdict(comparison, sides),
-    ];
-  });
-  return [['what', ...names, 'ratio', 'goal'], ...rows];
+  const measured = new Set(all.flatMap(({ values }) => [...values.keys()]));
+  const others = [...measured].filter((name) => name !== ours);
+  const names = [...others, ours];
+  const rows = all.map((comparison) => [
+    comparison.what,
+    ...names.map((name) => cell(comparison.values.get(name), comparison.unit)),
+    ...others.map((other) => ratio(comparison, { ours, other })?.toFixed(2).concat('×') ?? ''),
+    verdict(comparison, ours),
+  ]);
+  return [['what', ...names, ...others.map((other) => `÷ ${other}`), 'goal'], ...rows];
 }
 
 export function printComparisons(all: readonly Comparison[], ours: string): void {

@@ -1,14 +1,18 @@
 /**
  * `npm run bench -- coord --against zookeeper` runs the same loads, in ZooKeeper's protocol,
  * against three coords and three ZooKeeper servers. All run on this host and sync every write.
- * `--against DIRECTORY` compares with the coords of another checkout instead.
+ * `--against` takes a list, which may also name the previous release or another checkout's directory.
  *
- * Both ensembles run throughout. They are warmed up, and then measured in turn, load by load, so that
- * changes in the host's speed affect both. A load starts when both are idle, so work that a server
- * defers until then (a snapshot) is charged to neither.
+ * All ensembles run throughout. They are warmed up, and then measured in turn, load by load, so that
+ * changes in the host's speed affect all. A load starts when all are idle, so work that a server
+ * defers until then (a snapshot) is charged to none.
  */
-import { resolve } from 'node:path';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
+import { checkOut } from '../idle/checkout.ts';
 import { readOptions } from '../options.ts';
 import { Comparisons, printComparisons } from './comparison.ts';
 import type { Contender } from './contenders/contender.ts';
@@ -44,7 +48,7 @@ const wellFormed =
   (servers ?? []).every(({ host, port }) => host !== '' && port >= 1 && port <= 65_535);
 if (!wellFormed) {
   console.error(
-    `usage: npm run bench -- coord [--against zookeeper|DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${allNames.join(',')}]`,
+    `usage: npm run bench -- coord [--against zookeeper,${PREVIOUS_RELEASE},DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${allNames.join(',')}]`,
   );
   process.exit(2);
 }
@@ -53,6 +57,7 @@ const given = servers && useExternalServers(servers);
 const ours = given?.name ?? 'ours';
 const contenders: Contender[] = [];
 const comparisons = new Comparisons();
+const releaseDirectory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
 
 function optionsFor(contender: Contender, progress: string) {
   return {
@@ -64,8 +69,7 @@ function optionsFor(contender: Contender, progress: string) {
 }
 
 try {
-  if (values.against === 'zookeeper') contenders.push(await startZookeeper());
-  else if (values.against !== undefined) contenders.push(await startCheckout(values.against));
+  for (const name of values.against?.split(',') ?? []) contenders.push(await startPeer(name));
   contenders.push(given ?? (await startOurs()));
   for (const contender of contenders) await warmUp(contender, chosen, warmUpSeconds);
   for (let round = 1; round <= rounds; round++) {
@@ -90,6 +94,7 @@ try {
         await measureFailover(contender, optionsFor(contender, `round ${round} of ${rounds}`));
 } finally {
   for (const contender of contenders) await contender.stop();
+  rmSync(releaseDirectory, { recursive: true, force: true });
 }
 if (values.json)
   console.log(
@@ -100,8 +105,11 @@ if (values.json)
 else printComparisons(comparisons.all, ours);
 process.exit(0);
 
-async function startCheckout(directory: string): Promise<Contender> {
+async function startPeer(name: string): Promise<Contender> {
+  if (name === 'zookeeper') return startZookeeper();
+  const directory =
+    name === PREVIOUS_RELEASE ? (await checkOut(releaseDirectory, name)).directory : name;
   const file = pathToFileURL(resolve(directory, 'bench/coord/contenders/ours.ts'));
   const { startOurs: start } = (await import(file.href)) as { startOurs: typeof startOurs };
-  return { ...(await start()), name: 'other' };
+  return { ...(await start()), name };
 }

@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- idle [--against REVISION] [--rounds 3] [--settle-seconds 30] [--seconds 30]
+ * `npm run bench -- idle [--against 1.1.0|REVISION] [--rounds 3] [--settle-seconds 30] [--seconds 30]
  * [--port-offset 10000]`: measures the resource use of an idle `npm start` cluster after its example
- * has run. Versions run one at a time.
+ * has run. Every round starts a new cluster, and the versions take turns.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -38,13 +38,20 @@ interface Row {
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-idle-'));
 try {
   const { against } = options;
-  const theirs = against === undefined ? undefined : await measureVersion(against);
-  const ours = await measureVersion();
+  const own = await checkOut(join(directory, 'ours'));
+  const other =
+    against === undefined ? undefined : await checkOut(join(directory, 'theirs'), against);
+  const ours: Row[][] = [];
+  const theirs: Row[][] = [];
+  while (ours.length < Number(options.rounds)) {
+    if (other !== undefined) theirs.push(await measureRound(other, against!));
+    ours.push(await measureRound(own, 'this version'));
+  }
   const figure = (what: string, unit: string, of: (rows: readonly Row[]) => number) => ({
     what,
     unit,
     values: ours.map(of),
-    ...(theirs && { peers: { [against!]: theirs.map(of) } }),
+    ...(other && { peers: { [against!]: theirs.map(of) } }),
   });
   const total = (field: Exclude<keyof Row, 'name'>) => (rows: readonly Row[]) =>
     rows.reduce((sum, row) => sum + row[field], 0);
@@ -66,35 +73,28 @@ try {
   rmSync(directory, { recursive: true, force: true });
 }
 
-/** Returns the processes' usage in each round. */
-async function measureVersion(revision?: string): Promise<Row[][]> {
-  const checkout = await checkOut(
-    join(directory, revision === undefined ? 'ours' : 'theirs'),
-    revision,
-  );
-  const rounds = await withRunningCluster(checkout, async (pid) => {
+async function measureRound(checkout: Checkout, version: string): Promise<Row[]> {
+  const rows = await withRunningCluster(checkout, async (pid) => {
     await pause(Number(options['settle-seconds']) * 1000);
-    const measured: Row[][] = [];
-    while (measured.length < Number(options.rounds))
-      measured.push(await measure(withDescendants([pid]), Number(options.seconds)));
-    return measured;
+    return measure(withDescendants([pid]), Number(options.seconds));
   });
-  console.log(`\n${revision ?? 'this version'}, at a load average of ${loadavg()[0]!.toFixed(1)}`);
+  console.log(`\n${version}, at a load average of ${loadavg()[0]!.toFixed(1)}`);
   const rounded = ({ name, ...figures }: Row) => ({
     name,
     ...Object.fromEntries(Object.entries(figures).map(([key, value]) => [key, +value.toFixed(2)])),
   });
-  for (const rows of rounds) console.table(rows.map(rounded));
-  return rounds;
+  console.table(rows.map(rounded));
+  return rows;
 }
 
 async function withRunningCluster<Result>(
   { directory, bin }: Checkout,
   action: (npmPid: number) => Promise<Result>,
 ): Promise<Result> {
-  const npm = spawn('npm', ['start', '--', '--port-offset', options['port-offset']], {
+  const place = ['--data', mkdtempSync(`${directory}-`), '--port-offset', options['port-offset']];
+  const npm = spawn('npm', ['start', '--', '--no-link', ...place], {
     cwd: directory,
-    env: { HOME: process.env.HOME, PATH: `${bin}:${process.env.PATH}` },
+    env: { HOME: process.env.HOME, XDG_CONFIG_HOME: directory, PATH: `${bin}:${process.env.PATH}` },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   // The output stays open until the supervisor exits.
