@@ -141,6 +141,16 @@ test('an idempotency key is kept when its task does not fit in the history, also
   expect(cluster.refusal('task.get', { taskId }).message).toMatch(/only its idempotency key/);
 });
 
+test.each([
+  ['n', 7 * 24],
+  [`${AUTOMATIC_KEY_PREFIX}n`, 1],
+])('the idempotency key %s is kept for %i h after the end of its task', (idempotencyKey, hours) => {
+  const { history } = started();
+  const taskId = past({ idempotencyKey });
+  const endedAtMs = cluster.get(taskId).history.at(-1)!.atMs;
+  expect(history.get(taskId)!.keyUntilMs).toBeGreaterThanOrEqual(endedAtMs + hours * 3_600_000);
+});
+
 test('a leader that lacks idempotency keys rejects only keyed requests until the master that has them returns', () => {
   const first = started();
   past({ array: { indices: '1-510' } });

@@ -16,6 +16,17 @@ beforeEach(() => {
   world.deploy(withSize(10));
 });
 
+test('volumes outlive a lower count and the removal of their service', () => {
+  const listIds = () => [0, 1].map((index) => findProcess(index)!.launch.volumes![0]!.id);
+  const before = listIds();
+  world.deploy({ ...withSize(10), count: 1 });
+  world.call('service.remove');
+  world.run(5_000);
+  expect([world.running, listSizes()]).toEqual([[], [10, 10]]);
+  world.deploy(withSize(10));
+  expect(listIds()).toEqual(before);
+});
+
 describe('a new volume', () => {
   const db = { name: 'db', count: 1, listen: undefined, volumes: [{ name: 'data', sizeMiB: 500 }] };
   const getInstance = () => world.call('service.status', { name: 'db' }).instances[0]!;
