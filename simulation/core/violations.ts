@@ -28,7 +28,7 @@ export type CheckerName =
   | 'no-overcommit'
   | 'one-final-state'
   | 'no-second-live-attempt'
-  /** The promises about tasks, which README.md lists. */
+  /** The promises about tasks, which docs/guarantees.md lists. */
   | 'task-command-durable'
   | 'task-reply-true'
   | 'task-created-once'

@@ -1,4 +1,4 @@
-/** Checks the promises about tasks at each commit, reply and process start. README.md lists them. */
+/** Checks the promises about tasks (docs/guarantees.md) at each commit, reply and process start. */
 import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
