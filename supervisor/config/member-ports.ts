@@ -123,18 +123,22 @@ export function formatAddressLines(
   hosts: MemberHosts,
 ): readonly string[] {
   const list = (kind: keyof MemberPorts) =>
-    members.flatMap(({ [kind]: port }) => (port === undefined ? [] : [port])).join(',');
+    members.flatMap(({ [kind]: port }) => (port === undefined ? [] : [port]));
   const host = (kind: keyof MemberPorts) => {
     const configured = hosts[kind];
     if (configured === '0.0.0.0' || configured === '::') return LOOPBACK;
     return configured.includes(':') ? `[${configured}]` : configured;
   };
-  const line = (label: string, kind: keyof MemberPorts) =>
-    list(kind) === '' ? [] : [`${label}: ${host(kind)}:${list(kind)}`];
+  const line = (label: string, kind: keyof MemberPorts) => {
+    const addresses = list(kind).map((port) => `${host(kind)}:${port}`);
+    return addresses.length === 0 ? [] : [`${label}: ${addresses.join(',')}`];
+  };
   const urlLine = (label: string, kind: 'admin' | 'metrics', path: string) => {
-    const [first, ...others] = list(kind).split(',');
+    const [first, ...others] = list(kind);
     const otherPorts = others.length === 0 ? '' : ` (and ${others.join(', ')})`;
-    return first === '' ? [] : [`${label}: http://${host(kind)}:${first}${path}${otherPorts}`];
+    return first === undefined
+      ? []
+      : [`${label}: http://${host(kind)}:${first}${path}${otherPorts}`];
   };
   return [
     ...line('ZooKeeper clients', 'client'),

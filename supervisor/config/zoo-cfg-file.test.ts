@@ -82,8 +82,8 @@ describe('the client address', () => {
       'ZooKeeper clients: [::1]:2181',
       'ZooKeeper admin commands: http://127.0.0.1:3200/commands',
     ]);
-    expect(formatAddressLines([getMemberPorts(1, 0)], loopback)[0]).toBe(
-      'ZooKeeper clients: 127.0.0.1:2181',
+    expect(formatAddressLines([getMemberPorts(1, 0), getMemberPorts(2, 0)], loopback)[0]).toBe(
+      'ZooKeeper clients: 127.0.0.1:2181,127.0.0.1:2182',
     );
   });
 

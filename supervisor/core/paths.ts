@@ -2,7 +2,7 @@
  * Paths and command names as they appear in options and messages. Imports little: every command
  * loads this file.
  */
-import { relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { isPackage } from '#runtime/process/version.ts';
 
 export const DEFAULT_DATA_DIRECTORY = '.mesozoo';
@@ -16,11 +16,13 @@ export function formatPath(path: string): string {
 }
 
 /**
- * Returns the command that works without a link on the PATH. An installed package must not suggest
- * npx, which would then fetch a package of this name from the registry.
+ * Returns the command that works without a link on the PATH. Anywhere but in a clone, npx would
+ * fetch a package of this name from the registry.
  */
 export function getCommandName(): string {
-  return isPackage() ? 'mesozoo' : 'npx mesozoo';
+  if (isPackage()) return 'mesozoo';
+  const clone = join(import.meta.dirname, '../..');
+  return process.cwd() === clone ? 'npx mesozoo' : join(clone, 'cli/mesozoo');
 }
 
 /** In the data directory: the logins for an external NATS server (config/external-nats.ts). */
