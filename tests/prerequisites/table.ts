@@ -100,10 +100,12 @@ const table = {
     },
   },
   dig: { suites: ['runtime/proxy/dns.'], packages: { 'bind9-dnsutils': 'dig' } },
+  netcat: { suites: ['tests/docs/tutorials.'], packages: { 'netcat-openbsd': 'nc' } },
   systemd: { suites: ['supervisor/boot/'], packages: { systemd: 'systemd-analyze' } },
   Chromium: {
     suites: [
       'web/',
+      'tests/docs/site.',
       'tests/cluster/web-ui.',
       'tests/cluster/live-charts.',
       'tests/mesos/clients/',
@@ -137,6 +139,7 @@ const table = {
   },
   'latest nats-server': {
     suites: [
+      'tests/docs/tutorials.',
       'tests/existing-nats/',
       'tests/hosts/',
       'tests/workloads/mpi/two-hosts.',
@@ -172,7 +175,12 @@ const table = {
     },
   },
   "ZooKeeper's clients": {
-    suites: [...JAVA_CLIENT_SUITES, 'tests/services/discovery/', 'tests/operations/migration/'],
+    suites: [
+      ...JAVA_CLIENT_SUITES,
+      'tests/services/discovery/',
+      'tests/operations/migration/',
+      'tests/docs/tutorials.',
+    ],
     packages: {
       ...jdk,
       'libzookeeper-java': jar('zookeeper'),

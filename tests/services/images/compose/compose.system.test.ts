@@ -47,6 +47,7 @@ describe('a Compose file', { concurrent: true, timeout: 900_000 }, () => {
     await host.build('busybox:1.37');
     const steps = listGuideSteps(guide);
     expect(steps.length).toBeGreaterThan(5);
+    if (isLong) steps.push(...listGuideSteps(read('docs/tutorials/compose.md')));
     for (const { command, pattern } of steps) {
       const output = await host.shell(`exec 2>&1; ${command}`, { cwd });
       // A busy host causes notices about slow replies.
