@@ -18,6 +18,16 @@ jobs:
         with: { node-version: 20 }
       - run: npm test
 
+  site:
+    name: npm run site
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 20 }
+      - run: npm run site
+
   # This job and the next run the checks of .ci/run side by side.
   minimal-host:
     strategy:

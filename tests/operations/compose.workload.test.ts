@@ -27,7 +27,7 @@ afterAll(await openDocker());
 async function openProject() {
   const shell = await openShell();
   const { directory, env, run } = shell;
-  const ignored = /^(node_modules|backups|tests|\.git|\.mesozoo|\.env)$/;
+  const ignored = /^(node_modules|backups|site|tests|\.git|\.mesozoo|\.env)$/;
   cpSync(root, directory, { recursive: true, filter: (path) => !ignored.test(basename(path)) });
   writeSecrets(join(directory, '.env'), { replace: false });
   const pass = parseEnv(readFileSync(join(directory, '.env'), 'utf8')).MESOZOO_CLIENT_SECRET!;
