@@ -14,7 +14,7 @@ import {
   installCheckout,
   PREVIOUS_RELEASE,
 } from '#tests/operations/releases/build.ts';
-import { checkOut } from '../idle/checkout.ts';
+import { checkOut } from '../checkout.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { MeasuredCluster } from '../scale/measured-cluster.ts';

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
-import { checkOut } from '../idle/checkout.ts';
+import { checkOut } from '../checkout.ts';
 import { readOptions } from '../options.ts';
 import { Comparisons, printComparisons } from './comparison.ts';
 import type { Contender } from './contenders/contender.ts';

@@ -9,10 +9,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { type Checkout, checkOut } from '../checkout.ts';
 import { withDescendants } from '../coord/process-tree.ts';
 import { readOptions } from '../options.ts';
 import { printFigures } from '../report.ts';
-import { type Checkout, checkOut } from './checkout.ts';
 import { readProcessName, readUsage } from './process-usage.ts';
 
 /** Matches the last line of the startup output. */
@@ -118,14 +118,17 @@ async function withRunningCluster<Result>(
 }
 
 async function measure(pids: readonly number[], seconds: number): Promise<Row[]> {
-  const before = pids.map(readUsage);
+  const before = pids.map((pid) => ({ first: readUsage(pid), atMs: performance.now() }));
   await pause(seconds * 1000);
   return pids.flatMap((pid, index) => {
-    const [first, last] = [before[index], readUsage(pid)];
+    const { first, atMs } = before[index]!;
+    const last = readUsage(pid);
+    // On a busy host, the pause lasts longer than requested.
+    const elapsedSeconds = (performance.now() - atMs) / 1000;
     if (first === undefined || last === undefined) return [];
     const { pssMiB, anonymousMiB, threads } = last;
-    const cpuPercent = (last.cpuMs - first.cpuMs) / seconds / 10;
-    const wakeUpsPerSecond = (last.wakeUps - first.wakeUps) / seconds;
+    const cpuPercent = (last.cpuMs - first.cpuMs) / elapsedSeconds / 10;
+    const wakeUpsPerSecond = (last.wakeUps - first.wakeUps) / elapsedSeconds;
     return {
       name: readProcessName(pid),
       cpuPercent,

@@ -19,7 +19,7 @@ import { fileURLToPath } from 'node:url';
 import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
 import { resolveRevision } from '#tests/operations/releases/build.ts';
 
-const root = fileURLToPath(new URL('../../', import.meta.url));
+const root = fileURLToPath(new URL('../', import.meta.url));
 /** Entries of node_modules that are not symlinked: Node, and those that `npm start` writes. */
 const NOT_SHARED = ['.bin', '.cache', '.mesozoo-stamp', 'node'];
 
