@@ -47,7 +47,7 @@ import type { TaskStopPolicy } from './core/stop-policy.ts';
 import { LocalHost } from './hosts/local-host.ts';
 import { type ClientContexts, getTlsPaths, readAgentOnlyEnv } from './hosts/model/enrollment.ts';
 import { createLeftError } from './hosts/up-options.ts';
-import { LoginManager, writeHttpLoginFiles } from './logins/login-manager.ts';
+import { LoginManager, openEarlySocket, writeHttpLoginFiles } from './logins/login-manager.ts';
 import { closeSession } from './nats/close-session.ts';
 import { connectSupervisor } from './nats/connect.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
@@ -184,6 +184,7 @@ export class Supervisor {
     if (this.isStopping) return;
     startLogRotation(data);
     host.open();
+    const socket = host.natsUrl === undefined ? await openEarlySocket(data, options) : undefined;
     const record = data.openCluster(options.coords);
     // An agent-only host has neither the cluster's secrets nor a NATS server.
     const secrets =
@@ -200,7 +201,7 @@ export class Supervisor {
     // Only now, because an installer would inherit the priority.
     raisePriority();
     const nats = server === undefined ? { url: url ?? '' } : { server };
-    const { masters, agents, portOffset, logLevel } = options;
+    const { masters, agents, portOffset, logLevel, anonymous } = options;
     this.serverLogins = server && openServerLogins(data, handover !== undefined);
     const cluster = new Cluster(
       {
@@ -240,14 +241,8 @@ export class Supervisor {
       if (handover === undefined) await assertPortFree(cluster.natsPort);
       leaveExternalNats(data, cluster.natsUrl, reporter);
       await cluster.configureNats('servers', buildServersSection(this.serverLogins!));
-      this.logins = new LoginManager({
-        data,
-        cluster,
-        secrets,
-        reporter,
-        anonymous: options.anonymous,
-      });
-      await this.logins.open();
+      this.logins = new LoginManager({ data, cluster, secrets, reporter, anonymous });
+      await this.logins.open(socket);
     } else if (secrets !== undefined) {
       // Check the external NATS server first; otherwise the children would wait for it
       // indefinitely.

@@ -3,7 +3,11 @@
  * handlers.
  */
 
-import type { ClusterAddress, Connection } from '#runtime/nats/client-connection.ts';
+import type {
+  ClusterAddress,
+  Connection,
+  ConnectTimeouts,
+} from '#runtime/nats/client-connection.ts';
 
 export interface Output {
   write(text: string | Uint8Array, onFlushed?: () => void): unknown;
@@ -26,7 +30,7 @@ export interface Platform {
   connect(
     address: ClusterAddress,
     onProgress?: (text: string) => void,
-    options?: { readonly timeoutMs?: number },
+    options?: ConnectTimeouts,
   ): Promise<Connection>;
   /** Calls the handler on each Ctrl-C or SIGTERM, until `stop` is called. */
   onInterrupt(handler: (signal: Interrupt) => void): { stop(): void };

@@ -39,41 +39,65 @@ export interface ProofOptions {
   readonly owner?: string | undefined;
   /** The timeout for the server's first message. */
   readonly timeoutMs: number;
+  /** Ends the attempt as a timeout does. */
+  readonly signal?: AbortSignal | undefined;
 }
+
+/**
+ * - `noSocket`: nothing listens.
+ * - `noAnswer`: a server has the socket, but was too slow or closed the connection.
+ * - `notIssued`: the account needs no login, or this process cannot get one.
+ */
+export type NoLogin = 'noSocket' | 'noAnswer' | 'notIssued';
+
+/** By the code of the socket's error. Any other code means that a sandbox forbids the socket. */
+const socketFailures: Readonly<Record<string, NoLogin>> = {
+  ECONNREFUSED: 'noSocket',
+  EAGAIN: 'noAnswer',
+  ECONNRESET: 'noAnswer',
+  EPIPE: 'noAnswer',
+};
 
 /** Creating a user needs a leading master, so this allows for an election. */
 export const PROOF_TIMEOUT_MS = 15_000;
 
-/**
- * Resolves with undefined if no login server responds, or if no login is needed. Rejects with
- * AUTH_FAILED.
- */
+/** Makes one attempt. Rejects with AUTH_FAILED, or with the error of creating the user. */
 export async function proveAccount(
   natsPort: number,
-  { owner, timeoutMs }: ProofOptions,
-): Promise<Login | undefined> {
-  if (process.platform !== 'linux') return undefined;
+  { owner, timeoutMs, signal }: ProofOptions,
+): Promise<Login | NoLogin> {
+  if (process.platform !== 'linux') return 'notIssued';
   const socket = connect(getLoginSocketAddress(natsPort));
   const nextMessage = createMessageReader(socket);
-  socket.setTimeout(timeoutMs, () => socket.destroy());
+  const close = () => socket.destroy();
+  socket.setTimeout(timeoutMs, close);
+  signal?.addEventListener('abort', close);
   try {
     send(socket, { owner });
-    const { directory } = (await nextMessage()) ?? {};
+    const challenge = await nextMessage();
+    if (challenge === undefined) {
+      const code = (socket.errored as NodeJS.ErrnoException | null)?.code;
+      return code === undefined ? 'noAnswer' : (socketFailures[code] ?? 'notIssued');
+    }
+    const { directory } = challenge;
     if (typeof directory !== 'string' || !createProof(join(directory, getProofName(natsPort))))
-      return undefined;
+      return 'notIssued';
     socket.setTimeout(PROOF_TIMEOUT_MS);
     send(socket, {});
-    const { login, error } = ((await nextMessage()) ?? {}) as { login?: Login; error?: ErrorBody };
+    const reply = await nextMessage();
+    if (reply === undefined) return 'noAnswer';
+    const { login, error } = reply as { login?: Login; error?: ErrorBody };
     if (error !== undefined) throw MesozooError.fromBody(error);
-    if (typeof login?.user !== 'string' || typeof login.password !== 'string') return undefined;
+    if (typeof login?.user !== 'string' || typeof login.password !== 'string') return 'notIssued';
     // Any account can bind the socket if the cluster has not. Accepting an attacker's login would
     // make the attacker the owner of this client's tasks and secrets.
     const loginOwner = getLoginOwner(login);
     return loginOwner === LOCAL_USER || loginOwner === owner || loginOwner === getCurrentAccount()
       ? login
-      : undefined;
+      : 'notIssued';
   } finally {
-    socket.destroy();
+    signal?.removeEventListener('abort', close);
+    close();
   }
 }
 

@@ -69,6 +69,13 @@ export interface RequestOptions extends Abortable {
   readonly trace?: TraceContext | undefined;
 }
 
+export interface ConnectTimeouts {
+  /** For a NATS server to answer. */
+  readonly timeoutMs?: number;
+  /** For a supervisor to answer. By default `timeoutMs`, or else five minutes. */
+  readonly loginTimeoutMs?: number;
+}
+
 /** Thrown when no server is reachable. The CLI has a separate exit code for it. */
 export class NoConnectionError extends Error {
   override readonly name = 'NoConnectionError';
@@ -90,7 +97,7 @@ const SLOW_NOTICE_MS = 2_000;
 export async function connectCluster(
   address: ClusterAddress,
   notify?: (text: string) => void,
-  options: { readonly timeoutMs?: number } & Abortable & SharingOptions = {},
+  options: ConnectTimeouts & Abortable & SharingOptions = {},
 ): Promise<Connection> {
   const { url, cluster, credentials, tls } = address;
   // `mesozoo/client` also runs on Node 20, which lacks Promise.withResolvers.
@@ -105,6 +112,8 @@ export async function connectCluster(
       url,
       credentials,
       requestedOwner: readRequestedOwner(process.env),
+      loginTimeoutMs: options.loginTimeoutMs ?? options.timeoutMs,
+      notify,
       // Ignore the first rejection. A configuration reload rejects clients that are reconnecting, as
       // all are when the first host joins.
       onAuthRejected: (error, times) => times > 1 && revokeLogin(error),

@@ -1,6 +1,6 @@
 /** Opens a NATS connection that reconnects indefinitely. */
 import { performance } from 'node:perf_hooks';
-import type { NatsConnection } from 'nats';
+import type { NatsConnection, ServerInfo } from 'nats';
 
 import type { Transport } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -28,6 +28,8 @@ const DRAIN_TIMEOUT_MS = 1000;
 
 export interface ConnectedTransport {
   readonly transport: Transport;
+  /** What the first server has announced about itself. */
+  readonly serverInfo?: ServerInfo | undefined;
   /** When the server's certificate chain expires; undefined without a TLS connection. */
   certificateExpiryMs(): number | undefined;
   /** Flushes pending messages and closes. Waits at most a second for an unresponsive server. */
@@ -68,6 +70,7 @@ export async function connectTransport(options: ConnectOptions): Promise<Connect
   if (options.role !== 'client') await ignoreNatsErrors(() => connection.flush());
   return {
     transport,
+    serverInfo: connection.info,
     certificateExpiryMs: () => readCertificateExpiryMs(connection),
     drain: async () => {
       transport.expectClose();

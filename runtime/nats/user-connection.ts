@@ -7,13 +7,11 @@ import { getLoginOwner, type Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { PROOF_TIMEOUT_MS, proveAccount } from '../auth/local-auth.ts';
+import { isLoginPending, LoginWait, type LoginWaitOptions } from '../auth/login-wait.ts';
 import type { Credentials } from './login/servers.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
 
-export interface UserConnectOptions extends Omit<ConnectOptions, 'role' | 'owner'> {
-  /** The user to request in local authentication; see `readRequestedOwner`. */
-  readonly requestedOwner?: string | undefined;
-}
+export type UserConnectOptions = Omit<ConnectOptions, 'role' | 'owner'> & LoginWaitOptions;
 
 export interface ConnectedUser extends ConnectedTransport {
   /** Undefined unless the connection uses a user name and password. */
@@ -22,9 +20,6 @@ export interface ConnectedUser extends ConnectedTransport {
 
 /** Short, so that a suspended supervisor (Ctrl-Z) does not block a command that needs no login. */
 const LOCAL_AUTH_QUICK_TIMEOUT_MS = 1_000;
-/** During an upgrade, nats-server runs without a login server for up to this long. */
-const HANDOVER_MS = 4_000;
-const LOCAL_AUTH_POLL_MS = 250;
 /** The NATS server learns a new password shortly after the master has issued it. */
 const RELOAD_TIMEOUT_MS = 1_500;
 const RELOAD_POLL_MS = 100;
@@ -38,44 +33,53 @@ export function readRequestedOwner(env: Readonly<Record<string, string | undefin
 
 /**
  * Rejects with UNAVAILABLE if no server answers, and with AUTH_FAILED and a hint if the credentials
- * are rejected.
+ * are rejected or the supervisor issues none.
  */
 export async function connectUser(options: UserConnectOptions): Promise<ConnectedUser> {
-  const { credentials, requestedOwner: owner } = options;
+  const { credentials, requestedOwner: owner, signal } = options;
   const hasLogin = credentials !== undefined || options.tls?.cert !== undefined;
   const port = hasLogin ? undefined : parseLoopbackPort(options.url);
   if (port === undefined) return connectWith(options, credentials);
-  const connectAs = (login: Login) => connectLocally(options, port, login);
-  const login = await proveAccount(port, { owner, timeoutMs: LOCAL_AUTH_QUICK_TIMEOUT_MS });
-  if (login !== undefined) return connectAs(login);
-  try {
-    return await connectWith(options, undefined);
-  } catch (error) {
-    // Local authentication may have been slow, or the supervisor is starting or replacing itself.
-    const untilMs = performance.now() + HANDOVER_MS;
-    while (isAuthError(error) && performance.now() < untilMs) {
-      const lateLogin = await proveAccount(port, { owner, timeoutMs: PROOF_TIMEOUT_MS });
-      if (lateLogin !== undefined) return connectAs(lateLogin);
-      await new Promise((resolve) => setTimeout(resolve, LOCAL_AUTH_POLL_MS));
+  const wait = new LoginWait(port, options);
+  for (let timeoutMs = LOCAL_AUTH_QUICK_TIMEOUT_MS; ; timeoutMs = PROOF_TIMEOUT_MS) {
+    const outcome = await proveAccount(port, { owner, timeoutMs, signal });
+    if (typeof outcome !== 'string') return connectLocally(options, port, outcome);
+    try {
+      const anonymous = await connectWith(options, undefined);
+      if (!mayBeManaged(anonymous) || wait.acceptsAnonymous(outcome)) return anonymous;
+      await anonymous.close();
+    } catch (error) {
+      if (!isAuthError(error) && !isUnavailable(error)) throw error;
+      await wait.awaitRetry(outcome, error);
+      continue;
     }
-    throw error;
+    await wait.awaitRetry(outcome);
   }
+}
+
+/** Spares the clients of other servers a search of /proc. Only a standalone host can be anonymous. */
+function mayBeManaged({ serverInfo }: ConnectedTransport): boolean {
+  return serverInfo?.server_name === 'mesozoo' && serverInfo.host === '127.0.0.1';
 }
 
 /** Repeats local authentication after a rejection, because the password may have been rotated. */
 function connectLocally(options: UserConnectOptions, port: number, login: Login) {
   const credentials = { kind: 'user' as const, ...login };
   let renewedAtMs = Number.NEGATIVE_INFINITY;
+  let isPending = false;
   const renew = async () => {
     const proof = { owner: options.requestedOwner, timeoutMs: PROOF_TIMEOUT_MS };
     const next = await proveAccount(port, proof).catch(() => undefined);
-    if (next === undefined || next.password === credentials.password) return;
+    isPending = typeof next === 'string' && isLoginPending(port, next);
+    if (typeof next !== 'object' || next.password === credentials.password) return;
     if (getLoginOwner(next) !== getLoginOwner(login)) return;
     Object.assign(credentials, next);
     renewedAtMs = performance.now();
   };
   const onAuthRejected = async (error: MesozooError, count: number) => {
     await renew();
+    // The connection keeps trying, and its next rejection repeats this.
+    if (isPending) return;
     if (performance.now() > renewedAtMs + RELOAD_TIMEOUT_MS) options.onAuthRejected?.(error, count);
   };
   // Not `localhost`: on ::1, any local user could be listening on the same port.
@@ -113,6 +117,10 @@ export function parseLoopbackPort(url: string): number | undefined {
 
 function isAuthError(error: unknown): error is MesozooError {
   return error instanceof MesozooError && error.code === 'AUTH_FAILED';
+}
+
+function isUnavailable(error: unknown): error is MesozooError {
+  return error instanceof MesozooError && error.code === 'UNAVAILABLE';
 }
 
 function addHint(cause: MesozooError, credentials: Credentials | undefined, owner: string) {

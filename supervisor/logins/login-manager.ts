@@ -15,15 +15,17 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { NatsLogin } from '#protocol/nats/nats-config.ts';
 import { createConnection } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
-import type { Cluster } from '../cluster/cluster.ts';
+import { findOrphans } from '../children/orphans.ts';
+import { type Cluster, ports } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
-import { readReplyPrefixes } from '../config/options.ts';
+import { readReplyPrefixes, type UpOptions } from '../config/options.ts';
 import type { Reporter } from '../core/reporter.ts';
+import { acceptsConnections } from '../nats/nats-server.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { findAccount } from './accounts.ts';
 import { writeLoginFiles } from './login-files.ts';
-import { startLoginServer } from './login-server.ts';
+import { type LoginSocket, openLoginSocket } from './login-server.ts';
 import { resolveOwner } from './rules.ts';
 
 export interface LoginManagerDeps {
@@ -47,11 +49,12 @@ export class LoginManager {
   private readonly digest = toSystemDigest(() => getKeyring(this.secrets));
   private readonly ownUid = process.getuid?.() ?? -1;
   private readonly events = new EventEmitter<{ changed: [] }>().setMaxListeners(0);
+  private readonly connected = Promise.withResolvers<void>();
   private users: Users;
   private tree: TreeSession | undefined;
   private hasReadTree = false;
   private usersWatch: { stop(): void } | undefined;
-  private loginServer: { close(): void } | undefined;
+  private socket: LoginSocket | undefined;
   private writeTimer: NodeJS.Timeout | undefined;
   private hasReportedFailure = false;
 
@@ -63,18 +66,18 @@ export class LoginManager {
   }
 
   /** Call this before nats-server starts. Rejects with PORT_TAKEN. */
-  async open(): Promise<void> {
+  async open(earlySocket?: LoginSocket): Promise<void> {
     await this.write();
     if (process.platform !== 'linux') return;
-    this.loginServer = await startLoginServer(this.deps.cluster.natsPort, (uid, owner) =>
-      this.resolveLogin(uid, owner),
-    );
+    this.socket = earlySocket ?? (await openLoginSocket(this.deps.cluster.natsPort));
+    this.socket.serve((uid, owner) => this.resolveLogin(uid, owner));
   }
 
   /** Watches the users. Called for each new NATS connection. */
   follow(tree: TreeSession): void {
     this.usersWatch?.stop();
     this.tree = tree;
+    this.connected.resolve();
     this.usersWatch = followUsers(tree.client, (users) => {
       this.users = users;
       this.hasReadTree = true;
@@ -110,7 +113,7 @@ export class LoginManager {
   close(): void {
     clearTimeout(this.writeTimer);
     this.usersWatch?.stop();
-    this.loginServer?.close();
+    this.socket?.close();
   }
 
   /**
@@ -149,6 +152,9 @@ export class LoginManager {
   }
 
   private async resolveLogin(uid: number, requestedOwner?: string): Promise<Login | undefined> {
+    // A client that has its login waits only briefly for NATS.
+    if (this.tree === undefined && !(await acceptsConnections(this.deps.cluster.natsPort)))
+      await this.connected.promise;
     const isStarter = uid === this.ownUid;
     if (isStarter && (requestedOwner ?? LOCAL_USER) === LOCAL_USER)
       return this.getNewestLogin(LOCAL_USER);
@@ -166,6 +172,7 @@ export class LoginManager {
     const owner = resolveCurrentOwner();
     if (owner === undefined) return undefined;
     if (!this.users.has(owner)) {
+      await this.connected.promise;
       // The cache may not know that the user was removed, and adding the user would undo that.
       await this.waitUntil(() => this.hasReadTree);
       if (!this.users.has(owner)) await this.addUser(owner);
@@ -197,6 +204,18 @@ export class LoginManager {
         });
       });
   }
+}
+
+/**
+ * Opens the login socket if the previous supervisor's nats-server still runs. Call this before
+ * anything slow: clients wait at an open socket, also those of 1.1.0. Rejects with PORT_TAKEN.
+ */
+export async function openEarlySocket(
+  data: DataDirectory,
+  { nats, portOffset }: UpOptions,
+): Promise<LoginSocket | undefined> {
+  const hasServer = findOrphans(data.readProcesses()).some(({ name }) => name === 'nats');
+  return hasServer && nats === undefined ? openLoginSocket(ports.nats + portOffset) : undefined;
 }
 
 /** Throws WRONG_DATA_DIRECTORY. */

@@ -14,7 +14,7 @@ import {
   send,
 } from '#runtime/auth/local-auth.ts';
 import { reservePort } from '#tests/support/nats-server.ts';
-import { type LoginResolver, startLoginServer } from './login-server.ts';
+import { type LoginResolver, openLoginSocket, startLoginServer } from './login-server.ts';
 
 const password = `u_${'0'.repeat(40)}`;
 const options = { timeoutMs: 30_000 };
@@ -87,7 +87,7 @@ test.each<[string, (proof: string, directory: string) => void]>([
 
 test('the client ignores a login for another user from a rogue server', async () => {
   loginOf = async () => ({ user: 'mallory', password });
-  expect(await proveAccount(port, options)).toBeUndefined();
+  expect(await proveAccount(port, options)).toBe('notIssued');
 });
 
 test('a client that sends garbage or disconnects leaves no directory behind', async () => {
@@ -103,10 +103,27 @@ test('a connection flood evicts the oldest connection', async () => {
   const oldest = await requestChallenge();
   for (let count = 0; count < 256; count += 1) await requestChallenge();
   expect(await oldest.next()).toBeUndefined();
-  expect(await proveAccount(port, options)).toBeDefined();
+  expect(await proveAccount(port, options)).toMatchObject({ password });
+});
+
+test('a server that closes during a login has given no answer', async () => {
+  loginOf = async () => void server.close();
+  expect(await proveAccount(port, options)).toBe('noAnswer');
+});
+
+test('a caller waits at a socket that is not served yet', async () => {
+  port = await reservePort();
+  const early = await openLoginSocket(port);
+  onTestFinished(early.close);
+  const { socket, next, directory } = await requestChallenge();
+  mkdirSync(join(directory, getProofName(port)), PROOF_MODE);
+  send(socket, {});
+  await expect.poll(() => existsSync(directory), { timeout: 30_000 }).toBe(false);
+  early.serve(loginOf);
+  expect(await next()).toMatchObject({ login: { password } });
 });
 
 test('a port has one login server, and a port without one is not an error', async () => {
   await expect(startLoginServer(port, loginOf)).rejects.toMatchObject({ code: 'PORT_TAKEN' });
-  expect(await proveAccount(await reservePort(), options)).toBeUndefined();
+  expect(await proveAccount(await reservePort(), options)).toBe('noSocket');
 });

@@ -34,6 +34,21 @@ const CHALLENGE_ROOT = '/tmp';
 /** The size of `sun_path`. */
 const ADDRESS_BYTES = 108;
 
+export interface LoginSocket {
+  /** Answers the callers that have waited, and all later ones. */
+  serve(resolveLogin: LoginResolver): void;
+  close(): void;
+}
+
+/** Starts a login server whose callers wait until `serve`. Rejects with PORT_TAKEN. */
+export async function openLoginSocket(natsPort: number): Promise<LoginSocket> {
+  const resolver = Promise.withResolvers<LoginResolver>();
+  const { close } = await startLoginServer(natsPort, async (uid, owner) =>
+    (await resolver.promise)(uid, owner),
+  );
+  return { serve: resolver.resolve, close };
+}
+
 /** Rejects with PORT_TAKEN if another process owns the login socket for this NATS port. */
 export async function startLoginServer(
   natsPort: number,
@@ -77,9 +92,11 @@ export async function startLoginServer(
 async function serve(socket: Socket, natsPort: number, resolveLogin: LoginResolver): Promise<void> {
   const nextMessage = createMessageReader(socket);
   const request = await nextMessage();
-  const directory = request && createChallengeDirectory();
-  if (request === undefined || directory === undefined) return void socket.destroy();
+  if (request === undefined) return void socket.destroy();
+  const directory = createChallengeDirectory();
+  // Also without a directory, because a client would take silence for a restart, and wait.
   send(socket, { directory });
+  if (directory === undefined) return void socket.end();
   const isCreated = (await nextMessage()) !== undefined;
   const proof = join(directory, getProofName(natsPort));
   const uid = isCreated ? readProofOwner(proof, directory) : undefined;

@@ -88,6 +88,7 @@ export function describeMultiHostRisk(server: NatsServer): string | undefined {
 }
 
 export function buildNatsServerCommand(server: NatsServer, config: string, port: number): string[] {
+  // Clients recognize the server by these arguments (runtime/auth/managed-server.ts).
   return [server.path, '-c', config, '-p', String(port)];
 }
 

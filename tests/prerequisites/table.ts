@@ -317,6 +317,7 @@ const table = {
       'tests/cluster/python.',
       'tests/existing-nats/logins.',
       'tests/cluster/logins.',
+      'tests/operations/upgrade/logins.',
       'tests/operations/rotation/rotation.w',
     ],
     packages: virtualenv,

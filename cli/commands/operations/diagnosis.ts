@@ -31,6 +31,8 @@ import { formatLogFailure, type ProcessReply, queryProcesses } from '../cluster/
 
 /** Long enough for a leader election on a busy host. */
 const TIMEOUT_MS = 10_000;
+/** A supervisor that does not answer is a finding. */
+const LOGIN_TIMEOUT_MS = 15_000;
 
 export interface ClusterReport extends AssessedStatus {
   /** Undefined if the user may not query them. */
@@ -64,7 +66,9 @@ export async function diagnose(
       if (natsUrl === undefined || findChildren(data).length === 0) return;
       target = { ...readClientAddress(data, natsUrl), cluster: address.cluster };
     }
-    const connection = await platform.connect(target);
+    const connection = await platform.connect(target, undefined, {
+      loginTimeoutMs: LOGIN_TIMEOUT_MS,
+    });
     try {
       const [status, processes] = await Promise.all([
         readHealth(connection, TIMEOUT_MS),

@@ -16,7 +16,7 @@ import ssl
 import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Literal, NotRequired, Required, TypedDict, Unpack, cast
 from urllib.parse import unquote
@@ -204,6 +204,10 @@ _CREDENTIALS = {"user", "token", "user_credentials", "nkeys_seed", "nkeys_seed_s
 _REPLY_SECONDS = 6
 _WAIT_SECONDS = 3
 _SERVER_CHECK_SECONDS = 2
+# How long a login waits for a supervisor that runs, and for one that systemd may restart.
+_LOGIN_SECONDS = 300
+_RESTART_SECONDS = 10
+_NO_ANSWER = (ConnectionError, TimeoutError, BlockingIOError, json.JSONDecodeError)
 _TASKS_PER_WAIT = 1000
 _TRACE_HEADERS = {"traceparent", "tracestate"}
 
@@ -452,7 +456,7 @@ async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[C
     login = None
     if here and sys.platform == "linux" and not _CREDENTIALS & options.keys():
         port = int(here[1] or 4222)
-        if login := await asyncio.to_thread(_authenticate_locally, port):
+        if login := await _wait_for_login(port):
             servers, options = f"nats://127.0.0.1:{port}", {**options, **login}
     name = os.environ.get("MESOZOO_CLUSTER") or "mz"
     if (owner := _get_owner(options)) != "local":
@@ -468,10 +472,12 @@ async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[C
     options.setdefault("lame_duck_mode_cb", leave_lame_duck)
 
     async def log_in_again() -> Client:
-        renewed = await asyncio.to_thread(_authenticate_locally, port)
-        options.update(renewed or {})
         if cluster.connection.is_closed:
+            options.update(await _wait_for_login(port) or {})
             return await _open_connection(urls, options)
+        # Without an answer, nats-py keeps reconnecting with the present login.
+        with suppress(*_NO_ANSWER):
+            options.update(await asyncio.to_thread(_authenticate_locally, port) or {})
         cluster.connection.options.update(user=options["user"], password=options["password"])
         return cluster.connection
 
@@ -498,8 +504,62 @@ def _get_owner(login: Mapping[str, Any]) -> str:
     return str(login["user"]).rpartition("~")[2] if is_user else "local"
 
 
+async def _wait_for_login(port: int) -> dict[str, str] | None:
+    """Waits for a supervisor that restarts. Returns None to connect without a login."""
+    started = supervisor_seen = time.monotonic()
+    uid: int | None = None
+    while True:
+        try:
+            return await asyncio.to_thread(_authenticate_locally, port)
+        except _NO_ANSWER as error:
+            has_socket = not isinstance(error, ConnectionRefusedError)
+        # A new supervisor opens its socket and then stops the old NATS, perhaps just now.
+        had_server = uid is not None
+        uid, has_supervisor = await asyncio.to_thread(_find_managed_server, port)
+        if uid is None and not has_socket and not had_server:
+            return None
+        # An anonymous connection acts as `local`, so it must not replace another user's login.
+        is_local = uid == os.getuid() and os.environ.get("MESOZOO_OWNER") in (None, "", "local")
+        is_restarting = has_supervisor and not has_socket
+        if is_local and not is_restarting and await asyncio.to_thread(_admits_anonymous, port):
+            return None
+        now = time.monotonic()
+        state = 'has exited and left NATS running: start it again with "mesozoo up"'
+        if has_socket or has_supervisor:
+            supervisor_seen = now
+            state = "does not answer: see its output, or resume it if it is suspended"
+        if now - started > _LOGIN_SECONDS or now - supervisor_seen > _RESTART_SECONDS:
+            problem = f"cannot log in, because the supervisor of the cluster on port {port} {state}"
+            raise MesozooError("AUTH_FAILED", problem, True)
+        await asyncio.sleep(0.25)
+
+
+def _find_managed_server(port: int) -> tuple[int | None, bool]:
+    """Returns the uid of the nats-server that a supervisor has started, and whether that runs."""
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):  # The process has exited, or is hidden from this account.
+            if (
+                (process / "comm").read_bytes() == b"nats-server\n"
+                and (process / "cmdline").read_bytes().endswith(b"/nats/nats.conf\0-p\0%d\0" % port)
+                and (process / "net/unix").samefile("/proc/self/net/unix")
+            ):
+                parent = Path("/proc", (process / "stat").read_text().split()[3], "cmdline")
+                command = parent.read_bytes() if os.access(parent, os.R_OK) else b""
+                return process.stat().st_uid, b"/run-cli.cjs\0" in command and b"\0up\0" in command
+    return None, False
+
+
+def _admits_anonymous(port: int) -> bool:
+    """Asks directly, because nats-py would repeat a rejected connection for two minutes."""
+    with suppress(OSError), socket.create_connection(("127.0.0.1", port), 15) as server:
+        server.sendall(b'CONNECT {"verbose":true}\r\n')
+        with server.makefile() as lines:
+            return lines.readline().startswith("INFO") and lines.readline().startswith("+OK")
+    return False
+
+
 def _authenticate_locally(port: int) -> dict[str, str] | None:
-    """Proves our Unix account to the supervisor's login server by creating a directory."""
+    """Proves our Unix account to the supervisor by creating a directory. Raises _NO_ANSWER."""
     in_task = "local" if "MESOZOO_TASK_ID" in os.environ else None
     owner = os.environ.get("MESOZOO_OWNER") or in_task
     try:
@@ -512,6 +572,8 @@ def _authenticate_locally(port: int) -> dict[str, str] | None:
             account = proof.owner()
             server.sendall(b"{}\n")
             reply = json.loads(lines.readline())
+    except _NO_ANSWER:
+        raise
     except (OSError, ValueError, KeyError):
         return None
     if error := reply.get("error"):

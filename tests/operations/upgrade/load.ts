@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
+import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { ConnectionEndedError, ZooKeeperClient } from '../../cluster/zookeeper-client.ts';
 import { create, getChildren, type Request } from '../../zookeeper/wire/requests.ts';
 import type { openShell } from '../shell.ts';
@@ -10,24 +11,16 @@ import type { openShell } from '../shell.ts';
 export type Shell = Awaited<ReturnType<typeof openShell>>;
 
 const NODE_EXISTS = -110;
-const LOGIN_RETRIES = 4;
-
 /**
- * A command waits four seconds for the login of a supervisor that replaces itself. A host that runs
- * other tests can take longer. The command has sent nothing then, so it is repeated.
+ * The guide's advice for the commands of 1.1.0, which wait only four seconds for a supervisor.
+ * `startLoad` saves the login.
  */
-export async function runWithLoginRetries({ attempt, run }: Shell, command: string): Promise<void> {
-  for (let retries = 0; retries < LOGIN_RETRIES; retries++) {
-    const { isSuccess, output } = await attempt(command);
-    if (isSuccess) return;
-    expect(output, command).toContain('rejected a connection without credentials');
-  }
-  await run(command);
-}
+export const WITH_SAVED_LOGIN = '. ./login.env &&';
 
 /** Resolves with the function that stops the load and checks it. */
 export async function startLoad(shell: Shell, clientPorts: number[]) {
-  const { run, directory, portOffset } = shell;
+  const { run, directory, portOffset, natsUrl } = shell;
+  await run('mesozoo whoami --env > login.env');
   const listen = 5254 + portOffset;
   const service = {
     name: 'web',
@@ -65,25 +58,36 @@ export async function startLoad(shell: Shell, clientPorts: number[]) {
     }
     return names;
   };
+  let longestLoginMs = 0;
+  const logIn = async () => {
+    const startedMs = performance.now();
+    const connection = await connectCluster({ url: natsUrl, cluster: 'mz' });
+    longestLoginMs = Math.max(longestLoginMs, performance.now() - startedMs);
+    await connection.close();
+    expect(connection.login?.user).toBe('local');
+  };
   const results = Promise.all([
     repeat(30, async (name) =>
       expect([0, NODE_EXISTS]).toContain((await send(create(`/load/${name}`))).error),
     ),
     repeat(500, (name) =>
-      runWithLoginRetries(
-        shell,
-        `mesozoo submit --cpus 0.1 -- 'echo ${name} >> ${directory}/runs; sleep 1'`,
+      run(
+        `${WITH_SAVED_LOGIN} mesozoo submit --cpus 0.1 -- 'echo ${name} >> ${directory}/runs; sleep 1'`,
       ),
     ),
     repeat(30, async () => expect(await getPid()).toBe(pid)),
+    repeat(200, logIn),
   ]);
   // The returned function reports a failure.
   results.catch(() => undefined);
   return async () => {
     isRunning = false;
-    const [znodes, tasks, requests] = await results;
+    const [znodes, tasks, requests, logins] = await results;
     expect((await send(getChildren('/load'))).body.children?.toSorted()).toEqual(znodes.sort());
     expect(readFileSync(join(directory, 'runs'), 'utf8').trim().split('\n')).toEqual(tasks);
     console.log(`${znodes.length} writes, ${tasks.length} tasks, ${requests.length} HTTP requests`);
+    console.log(
+      `${logins.length} logins, of which the longest took ${Math.round(longestLoginMs)} ms`,
+    );
   };
 }

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { runWithLoginRetries, type Shell } from './load.ts';
+import { type Shell, WITH_SAVED_LOGIN } from './load.ts';
 
 const ELEMENTS = 200;
 const PATIENT = { timeout: 180_000, interval: 100 };
@@ -30,9 +30,8 @@ export async function startSeries(shell: Shell, batch: string) {
     while (isRunning) {
       const indices = `${submitted}-${submitted + ELEMENTS - 1}`;
       submitted += ELEMENTS;
-      await runWithLoginRetries(
-        shell,
-        `mesozoo submit -d --cpus 0.01 --mem 32 --resource series=1 --name ${name}-${submitted} --array ${indices} -- ` +
+      await run(
+        `${WITH_SAVED_LOGIN} mesozoo submit -d --cpus 0.01 --mem 32 --resource series=1 --name ${name}-${submitted} --array ${indices} -- ` +
           `'echo $MESOZOO_INDEX >> ${name}.starts; case $MESOZOO_ATTEMPT_ID in *p) ${block} ;; esac; true'`,
       );
       await expect

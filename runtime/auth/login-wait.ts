@@ -1,0 +1,96 @@
+/**
+ * Decides what a client does while local authentication gives it no login (decision 132). The
+ * Python module has the same rules.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { NoLogin } from './local-auth.ts';
+import { findManagedServer } from './managed-server.ts';
+
+export interface LoginWaitOptions {
+  /** The user to request in local authentication; see `readRequestedOwner`. */
+  readonly requestedOwner?: string | undefined;
+  /** No attempt at local authentication begins after this time; five minutes by default. */
+  readonly loginTimeoutMs?: number | undefined;
+  /** Called once if the login takes long. */
+  readonly notify?: ((text: string) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** For a supervisor that is stuck. By default, an upgrade gives up on one after three minutes. */
+const LOGIN_TIMEOUT_MS = 300_000;
+/** systemd restarts a killed supervisor after 3 s. */
+const RESTART_TIMEOUT_MS = 10_000;
+/** The server is probably an external one, but /proc may be hiding a supervisor. */
+const UNKNOWN_SERVER_TIMEOUT_MS = 4_000;
+const NOTICE_MS = 1_000;
+const POLL_MS = 250;
+
+/** Whether a supervisor runs, but has yet to answer. */
+export function isLoginPending(natsPort: number, reason: NoLogin): boolean {
+  if (reason === 'noSocket') return findManagedServer(natsPort)?.hasSupervisor === true;
+  return reason === 'noAnswer';
+}
+
+export class LoginWait {
+  private readonly natsPort: number;
+  private readonly options: LoginWaitOptions;
+  private readonly startedMs = performance.now();
+  private supervisorSeenMs = this.startedMs;
+  private hasNotified = false;
+  /** In the previous attempt. */
+  private hasNatsAnswered = false;
+
+  constructor(natsPort: number, options: LoginWaitOptions) {
+    this.natsPort = natsPort;
+    this.options = options;
+  }
+
+  /** An anonymous connection acts as `local`, so it must not replace the login of another user. */
+  acceptsAnonymous(reason: NoLogin): boolean {
+    if (reason === 'notIssued') return true;
+    const server = findManagedServer(this.natsPort);
+    if (server === undefined) return reason === 'noSocket';
+    // The next release may end anonymous access.
+    if (reason === 'noSocket' && server.hasSupervisor) return false;
+    const { requestedOwner = LOCAL_USER } = this.options;
+    return server.uid === process.getuid?.() && requestedOwner === LOCAL_USER;
+  }
+
+  /**
+   * Resolves when the next attempt is due. If there is none, rejects with AUTH_FAILED, or with
+   * `failure`, the error of an anonymous connection.
+   */
+  async awaitRetry(reason: NoLogin, failure?: MesozooError): Promise<void> {
+    const { loginTimeoutMs = LOGIN_TIMEOUT_MS, notify, signal } = this.options;
+    const nowMs = performance.now();
+    const waitedMs = nowMs - this.startedMs;
+    const isOver = (timeoutMs: number) =>
+      waitedMs > loginTimeoutMs || nowMs - this.supervisorSeenMs > timeoutMs;
+    const supervisor = `the supervisor of the cluster on port ${this.natsPort}`;
+    if (isLoginPending(this.natsPort, reason)) {
+      this.supervisorSeenMs = nowMs;
+      if (waitedMs > loginTimeoutMs)
+        refuse(`${supervisor} does not answer: see its output, or resume it if it is suspended`);
+      if (!this.hasNotified && (reason === 'noAnswer' || waitedMs > NOTICE_MS)) {
+        this.hasNotified = true;
+        notify?.(`no login yet from ${supervisor}; still trying`);
+      }
+    } else if (failure?.code === 'UNAVAILABLE') {
+      // A new supervisor opens its socket and then stops the old NATS, perhaps during this attempt.
+      if (!this.hasNatsAnswered) throw failure;
+    } else if (failure && (reason === 'notIssued' || !findManagedServer(this.natsPort))) {
+      if (isOver(UNKNOWN_SERVER_TIMEOUT_MS)) throw failure;
+    } else if (isOver(RESTART_TIMEOUT_MS)) {
+      refuse(`${supervisor} has exited and left NATS running: start it again with "mesozoo up"`);
+    }
+    this.hasNatsAnswered = failure?.code !== 'UNAVAILABLE';
+    await pause(POLL_MS);
+    signal?.throwIfAborted();
+  }
+}
+
+function refuse(reason: string): never {
+  throw new MesozooError('AUTH_FAILED', `cannot log in, because ${reason}`);
+}

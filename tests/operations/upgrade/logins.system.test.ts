@@ -1,0 +1,96 @@
+/** Clients that log in with their Unix account while the supervisor is away. */
+import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { readStat } from '#runtime/basics/process-stat.ts';
+import { connectCluster } from '#runtime/nats/client-connection.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { signalProcess } from '#supervisor/core/process-identity.ts';
+import { ensurePythonModule } from '../../support/python.ts';
+import { openShell } from '../shell.ts';
+import { buildRelease } from './release.ts';
+
+const root = resolve(import.meta.dirname, '../../..');
+const UP = 'mesozoo up --detach --no-example --coords 1 --masters 1';
+const PATIENT = { timeout: 240_000, interval: 100 };
+/** Longer than a client waits without a supervisor. */
+const PAUSE_MS = 11_000;
+const AS_ADA = 'export MESOZOO_OWNER=ada;';
+
+/** These two programs print their user. Root becomes `nobody`, which may not read this clone. */
+const NODE = `'${process.execPath}' --input-type=module -e '
+import { connectCluster } from "${root}/runtime/nats/client-connection.ts";
+if (process.getuid() === 0) process.setuid("nobody");
+else process.env.MESOZOO_OWNER = "ada";
+const connection = await connectCluster({ url: process.env.MESOZOO_NATS, cluster: "mz" });
+console.log(connection.owner);
+await connection.close();'`;
+const PYTHON = `PYTHONPATH='${root}/integrations/python' '${await ensurePythonModule()}/python' -Bc '
+import asyncio, mesozoo
+async def main():
+    async with mesozoo.connect() as cluster:
+        print(cluster.connection.options["user"])
+asyncio.run(main())'`;
+
+async function startCluster(anonymous: 'on' | 'off') {
+  const shell = await openShell();
+  shell.env.MESOZOO_ANONYMOUS = anonymous;
+  await shell.run(`${UP} && mesozoo user add ada --account ${process.getuid!()}`);
+  const data = new DataDirectory(join(shell.directory, '.mesozoo'));
+  const supervisor = data.readProcesses().supervisor!;
+  onTestFinished(() => void signalProcess(supervisor, 'SIGCONT'));
+  return { ...shell, supervisor, address: { url: shell.natsUrl, cluster: 'mz' } };
+}
+
+test('clients wait for a successor that is paused before it has a login socket', async () => {
+  const { run, attempt, directory, supervisor, address } = await startCluster('off');
+  const prelude = 'if (process.env.MESOZOO_HANDOVER) process.kill(process.pid, "SIGSTOP")';
+  await buildRelease(join(directory, 'next.tgz'), '99.0.0', prelude);
+  const isRoot = process.getuid!() === 0;
+  await run(`touch notices ${isRoot ? '&& mesozoo user add nobody' : ''}`);
+  const upgrade = attempt('mesozoo upgrade next.tgz');
+  await expect.poll(() => readStat(supervisor.pid)?.state, PATIENT).toBe('T');
+
+  // These send no request, which would have to outlast the restart of the only coord.
+  const command = 'mesozoo whoami --credentials 2> notices';
+  const clients = Promise.all([command, NODE, PYTHON, `${AS_ADA} ${PYTHON}`].map(attempt));
+  const readNotices = () => readFileSync(join(directory, 'notices'), 'utf8');
+  await expect.poll(readNotices, PATIENT).toContain('no login yet');
+  const aborter = new AbortController();
+  const aborted = connectCluster(address, () => aborter.abort(), { signal: aborter.signal });
+  await Promise.all([expect(aborted).rejects.toThrow('aborted'), pause(PAUSE_MS)]);
+  signalProcess(supervisor, 'SIGCONT');
+
+  expect((await clients).map(({ output }) => output.trim())).toEqual([
+    expect.stringMatching(/^user +local\n/),
+    isRoot ? 'nobody' : 'ada',
+    'local',
+    'ada',
+  ]);
+  expect(await upgrade).toMatchObject({ isSuccess: true });
+
+  signalProcess(supervisor, 'SIGSTOP');
+  await expect(connectCluster(address, undefined, { loginTimeoutMs: 0 })).rejects.toThrow(
+    /the supervisor .* does not answer/,
+  );
+}, 600_000);
+
+test('without its supervisor, an anonymous cluster takes no other user for local', async () => {
+  const { run, fail, supervisor, address } = await startCluster('on');
+  signalProcess(supervisor, 'SIGSTOP');
+  const waiting = run(`${AS_ADA} mesozoo whoami 2> notices`);
+  expect(await run('mesozoo whoami 2> /dev/null')).toBe('local\n');
+  await expect.poll(() => run('grep -c "no login yet" notices'), PATIENT).toBe('1\n');
+  signalProcess(supervisor, 'SIGCONT');
+  expect(await waiting).toBe('ada\n');
+
+  signalProcess(supervisor, 'SIGKILL');
+  const others = [`${AS_ADA} mesozoo slurm squeue`, `${AS_ADA} ${PYTHON}`, NODE];
+  for (const output of await Promise.all(others.map(fail)))
+    expect(output).toContain('has exited and left NATS running');
+  expect(await run(`mesozoo whoami 2> /dev/null && ${PYTHON}`)).toBe('local\nNone\n');
+
+  await run('mesozoo down');
+  await expect(connectCluster(address)).rejects.toThrow('No cluster answers');
+}, 240_000);
