@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
+import { proveAccount } from '#runtime/auth/local-auth.ts';
 import { readStat } from '#runtime/basics/process-stat.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
@@ -40,12 +41,17 @@ async function startCluster(anonymous: 'on' | 'off') {
   const data = new DataDirectory(join(shell.directory, '.mesozoo'));
   const supervisor = data.readProcesses().supervisor!;
   onTestFinished(() => void signalProcess(supervisor, 'SIGCONT'));
-  return { ...shell, supervisor, address: { url: shell.natsUrl, cluster: 'mz' } };
+  return { ...shell, data, supervisor, address: { url: shell.natsUrl, cluster: 'mz' } };
 }
 
 test('clients wait for a successor that is paused before it has a login socket', async () => {
   const { run, attempt, directory, supervisor, address } = await startCluster('off');
-  const prelude = 'if (process.env.MESOZOO_HANDOVER) process.kill(process.pid, "SIGSTOP")';
+  // The second pause follows the launcher, before the supervisor has run.
+  const prelude = `const stop = () => process.kill(process.pid, 'SIGSTOP');
+    if (process.env.MESOZOO_HANDOVER && process.env.MALLOC_ARENA_MAX) {
+      stop();
+      process.nextTick(stop);
+    }`;
   await buildRelease(join(directory, 'next.tgz'), '99.0.0', prelude);
   const isRoot = process.getuid!() === 0;
   await run(`touch notices ${isRoot ? '&& mesozoo user add nobody' : ''}`);
@@ -62,6 +68,12 @@ test('clients wait for a successor that is paused before it has a login socket',
   await Promise.all([expect(aborted).rejects.toThrow('aborted'), pause(PAUSE_MS)]);
   signalProcess(supervisor, 'SIGCONT');
 
+  // From here on one attempt is enough, which is all that a command of 1.1.0 may have left.
+  await expect.poll(() => readStat(supervisor.pid)?.state, PATIENT).toBe('T');
+  const single = proveAccount(Number(new URL(address.url).port), { timeoutMs: PATIENT.timeout });
+  signalProcess(supervisor, 'SIGCONT');
+  expect(await single).toMatchObject({ user: 'local' });
+
   expect((await clients).map(({ output }) => output.trim())).toEqual([
     expect.stringMatching(/^user +local\n/),
     isRoot ? 'nobody' : 'ada',
@@ -77,7 +89,7 @@ test('clients wait for a successor that is paused before it has a login socket',
 }, 600_000);
 
 test('without its supervisor, an anonymous cluster takes no other user for local', async () => {
-  const { run, fail, supervisor, address } = await startCluster('on');
+  const { run, fail, data, supervisor, address } = await startCluster('on');
   signalProcess(supervisor, 'SIGSTOP');
   const waiting = run(`${AS_ADA} mesozoo whoami 2> notices`);
   expect(await run('mesozoo whoami 2> /dev/null')).toBe('local\n');
@@ -90,6 +102,12 @@ test('without its supervisor, an anonymous cluster takes no other user for local
   for (const output of await Promise.all(others.map(fail)))
     expect(output).toContain('has exited and left NATS running');
   expect(await run(`mesozoo whoami 2> /dev/null && ${PYTHON}`)).toBe('local\nNone\n');
+
+  // The new supervisor stops the old NATS while this client waits.
+  const restarted = run(UP);
+  await expect.poll(() => data.readProcesses().supervisor?.pid, PATIENT).not.toBe(supervisor.pid);
+  const connection = await connectCluster(address);
+  await Promise.all([connection.close(), restarted]);
 
   await run('mesozoo down');
   await expect(connectCluster(address)).rejects.toThrow('No cluster answers');
