@@ -91,7 +91,7 @@ export interface Client {
   /** Returns the position of the latest end. A new consumer stores it before it submits tasks. */
   position(options?: Abortable): Promise<string>;
   /** Yields all matching tasks, including archived ones. */
-  list(filter?: RequestOf<'list'>, options?: Abortable): AsyncIterable<TaskView>;
+  list(filter?: Omit<RequestOf<'list'>, 'fields'>, options?: Abortable): AsyncIterable<TaskView>;
   /** Also resolves if the task has ended. `wait` tells when its process has. */
   kill(task: TaskReference, options?: KillOptions): Promise<void>;
   /** Sends `mz.task.<name>`. After a lost reply, only an `idempotent` request is repeated. */

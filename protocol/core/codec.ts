@@ -27,14 +27,24 @@ export function unpack(bytes: Uint8Array): unknown {
   return packr.unpack(bytes);
 }
 
+/** It is not enumerable, so a changed copy of the value lacks it. */
+const KNOWN_JSON = Symbol('known JSON');
+
+/** Spares `encode` a second serialization of `value`, which must not change any more. */
+export function withKnownJson<Value extends object>(value: Value, json: string): Value {
+  return Object.defineProperty(value, KNOWN_JSON, { value: json });
+}
+
+function toJson(value: unknown): string {
+  return (value as { [KNOWN_JSON]?: string } | undefined)?.[KNOWN_JSON] ?? JSON.stringify(value);
+}
+
 /**
  * Encodes a value for clients in any language: undefined fields are omitted, and whole numbers are
  * encoded as integers.
  */
 export function encode(value: unknown, format: PayloadFormat): Uint8Array {
-  return format === 'json'
-    ? textEncoder.encode(JSON.stringify(value))
-    : packr.pack(toPortable(value));
+  return format === 'json' ? textEncoder.encode(toJson(value)) : packr.pack(toPortable(value));
 }
 
 /**

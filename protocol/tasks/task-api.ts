@@ -26,40 +26,21 @@ import { signalFields } from './spec/task-info.ts';
 import type { WaitReply } from './task-completion.ts';
 import { type EndsReply, endsRequest } from './task-ends.ts';
 import { changes, indices, indicesExpected, submitRequest, taskId } from './task-request.ts';
-import { type SearchReply, searchQuery, searchRequest } from './task-search.ts';
-import { type TaskState, taskStates } from './task-states.ts';
+import {
+  listRequest,
+  type SearchReply,
+  searchQuery,
+  searchRequest,
+  taskFilter,
+} from './task-search.ts';
+import type { TaskState } from './task-states.ts';
 import type { ExplainReply, PlanReply, TaskView } from './task-views.ts';
 
-const namePattern = z.string().min(1).max(128);
 const rank = z
   .int()
   .min(0)
   .max(limits.ranksPerTask - 1)
   .default(0);
-
-const taskFilter = {
-  states: z
-    .array(z.enum(taskStates))
-    .optional()
-    .describe('Only tasks in these states; default: all'),
-  name: namePattern.optional().describe('Only tasks with this name; may contain `*` and `?`'),
-  queue: z.string().optional().describe('Only tasks in this queue'),
-  agentId: z.string().optional().describe('Only tasks whose last attempt is on this agent'),
-  owner: z.string().optional().describe('Only tasks of this owner'),
-  numbers: z
-    .array(z.int().min(1))
-    .max(limits.numbersPerList)
-    .optional()
-    .describe('Only tasks with these numbers'),
-  idPrefix: taskId.optional().describe('Only tasks whose id starts with this prefix'),
-  sinceMs: z
-    .number()
-    .optional()
-    .describe('Only tasks that had not ended before this time (ms since 1970)'),
-  array: taskId
-    .optional()
-    .describe('Selects the elements of this array; elements are omitted otherwise'),
-};
 
 /** Only array values, dependencies and payloads (environment, secrets, files) may exceed the usual request size. */
 const submissionSizeLimits = {
@@ -99,23 +80,8 @@ export const taskEndpoints = {
   }),
   'task.list': defineEndpoint({
     description: 'Lists the tasks that match a filter, in pages.',
-    request: z.strictObject({
-      ...taskFilter,
-      order: z.enum(['id', 'oldest', 'newest']).default('id').describe('By id, or by submission'),
-      after: taskId.optional().describe('The last id of the previous page'),
-      fromNumber: z
-        .int()
-        .min(1)
-        .optional()
-        .describe('With the order `newest`: starts at this task number, or the next lower one'),
-      limit: z
-        .int()
-        .min(1)
-        .max(limits.listPage)
-        .default(100)
-        .describe('Maximum number of tasks per page'),
-    }),
-    /** `warnings` explains why ended tasks may be missing. */
+    request: listRequest,
+    /** `warnings` explains why ended tasks may be missing. With `fields`, see `TaskWith`. */
     reply: replyType<{ tasks: TaskView[]; more: boolean; warnings?: readonly string[] }>(),
     permission: 'user',
     audit: 'none',

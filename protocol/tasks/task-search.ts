@@ -1,13 +1,13 @@
 /**
- * Public schemas for task search: `mz.task.search`, and the `search` field of bulk actions
- * (decision 52).
+ * Public schemas that select tasks: `mz.task.search` (decision 52), `mz.task.list`, and the search
+ * and filter of bulk actions.
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import type { StateGroup } from './task-groups.ts';
-import { type TaskRequest, taskId } from './task-request.ts';
-import type { TaskState } from './task-states.ts';
-import type { ArrayView } from './task-views.ts';
+import { submitRequest, type TaskRequest, taskId } from './task-request.ts';
+import { type TaskState, taskStates } from './task-states.ts';
+import type { ArrayView, ViewField } from './task-views.ts';
 
 export const searchQuery = z
   .string()
@@ -118,4 +118,109 @@ export interface SearchReply {
     | undefined;
   /** Reasons why ended tasks may be missing. */
   readonly warnings?: readonly string[];
+}
+
+export const viewFields: Readonly<Record<ViewField, true>> = {
+  taskId: true,
+  number: true,
+  owner: true,
+  name: true,
+  state: true,
+  redacted: true,
+  held: true,
+  heldBy: true,
+  killRequested: true,
+  payload: true,
+  notification: true,
+  submittedAtMs: true,
+  expectedStartMs: true,
+  endedAtMs: true,
+  reason: true,
+  message: true,
+  exitCode: true,
+  signal: true,
+  killedAfterSeconds: true,
+  memoryKill: true,
+  attempt: true,
+  earlierAttempts: true,
+  attempts: true,
+  history: true,
+  array: true,
+  traceparent: true,
+  tracestate: true,
+  wait: true,
+};
+
+/** Splits `request.labels.a.b` into `request`, `labels` and the label's name, `a.b`. */
+export function splitField(field: string): string[] {
+  const [first, second, ...rest] = field.split('.');
+  if (second === undefined) return [first!];
+  return rest.length === 0 ? [first!, second] : [first!, second, rest.join('.')];
+}
+
+const FIELDS_MAX = 200;
+
+const namePattern = z.string().min(1).max(128);
+
+export const taskFilter = {
+  states: z
+    .array(z.enum(taskStates))
+    .optional()
+    .describe('Only tasks in these states; default: all'),
+  name: namePattern.optional().describe('Only tasks with this name; may contain `*` and `?`'),
+  queue: z.string().optional().describe('Only tasks in this queue'),
+  agentId: z.string().optional().describe('Only tasks whose last attempt is on this agent'),
+  owner: z.string().optional().describe('Only tasks of this owner'),
+  numbers: z
+    .array(z.int().min(1))
+    .max(limits.numbersPerList)
+    .optional()
+    .describe('Only tasks with these numbers'),
+  idPrefix: taskId.optional().describe('Only tasks whose id starts with this prefix'),
+  sinceMs: z
+    .number()
+    .optional()
+    .describe('Only tasks that had not ended before this time (ms since 1970)'),
+  array: taskId
+    .optional()
+    .describe('Selects the elements of this array; elements are omitted otherwise'),
+};
+
+export const listRequest = z.strictObject({
+  ...taskFilter,
+  order: z.enum(['id', 'oldest', 'newest']).default('id').describe('By id, or by submission'),
+  after: taskId.optional().describe('The last id of the previous page'),
+  fromNumber: z
+    .int()
+    .min(1)
+    .optional()
+    .describe('With the order `newest`: starts at this task number, or the next lower one'),
+  limit: z
+    .int()
+    .min(1)
+    .max(limits.listPage)
+    .default(100)
+    .describe('Maximum number of tasks per page'),
+  fields: z
+    .array(
+      z
+        .string()
+        .max(512)
+        .refine(
+          isField,
+          'expected a field of a task, such as state, request.queue or request.labels.NAME',
+        ),
+    )
+    .max(FIELDS_MAX)
+    .optional()
+    .describe(
+      'Returns only `taskId` and these fields, such as `state`, `request.queue` or `request.labels.NAME`. `wait` adds `waitingFor`, `quotaSetting` and `dependencies` of `task.explain`, and `hasOthersAhead` for a task that waits for resources',
+    ),
+});
+
+function isField(field: string): boolean {
+  const [first, second, label] = splitField(field);
+  if (second === undefined) return Object.hasOwn(viewFields, first!);
+  if (first !== 'request') return false;
+  return label === undefined ? Object.hasOwn(submitRequest.shape, second) : second === 'labels';
 }

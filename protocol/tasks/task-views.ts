@@ -295,3 +295,41 @@ export interface OutputChunk {
   /** The attempt has ended and all its output has been published. */
   readonly end?: boolean;
 }
+
+/** The part of `mz.task.explain` that a table shows. */
+export interface WaitView
+  extends Pick<ExplainReply, 'waitingFor' | 'quotaSetting' | 'dependencies'> {
+  /** With `waitingFor: 'resources'`: whether other requests are ahead of the task. */
+  readonly hasOthersAhead?: boolean;
+}
+
+/** A list has `wait` only if its `fields` name it. */
+type ListedTask = TaskView & { readonly wait?: WaitView };
+export type ViewField = Exclude<keyof ListedTask, 'request'>;
+
+/** One of the `fields` of `mz.task.list` (decision 129). */
+export type TaskField = ViewField | `request.${keyof TaskRequest}` | `request.labels.${string}`;
+
+declare const requested: unique symbol;
+
+/**
+ * A task with at least these fields. A whole `TaskView` fits too.
+ *
+ * With `Pick`, a task that was listed without an optional field could be passed to a function that
+ * reads it. The property `requested`, which exists only in the type, prevents that.
+ */
+export type TaskWith<Field extends TaskField> = Pick<ListedTask, Extract<Field, ViewField>> &
+  RequestWith<Below<'request', Field>> & { readonly [requested]?: Record<Field, true> };
+
+type Below<Parent extends string, Field> = Field extends `${Parent}.${infer Name}` ? Name : never;
+
+type RequestWith<Name> = [Name] extends [never]
+  ? unknown
+  : {
+      readonly request: Pick<TaskRequest, Extract<Name, keyof TaskRequest>> &
+        LabelsWith<Below<'labels', Name>>;
+    };
+
+type LabelsWith<Name extends string> = [Name] extends [never]
+  ? unknown
+  : { readonly labels?: { readonly [Key in Name]?: string } | undefined };

@@ -18,8 +18,6 @@ test.each([
     const end = { kind: 'exited', exitCode: 0, limitation } as const;
     const status = toTerminalStatus(end, cause && { cause, graceMs: 0 }, 0, fails);
     expect(status.state).toBe(state);
-    expect(formatFailure({ taskId: 't', number: 1, name: 't', attempts: 1, ...status })).toBe(
-      prefix + limitation.message,
-    );
+    expect(formatFailure({ attempts: 1, ...status })).toBe(prefix + limitation.message);
   },
 );

@@ -136,6 +136,8 @@ export interface BundledDeps {
   readonly getVolumeId: (name: string, owner: string) => string | undefined;
   /** Returns the wall time at which a pending request is expected to be placed, if that is known. */
   readonly getExpectedStartMs: (requestId: string) => number | undefined;
+  /** The request must be pending. */
+  readonly hasRequestsAhead: (requestId: string) => boolean;
 }
 
 export type TaskMetrics = Pick<

@@ -114,6 +114,7 @@ export class Leadership implements ServingLeadership {
       getVolumeId: (name, owner) => volumes.findNamed(name, owner)?.id,
       getExpectedStartMs: (requestId) =>
         this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
+      hasRequestsAhead: (id) => this.kernel.allocator.queries.hasRequestsAhead(id as RequestId),
       directories,
       serviceHost: createServiceHost(this.kernel, options.bundled.id, options),
     });

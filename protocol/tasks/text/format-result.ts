@@ -1,8 +1,10 @@
 /** Formats a task's result for the CLI, job output and notifications. */
-import type { TaskSummary } from '../task-completion.ts';
-import { isFinal } from '../task-states.ts';
 
-type End = Pick<TaskSummary, 'reason' | 'message' | 'exitCode' | 'signal' | 'memoryKill'>;
+import { isFinal } from '../task-states.ts';
+import type { TaskWith } from '../task-views.ts';
+
+type EndField = 'reason' | 'message' | 'exitCode' | 'signal' | 'memoryKill';
+type End = TaskWith<EndField>;
 
 /** For these reasons, the message is more informative than the signal that killed the task. */
 const REASONS_WITH_MESSAGE = /^REASON_(CONTAINER_(LIMITATION|LAUNCH)|TASK_HEALTH|RESULTS_MISSING)/;
@@ -56,7 +58,7 @@ export function formatExit(end: End): string | undefined {
  * Formats why a task failed or was killed. Returns an empty string for a task that has not
  * ended, or that finished without losing a process for memory.
  */
-export function formatFailure(task: TaskSummary): string {
+export function formatFailure(task: TaskWith<EndField | 'state' | 'array' | 'attempts'>): string {
   if (!isFinal(task.state)) return '';
   if (task.state === 'TASK_FINISHED') return withMemoryKill('', task.memoryKill);
   if (task.array !== undefined && task.message !== undefined)

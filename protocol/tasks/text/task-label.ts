@@ -1,6 +1,7 @@
 /** The short forms in which text output shows a task and its state. JSON keeps full ids and `TASK_…` states. */
-import type { TaskRequest } from '../task-request.ts';
+
 import type { TaskState } from '../task-states.ts';
+import type { TaskWith } from '../task-views.ts';
 
 export interface TaskRef {
   readonly taskId: string;
@@ -12,7 +13,10 @@ export function formatTaskNumber({ taskId, number }: TaskRef): string {
   return number === undefined ? taskId : `${number}${/_\d+$/.exec(taskId)?.[0] ?? ''}`;
 }
 
-type Named = Pick<TaskRequest, 'name' | 'labels'>;
+interface Named {
+  readonly name: string;
+  readonly labels?: { readonly service?: string; readonly instance?: string } | undefined;
+}
 
 /** Returns the index of the service's instance that runs the task, from the labels that it sets. */
 export function getInstanceIndex({
@@ -26,11 +30,8 @@ export function getInstanceIndex({
 export function formatTaskName({
   name,
   request,
-}: {
-  readonly name: string;
-  readonly request: Named;
-}): string {
-  const index = getInstanceIndex(request);
+}: TaskWith<'name' | 'request.labels.service' | 'request.labels.instance'>): string {
+  const index = getInstanceIndex({ name, labels: request.labels });
   return index === undefined ? name : `${name}[${index}]`;
 }
 

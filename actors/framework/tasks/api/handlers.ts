@@ -37,6 +37,7 @@ import {
 import { addExpectedStart } from '../queries/expected-start.ts';
 import { askMaster, explainTask } from '../queries/explain.ts';
 import { listTasks } from '../queries/list.ts';
+import { createProjection } from '../queries/projection.ts';
 import { applyToMatches, retryMatches } from '../search/bulk-actions.ts';
 import { translateFilter } from '../search/query.ts';
 import { findTask } from '../store/task-store.ts';
@@ -181,13 +182,13 @@ export function createTaskHandlers(
     'task.list': {
       handle: (filter, { caller, respond, refuse }) => {
         const warnings = health.warnings();
-        const sendReply = ({ tasks, more }: TaskReplies['list']) =>
-          respond({
-            tasks: tasks.map((view) => addExpectedStart(framework, view)),
-            more,
-            ...(warnings.length > 0 && { warnings }),
-          });
-        framework.scans.answer(listTasks(taskStore, filter, caller), sendReply, refuse);
+        const sendReply = (page: TaskReplies['list']) =>
+          respond(warnings.length === 0 ? page : { ...page, warnings });
+        const toView = createProjection(
+          { deps, taskStore, scheduler, clock, caller },
+          filter.fields,
+        );
+        framework.scans.answer(listTasks(taskStore, filter, toView), sendReply, refuse);
       },
     },
     'task.search': {

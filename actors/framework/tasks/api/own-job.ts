@@ -53,7 +53,9 @@ export function acceptOwnJobRequests<
       if (!('taskId' in request)) {
         if (!selectsOwnJob(own, request)) throw new MesozooError('NOT_ALLOWED', OWN_JOB_ONLY);
         const respond = (page: TaskReplies['list']) => context.respond(revealOwnJob(own, page));
-        return scans.answer(listTasks(taskStore, request, NOBODY), respond, context.refuse);
+        // One job needs no projection, so `fields` has no effect.
+        const toView = (task: Task) => toAuthorizedView(NOBODY, task);
+        return scans.answer(listTasks(taskStore, request, toView), respond, context.refuse);
       }
       const { elements, ...fields } = { elements: undefined, ...request };
       const taskId = resolveTaskId(taskStore, request.taskId);

@@ -6,22 +6,25 @@ import { toAttemptView } from './earlier-attempts.ts';
 import { toPayloadView } from './submission.ts';
 import { getSubmittedTask, type Task } from './task.ts';
 
+/** Uses no spread, which makes building the object several times slower. */
 export function toTaskView(task: Task): TaskView {
+  const { chart } = task;
+  const { trace } = getSubmittedTask(task);
+  const notification = chart.isFinal ? task.notification : ({ state: 'waiting' } as const);
   return {
     taskId: task.id,
     number: task.order,
     owner: task.owner,
     name: task.request.name,
-    state: task.chart.state,
+    state: chart.state,
     request: task.request,
-    ...getSubmittedTask(task).trace,
-    ...(task.chart.context.held && !task.chart.isFinal && !task.array && { held: true }),
-    ...(task.chart.value === 'lost' && task.chart.context.killRequested && { killRequested: true }),
-    ...(task.heldBy !== undefined && { heldBy: task.heldBy }),
+    traceparent: trace?.traceparent,
+    tracestate: trace?.tracestate,
+    held: (chart.context.held && !chart.isFinal && !task.array) || undefined,
+    killRequested: (chart.value === 'lost' && chart.context.killRequested) || undefined,
+    heldBy: task.heldBy,
     payload: task.payload && toPayloadView(task.payload),
-    ...(task.payload?.notify !== undefined && {
-      notification: task.chart.isFinal ? task.notification : { state: 'waiting' },
-    }),
+    notification: task.payload?.notify === undefined ? undefined : notification,
     submittedAtMs: task.submittedAtMs,
     endedAtMs: task.endedAtMs,
     reason: task.reason,
@@ -31,9 +34,9 @@ export function toTaskView(task: Task): TaskView {
     killedAfterSeconds: task.killedAfterSeconds,
     memoryKill: task.memoryKill,
     attempt: task.attempt && toAttemptView(task.attempt),
-    ...(task.earlier && { earlierAttempts: task.earlier.attempts }),
+    earlierAttempts: task.earlier?.attempts,
     attempts: task.attempts,
     history: task.history,
-    ...(task.array !== undefined && { array: toArrayView(task.array) }),
+    array: task.array && toArrayView(task.array),
   };
 }

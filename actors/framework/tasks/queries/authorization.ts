@@ -128,7 +128,12 @@ export function toAuthorizedView(caller: Caller, task: Task): TaskView {
     request: redactRequest(view.request),
     attempt: view.attempt && withoutMessages(view.attempt),
     earlierAttempts: view.earlierAttempts?.map(withoutMessages),
-    history: view.history.map(({ message, memoryKill, ...entry }) => entry),
+    history: view.history.map(({ state, atMs, reason, attemptId }) => ({
+      state,
+      atMs,
+      reason,
+      attemptId,
+    })),
   };
 }
 
@@ -170,7 +175,7 @@ export function redactRequest(request: TaskRequest): TaskRequest {
       numbered: array.numbered,
       maxFails: array.maxFails,
     },
-    ...(instance !== undefined && { labels: { service: name, instance } }),
+    labels: instance === undefined ? undefined : { service: name, instance },
     env: {},
   };
 }

@@ -95,16 +95,21 @@ function explainArray(deps: ExplainDeps, array: Task): ExplainReply {
   const { elements, running, finished, unsuccessful, waiting } = toArrayView(array.array!);
   const counts = `${elements} elements: ${finished} finished, ${unsuccessful} failed or killed, ${running} running, ${waiting} waiting`;
   const common = { taskId: array.id, state: array.chart.state };
-  const { live, parked } = array.array!;
-  // A parked element speaks for the array only if no other element waits.
-  const next = [...live.values()].find(
-    (element) => element.attempts === 0 && (waiting <= parked.size || !parked.has(element)),
-  );
+  const next = findNextElement(array);
   if (array.array!.held)
     return { ...common, summary: `${counts}; ${describeHold(array)}`, waitingFor: 'release' };
   if (next === undefined) return { ...common, summary: counts, waitingFor: 'end' };
   const { taskId, state, summary, ...reply } = explainTask(deps, next);
   return { ...reply, ...common, summary: `${counts}; next element: ${summary}` };
+}
+
+/** A parked element speaks for the array only if no other element waits. */
+export function findNextElement({ array }: Task): Task | undefined {
+  const { live, parked } = array!;
+  const areAllParked = toArrayView(array!).waiting <= parked.size;
+  return live
+    .values()
+    .find((element) => element.attempts === 0 && (areAllParked || !parked.has(element)));
 }
 
 /**

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { localCaller } from '#actors/master/testing/local-caller.ts';
 import { comparisons, type ListPosition } from '#actors/ports/history-store.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
@@ -7,6 +6,7 @@ import { taskRequests } from '#protocol/tasks/task-api.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { MemoryHistory } from '../history/memory-store.ts';
 import { createTaskChart } from '../model/chart.ts';
+import { toTaskView } from '../model/task-view.ts';
 import { ArchivedTasks } from '../store/archived-tasks.ts';
 import { createMatcher, toColumns } from '../store/filter.ts';
 import { TaskStore } from '../store/task-store.ts';
@@ -47,7 +47,7 @@ function pages(taskStore: TaskStore, filter: object): string[] {
     const { tasks, more } = listTasks(
       taskStore,
       taskRequests.list.parse({ ...filter, after }),
-      localCaller,
+      toTaskView,
     );
     found.push(tasks.map(({ taskId }) => taskId).join(''));
     after = tasks.at(-1)?.taskId;
@@ -73,7 +73,7 @@ test('a page equals the beginning of the whole list, sorted', () => {
   const ids = Array.from({ length: 500 }, (_, index) => `t${(index * 7919) % 500}`);
   const taskStore = createStore(...ids);
   const firstPage = (order: string) =>
-    listTasks(taskStore, taskRequests.list.parse({ order, limit: 40 }), localCaller).tasks.map(
+    listTasks(taskStore, taskRequests.list.parse({ order, limit: 40 }), toTaskView).tasks.map(
       (t) => t.taskId,
     );
   expect(firstPage('id')).toEqual([...ids].sort().slice(0, 40));
@@ -84,7 +84,7 @@ test('a page equals the beginning of the whole list, sorted', () => {
 test('a cursor for a deleted task works in id order, and is rejected in submission order', () => {
   const taskStore = createStore('a', 'c');
   const list = (order: string) =>
-    listTasks(taskStore, taskRequests.list.parse({ order, after: 'b' }), localCaller).tasks.map(
+    listTasks(taskStore, taskRequests.list.parse({ order, after: 'b' }), toTaskView).tasks.map(
       (t) => t.taskId,
     );
   expect(list('id')).toEqual(['c']);
@@ -111,7 +111,7 @@ const createIds = (count: number, suffix = '') =>
 test('a step of a list examines a part of the tasks and of the history', () => {
   const taskStore = createStore(...createIds(3500));
   const countSteps = () =>
-    [...listInSteps(taskStore, taskRequests.list.parse({ name: 'none' }), localCaller)].length;
+    [...listInSteps(taskStore, taskRequests.list.parse({ name: 'none' }), toTaskView)].length;
   // The first list also sorts the tasks.
   expect([countSteps(), countSteps()]).toEqual([3 + 3, 3]);
   const small = createStore('a');

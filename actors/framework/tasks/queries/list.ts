@@ -2,22 +2,28 @@
 
 import type { z } from 'zod';
 import { comparisons, type HistoryQuery, type ListPosition } from '#actors/ports/history-store.ts';
-import type { Caller } from '#actors/shared/auth/caller.ts';
+import { withKnownJson } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
+import type { Task } from '../model/task.ts';
 import { createMatcher, toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';
-import { toAuthorizedView } from './authorization.ts';
 
 type Filter = z.output<(typeof taskRequests)['list']>;
 
+interface Match extends ListPosition {
+  /** Spares a lookup, unless the task has ended and so may have left the memory. */
+  readonly live?: Task;
+}
+
 /** The matches from a cursor up to `until`. Without `until`, there are no others. */
 interface Examined {
-  readonly matches: readonly ListPosition[];
+  readonly matches: readonly Match[];
   readonly until?: ListPosition | undefined;
 }
 
@@ -30,7 +36,7 @@ const LIVE_PER_STEP = 1000;
 export function* listTasks(
   taskStore: TaskStore,
   filter: Filter,
-  caller: Caller,
+  toView: (task: Task) => TaskView,
 ): Steps<TaskReplies['list']> {
   const query = { ...filter, after: resolveCursor(taskStore, filter) };
   const found = yield* selectPage(taskStore, query);
@@ -38,30 +44,37 @@ export function* listTasks(
   const more = found.length > page.length;
   const matches = createMatcher(query);
   const tasks: TaskReplies['list']['tasks'] = [];
+  const explains = filter.fields?.includes('wait');
+  const texts: string[] = [];
+  const finish = (more: boolean) =>
+    withKnownJson({ tasks, more }, `{"tasks":[${texts.join()}],"more":${more}}`);
   let bytes = 0;
-  for (const { id } of page) {
-    // A damaged record, of which the reply warns, must not hide the other tasks.
-    const task = filter.numbers
-      ? taskStore.find(id as TaskId)
-      : taskStore.findIfReadable(id as TaskId);
+  // A damaged record, of which the reply warns, must not hide the other tasks.
+  const find = (id: TaskId) => (filter.numbers ? taskStore.find(id) : taskStore.findIfReadable(id));
+  for (const { id, live } of page) {
+    const task = live?.chart.isFinal === false ? live : find(id as TaskId);
     if (task === undefined) continue;
     // The task may have changed since its slice. The last one stays, as the cursor of the next page.
     if (!matches(toColumns(task)) && !(more && id === page.at(-1)!.id)) continue;
-    const view = toAuthorizedView(caller, task);
-    bytes += Buffer.byteLength(JSON.stringify(view));
-    if (tasks.length > 0 && bytes > limits.pageBytes) return { tasks, more: true };
+    const view = toView(task);
+    const text = JSON.stringify(view);
+    bytes += Buffer.byteLength(text);
+    if (tasks.length > 0 && bytes > limits.pageBytes) return finish(true);
     tasks.push(view);
+    texts.push(text);
+    // An explanation may scan all agents.
+    if (explains) yield;
   }
-  return { tasks, more: tasks.length > 0 && more };
+  return finish(tasks.length > 0 && more);
 }
 
 /**
  * Returns the first `limit` matches, and one more if there are more. Each step examines the same
  * range in memory and in the history, so a task that is archived between two steps is found once.
  */
-export function* selectPage(taskStore: TaskStore, query: HistoryQuery): Steps<ListPosition[]> {
+export function* selectPage(taskStore: TaskStore, query: HistoryQuery): Steps<Match[]> {
   const compare = comparisons[query.order];
-  const found: ListPosition[] = [];
+  const found: Match[] = [];
   for (let { after } = query; ; yield) {
     const rest = { ...query, after, limit: query.limit + 1 - found.length };
     const ranges = [yield* examineLive(taskStore, rest), examineArchived(taskStore, rest)];
@@ -83,10 +96,13 @@ function* examineLive(taskStore: TaskStore, query: HistoryQuery): Steps<Examined
     return { matches: tasks.map(toColumns).filter(isMatch) };
   }
   const tasks = yield* taskStore.listIndex.list(query, LIVE_PER_STEP);
-  const matches: ListPosition[] = [];
+  const matches: Match[] = [];
   for (const task of tasks) {
     const columns = toColumns(task);
-    if (isMatch(columns) && matches.push(columns) === limit) return { matches, until: columns };
+    if (!isMatch(columns)) continue;
+    const { id, number, position } = columns;
+    if (matches.push({ id, number, position, live: task }) === limit)
+      return { matches, until: columns };
   }
   return { matches, until: tasks.length < LIVE_PER_STEP ? undefined : toColumns(tasks.at(-1)!) };
 }

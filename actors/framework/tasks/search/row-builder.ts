@@ -52,13 +52,10 @@ export class RowBuilder {
   }
 
   private describeStatus(task: Task): string {
-    const { chart, attempt, id, order, request } = task;
+    const { chart, attempt } = task;
     if (chart.isFinal)
       return formatFailure({
         ...task,
-        taskId: id,
-        number: order,
-        name: request.name,
         state: chart.state,
         array: undefined,
         message: mayControlTask(this.deps.caller, task) ? task.message : undefined,

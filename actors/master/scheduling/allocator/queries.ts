@@ -85,6 +85,22 @@ export class AllocatorQueries {
     return { count: instances.length + (others?.count ?? 0), first: first.slice(0, LISTED_MAX) };
   }
 
+  /** Whether `getQueuePosition` counts any request. Usually one of the same user settles that. */
+  hasRequestsAhead(requestId: RequestId): boolean {
+    const entry = this.deps.pending.get(requestId)!;
+    const policy = this.deps.policy();
+    const { isForInstances, first, queue, user } = entry.group;
+    if (!isForInstances && entry !== first) return true;
+    for (const group of queue.groups.values())
+      if (
+        group.user === user &&
+        isServedBefore(policy, group.first!, entry) &&
+        this.lacksOnlyCapacity(group)
+      )
+        return true;
+    return this.getQueuePosition(requestId).count > 0;
+  }
+
   /** Lists the requests of instances that lack only free resources, in order. */
   private listInstances(): QueueEntry[] {
     return [...this.deps.pending.instanceGroups]

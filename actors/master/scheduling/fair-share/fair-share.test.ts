@@ -108,6 +108,9 @@ describe.each(policyNames)('%s', (policy) => {
         );
         const positions = forecast.map((id) => world.allocator.queries.getQueuePosition(id).count);
         expect(positions).toEqual([...requests.keys()]);
+        expect(forecast.filter((id) => world.allocator.queries.hasRequestsAhead(id))).toEqual(
+          forecast.slice(1),
+        );
         expect(world.placed()).toEqual(forecast);
       }),
     );
