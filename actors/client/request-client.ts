@@ -10,16 +10,22 @@ import type { Ports } from '../ports/actor.ts';
 import { type Abortable, awaitAbortable } from './abort.ts';
 import { type Call, type Outcome, RequestMultiplexer } from './request-multiplexer.ts';
 
+export interface SendOptions extends Abortable {
+  readonly deadlineMs?: number;
+  readonly trace?: TraceContext | undefined;
+  /**
+   * For a master's long reply without binary data. It travels as JSON and its strings are not
+   * validated, because a new process is fast only in native code (decision 129).
+   */
+  readonly hasLongReply?: boolean | undefined;
+}
+
 export interface RequestClient {
   /**
    * Rejects with a MesozooError: the server's error, UNAVAILABLE if there are no responders, or
    * TIMEOUT. An abort rejects with the signal's reason.
    */
-  request(
-    subject: string,
-    request: object,
-    options?: { deadlineMs?: number; trace?: TraceContext | undefined } & Abortable,
-  ): Promise<ReplyBody>;
+  request(subject: string, request: object, options?: SendOptions): Promise<ReplyBody>;
   close(): void;
 }
 export type ReplyBody = Record<string, unknown>;
@@ -30,7 +36,8 @@ export function createRequestClient(
 ): RequestClient {
   const requests = new RequestMultiplexer(ports);
   return {
-    request: (subject, request, { deadlineMs = limits.requestDeadlineMs, signal, trace } = {}) => {
+    request: (subject, request, options = {}) => {
+      const { deadlineMs = limits.requestDeadlineMs, signal, trace, hasLongReply } = options;
       let call: Call | undefined;
       return awaitAbortable(
         signal,
@@ -39,13 +46,19 @@ export function createRequestClient(
             if (outcome.kind === 'reply') resolve(outcome.value);
             else reject(toError(outcome, subject));
           };
-          call = requests.request(subject, encode(request, format), deadlineMs, settle, trace);
+          const payload = encode(request, hasLongReply ? 'json' : format);
+          const decodeReply = hasLongReply ? parseJson : decode;
+          call = requests.request(subject, payload, deadlineMs, settle, trace, decodeReply);
         },
         () => call?.end(),
       );
     },
     close: () => requests.close(),
   };
+}
+
+function parseJson(payload: Uint8Array): { value: ReplyBody } {
+  return { value: JSON.parse(new TextDecoder().decode(payload)) };
 }
 
 function toError(outcome: Exclude<Outcome, { kind: 'reply' }>, subject: string): MesozooError {

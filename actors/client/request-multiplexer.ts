@@ -33,6 +33,8 @@ export interface Call {
   end(): void;
 }
 
+type ReplyDecoder = (payload: Uint8Array) => { readonly value: Record<string, unknown> };
+
 interface CallOptions {
   readonly deadlineMs?: number;
   readonly expectMore?: boolean;
@@ -40,6 +42,8 @@ interface CallOptions {
   readonly host?: string | undefined;
   /** Ends the reply subject. It must not contain a dot. */
   readonly suffix?: string;
+  /** Replaces the validating decoder. */
+  readonly decodeReply?: ReplyDecoder | undefined;
 }
 
 interface OpenCall {
@@ -85,7 +89,8 @@ export class RequestMultiplexer {
    * call without a deadline must be ended by the caller.
    */
   open(handler: OutcomeHandler, options: CallOptions = {}): Call {
-    return this.openUndecoded((delivery) => handler(decodeOutcome(delivery)), options);
+    const { decodeReply = decode } = options;
+    return this.openUndecoded((delivery) => handler(decodeOutcome(delivery, decodeReply)), options);
   }
 
   /** Like `open`, for a caller that relays the reply. */
@@ -116,8 +121,9 @@ export class RequestMultiplexer {
     deadlineMs: number,
     handler: OutcomeHandler,
     trace?: TraceContext,
+    decodeReply?: ReplyDecoder,
   ): Call {
-    const call = this.open(handler, { deadlineMs, host: parseSubjectHost(subject) });
+    const call = this.open(handler, { deadlineMs, host: parseSubjectHost(subject), decodeReply });
     call.send(subject, payload, trace);
     return call;
   }
@@ -179,11 +185,11 @@ export class RequestMultiplexer {
 }
 
 /** Never throws: a reply that cannot be decoded becomes an INTERNAL error. */
-function decodeOutcome(delivery: Delivery | undefined): Outcome {
+function decodeOutcome(delivery: Delivery | undefined, decodeReply: ReplyDecoder): Outcome {
   if (delivery === undefined) return { kind: 'timeout' };
   if (delivery.status === NO_RESPONDERS) return { kind: 'noResponder' };
   try {
-    const { value } = decode(delivery.payload);
+    const { value } = decodeReply(delivery.payload);
     if (value.error === undefined) return { kind: 'reply', value };
     return { kind: 'error', error: MesozooError.fromBody(value.error as ErrorBody), value };
   } catch (cause) {

@@ -7,6 +7,7 @@ import { sanitize } from './sanitize.ts';
 import { measureWidth, truncate } from './text-width.ts';
 
 const COLUMN_GAP = '  ';
+const PRINTABLE_ASCII = /^[ -~]*$/;
 
 export interface Column<Row> {
   readonly title: string;
@@ -18,6 +19,13 @@ export interface Column<Row> {
   readonly paint?: (text: string, row: Row) => string;
 }
 
+/** Equal values in consecutive rows share a cell, so that a long table measures and pads few. */
+interface Cell {
+  readonly value: string | number | undefined;
+  readonly text: string;
+  readonly width: number;
+}
+
 /**
  * Renders a table that ends with a newline. Undefined values print as `-`. To fit `maxWidth`,
  * columns that have a `minWidth` are truncated.
@@ -27,29 +35,54 @@ export function formatTable<Row>(
   rows: readonly Row[],
   maxWidth = Number.POSITIVE_INFINITY,
 ): string {
-  const cells = rows.map((row) =>
-    columns.map((column) => sanitize(String(column.value(row) ?? '-'))),
-  );
-  const widths = columns.map((column, index) =>
-    cells.reduce(
-      (most, row) => Math.max(most, measureWidth(row[index]!)),
-      measureWidth(column.title),
-    ),
+  const titles = columns.map(({ title }) => createCell(title));
+  const cells = columns.map((column) => listCells(column, rows));
+  const widths = cells.map((own, index) =>
+    own.reduce((most, { width }) => Math.max(most, width), titles[index]!.width),
   );
   shrinkColumns(columns, widths, maxWidth);
-  const line = (texts: readonly string[], row?: Row) =>
-    texts
-      .map((cell, index) => {
-        const text = truncate(cell, widths[index]!);
-        const { align, paint } = columns[index]!;
-        const space = ' '.repeat(widths[index]! - measureWidth(text));
-        const painted = row === undefined ? text : (paint?.(text, row) ?? text);
-        return align === 'right' ? space + painted : painted + space;
-      })
-      .join(COLUMN_GAP)
-      .trimEnd();
-  const head = line(columns.map((column) => column.title));
-  return `${[head, ...cells.map((texts, index) => line(texts, rows[index]))].join('\n')}\n`;
+  const renderers = columns.map((column, index) => createRenderer(column, widths[index]!));
+  const joinLine = (texts: readonly string[]) => texts.join(COLUMN_GAP).trimEnd();
+  const head = joinLine(renderers.map((render, index) => render(titles[index]!)));
+  const lines = rows.map((row, at) =>
+    joinLine(renderers.map((render, index) => render(cells[index]![at]!, row))),
+  );
+  return [head].concat(lines, '').join('\n');
+}
+
+function listCells<Row>(column: Column<Row>, rows: readonly Row[]): Cell[] {
+  let cell = createCell(undefined);
+  return rows.map((row) => {
+    const value = column.value(row);
+    if (value !== cell.value) cell = createCell(value);
+    return cell;
+  });
+}
+
+function createCell(value: Cell['value']): Cell {
+  const raw = String(value ?? '-');
+  if (PRINTABLE_ASCII.test(raw)) return { value, text: raw, width: raw.length };
+  const text = sanitize(raw);
+  return { value, text, width: measureWidth(text) };
+}
+
+/** Returns a function that truncates, paints and pads the column's cells. The title has no row. */
+function createRenderer<Row>(
+  { align, paint }: Column<Row>,
+  columnWidth: number,
+): (cell: Cell, row?: Row) => string {
+  let previous: Cell | undefined;
+  let rendered = '';
+  return (cell, row) => {
+    if (cell === previous && paint === undefined) return rendered;
+    const { text, width } =
+      cell.width > columnWidth ? createCell(truncate(cell.text, columnWidth)) : cell;
+    const space = ' '.repeat(columnWidth - width);
+    const painted = row === undefined ? text : (paint?.(text, row) ?? text);
+    previous = cell;
+    rendered = align === 'right' ? space + painted : painted + space;
+    return rendered;
+  };
 }
 
 /** Narrows the widest truncatable column, one character at a time, until the table fits or none can shrink. */

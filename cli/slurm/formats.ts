@@ -30,26 +30,34 @@ export function parseConstantFields<Row>(table: string): Field<Row>[] {
   });
 }
 
+export type Order<Row> = readonly { readonly field: Field<Row>; readonly sign: number }[];
+
 /** Each key is a field's letter, after an optional `+` or `-`. Throws BAD_ARGUMENT. */
-export function createComparator<Row>(
+export function parseOrder<Row>(
   fields: readonly Field<Row>[],
   keys: readonly string[],
-): (a: Row, b: Row) => number {
-  const orders = keys.map((key) => {
+): Order<Row> {
+  return keys.map((key) => {
     const name = key.replace(/^[+-]/, '');
     const field =
       fields.find(([letter]) => letter && letter === name) ??
       findField(fields, name) ??
       failUsage(`Invalid sort specification: ${key}`);
-    return { value: field[4] ?? field[3], sign: key.startsWith('-') ? -1 : 1 };
+    return { field, sign: key.startsWith('-') ? -1 : 1 };
   });
-  return (a, b) => {
-    for (const { value, sign } of orders) {
-      const [first, second] = [value(a) ?? '', value(b) ?? ''];
-      if (first !== second) return first < second ? -sign : sign;
-    }
-    return 0;
-  };
+}
+
+/** Compares only the distinct values of a key. Each pass is stable, so the last key goes first. */
+export function sortRows<Row>(order: Order<Row>, rows: readonly Row[]): Row[] {
+  let sorted = [...rows];
+  for (const { field, sign } of order.toReversed()) {
+    const value = field[4] ?? field[3];
+    const groups = Map.groupBy(sorted, (row) => value(row) ?? '');
+    if (groups.size === 1) continue;
+    const keys = [...groups.keys()].sort((a, b) => (a < b ? -sign : sign));
+    sorted = keys.flatMap((key) => groups.get(key)!);
+  }
+  return sorted;
 }
 
 function findField<Row>(fields: readonly Field<Row>[], key: string): Field<Row> | undefined {
@@ -108,19 +116,38 @@ export function formatRows<Row>(
   rows: readonly Row[],
   options: Options,
 ): string[] {
-  const columns = format.map((part) => {
-    if (typeof part === 'string') return part;
-    const [, , header, value] = part.field;
-    const cells = [header, ...rows.map((row) => String(value(row) ?? '(null)'))];
-    const width =
-      part.width === 'widest'
-        ? cells.reduce((max, { length }) => Math.max(max, length), 0)
-        : part.width;
-    return width === 0 ? cells : cells.map((cell) => fitCell(cell, width, part.alignsRight));
-  });
-  return Array.from({ length: rows.length + 1 }, (_, line) =>
-    columns.map((cells) => (typeof cells === 'string' ? cells : cells[line])).join(''),
-  ).slice(options.has('noheader') ? 1 : 0);
+  const lines = new Array<string>(rows.length + 1).fill('');
+  let literal = '';
+  for (const part of format) {
+    if (typeof part === 'string') literal += part;
+    else {
+      appendColumn(lines, literal, part, rows);
+      literal = '';
+    }
+  }
+  return lines.slice(options.has('noheader') ? 1 : 0).map((line) => line + literal);
+}
+
+/** The first line is the header. Most cells equal the one above, and are padded only once. */
+function appendColumn<Row>(
+  lines: string[],
+  prefix: string,
+  column: Column<Row>,
+  rows: readonly Row[],
+): void {
+  const [, , header, value] = column.field;
+  const cells = [header].concat(rows.map((row) => `${value(row) ?? '(null)'}`));
+  const width =
+    column.width === 'widest'
+      ? cells.reduce((max, { length }) => Math.max(max, length), 0)
+      : column.width;
+  let text = '';
+  for (let at = 0; at < cells.length; at++) {
+    const cell = cells[at]!;
+    if (at === 0 || cell !== cells[at - 1])
+      text = prefix + (width === 0 ? cell : fitCell(cell, width, column.alignsRight));
+    lines[at] += text;
+  }
 }
 
 /** Keyed by header. A negative width aligns left. */

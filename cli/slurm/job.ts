@@ -5,11 +5,17 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { getArrayIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { fillPattern } from '#protocol/tasks/spec/file-patterns.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
-import type { AttemptView, ExplainReply, TaskView } from '#protocol/tasks/task-views.ts';
+import type {
+  AttemptView,
+  ExplainReply,
+  TaskField,
+  TaskView,
+  TaskWith,
+} from '#protocol/tasks/task-views.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { getAllocation } from '../tasks/allocation.ts';
 import { matchesNodeName, toNodeNames } from './allocation.ts';
-import { failUsage, requestTask, type SlurmContext } from './command.ts';
+import { failUsage } from './command.ts';
 import type { Options } from './getopt.ts';
 import { formatHostList, hostList } from './values.ts';
 
@@ -61,7 +67,7 @@ const jobStates: Readonly<Record<TaskState, JobState>> = {
   TASK_LOST: 'NODE_FAIL',
 };
 
-export function toJobState({ state, reason, attempt, killRequested }: TaskView): JobState {
+export function toJobState({ state, reason, attempt, killRequested }: JobTask): JobState {
   if (state === 'TASK_RUNNING' && attempt?.suspendedAtMs !== undefined) return 'SUSPENDED';
   // A prefetched job may still wait on its agent, and may return to the queue (decision 66).
   if (state === 'TASK_STAGING' && attempt?.attemptId.endsWith('p')) return 'CONFIGURING';
@@ -109,9 +115,40 @@ type LabelName =
 let account: string | undefined;
 export const getOwnUser = () => (account ??= getCurrentAccount());
 
-export class Job {
+/** What `Job`, its filter and `explainWaiting` read of every task. Most tasks lack most of it. */
+export const JOB_FIELDS = [
+  'taskId',
+  'number',
+  'name',
+  'owner',
+  'state',
+  'redacted',
+  'reason',
+  'held',
+  'heldBy',
+  'killRequested',
+  'endedAtMs',
+  'attempt',
+  'array',
+  'request.queue',
+  'request.priority',
+  'request.array',
+  'request.gang',
+  'request.dependsOn',
+  'request.singleton',
+  'request.beginAtMs',
+  'request.labels.slurm.name',
+  'request.labels.slurm.account',
+  'request.labels.slurm.qos',
+] as const;
+export type LabelField<Name extends LabelName> = `request.labels.slurm.${Name}`;
+export type JobTask = TaskWith<(typeof JOB_FIELDS)[number]>;
+/** A job whose task may have only `JOB_FIELDS` and these. */
+export type JobWith<Field extends TaskField = never> = Job<JobTask & TaskWith<Field>>;
+
+export class Job<Task extends JobTask = TaskView> {
   /** The array itself, for elements that are not tasks yet or that share a row. */
-  readonly task: TaskView;
+  readonly task: Task;
   /** `3`, `4-9,12` */
   readonly elements: string | undefined;
   readonly state: JobState;
@@ -125,7 +162,7 @@ export class Job {
   /** The array of an element, which alone knows the element's number. */
   readonly array: TaskView | undefined;
 
-  constructor(task: TaskView, elements?: string, state = toJobState(task), array?: TaskView) {
+  constructor(task: Task, elements?: string, state = toJobState(task), array?: TaskView) {
     this.array = array;
     this.task = task;
     this.elements = elements;
@@ -149,7 +186,11 @@ export class Job {
     return task.number + 1 + getArrayIndices(array.request.array).positionOf(Number(elements))!;
   }
 
-  label(name: LabelName): string | undefined {
+  label<Name extends LabelName>(
+    this: { readonly task: TaskWith<LabelField<Name>> },
+    name: Name,
+  ): string | undefined;
+  label(this: Job, name: LabelName): string | undefined {
     // Replace control characters, because labels are untrusted and end up on a terminal.
     return this.task.request.labels?.[`slurm.${name}`]?.replace(/\p{Cc}/gu, ' ');
   }
@@ -158,7 +199,7 @@ export class Job {
     return this.label('name') ?? this.task.name;
   }
 
-  get command(): string {
+  getCommand(this: Job): string {
     const { command, argv } = this.task.request;
     return this.label('command') ?? (command ?? argv?.[0] ?? '').replace(/\p{Cc}/gu, ' ');
   }
@@ -179,7 +220,8 @@ export class Job {
 
   get agents(): readonly Pick<AttemptView, 'agentId' | 'hostname'>[] {
     const { attempt } = this;
-    const ranks = attempt === undefined ? [] : (attempt.ranks ?? [attempt]);
+    if (attempt === undefined) return [];
+    const ranks = attempt.ranks ?? [attempt];
     return [...new Map(ranks.map((rank) => [rank.agentId, rank])).values()].map((rank) => ({
       ...rank,
       ...toNodeNames(rank, rank.nodeName),
@@ -196,13 +238,13 @@ export class Job {
   }
 
   /** The sum over all nodes of the job. */
-  total(name: 'cpus' | 'mem' | 'gpus'): number {
+  total(this: JobWith<'request.resources'>, name: 'cpus' | 'mem' | 'gpus'): number {
     const { gang } = this.task.request;
     return Math.ceil(this.attempt?.resources[name] ?? this.perNode(name) * (gang?.ranks ?? 1));
   }
 
   /** Unspecified memory is 0 until the job is placed. */
-  perNode(name: 'cpus' | 'mem' | 'gpus'): number {
+  perNode(this: JobWith<'request.resources'>, name: 'cpus' | 'mem' | 'gpus'): number {
     return name === 'gpus'
       ? this.task.request.resources.gpus
       : (getAllocation(this.task)[name] ?? 0);
@@ -222,11 +264,13 @@ export class Job {
   }
 
   get elapsedSeconds(): number {
+    const { startMs } = this;
+    if (startMs === undefined) return 0;
     const untilMs = this.endMs ?? Date.now();
-    return Math.max(0, Math.floor((untilMs - (this.startMs ?? untilMs) - this.suspendedMs) / 1000));
+    return Math.max(0, Math.floor((untilMs - startMs - this.suspendedMs) / 1000));
   }
 
-  timeLimit(text: (seconds: number) => string | number): string | number {
+  timeLimit(this: Job, text: (seconds: number) => string | number): string | number {
     const { timeoutSeconds } = this.task.request;
     return timeoutSeconds === undefined ? 'UNLIMITED' : text(timeoutSeconds);
   }
@@ -252,7 +296,7 @@ export class Job {
     return state === 'TIMEOUT' ? 'TimeLimit' : 'None';
   }
 
-  file(stream: 'stdout' | 'stderr'): string | undefined {
+  file(this: Job, stream: 'stdout' | 'stderr'): string | undefined {
     const { number, name, request } = this.task;
     const pattern = request.output?.[stream] ?? request.output?.stdout;
     const index = Number(this.elements);
@@ -281,57 +325,12 @@ const waitingReasons: Readonly<Partial<Record<NonNullable<Job['waitingFor']>, st
   quota: 'AssociationResourceLimit',
   end: 'JobArrayTaskLimit',
 };
-/** Limits the explain requests, each of which may make the master scan all agents. */
-const EXPLAINED_MAX = 100;
-
-/**
- * Fills in why pending jobs wait. The master explains the first ones; for the rest, the reason is
- * guessed from the request.
- */
-export async function explainWaiting(call: SlurmContext, jobs: readonly Job[]): Promise<void> {
-  const waiting = Map.groupBy(
-    jobs.filter(({ state }) => state === 'PENDING'),
-    ({ task }) => task,
-  );
-  await Promise.all(
-    [...waiting].map(async ([task, rows], position) => {
-      const {
-        waitingFor,
-        dependencies,
-        quotaSetting,
-        ahead = 0,
-      }: Partial<ExplainReply> = position < EXPLAINED_MAX
-        ? await requestTask(call, 'explain', { taskId: task.taskId })
-        : { waitingFor: guessWaitReason(task)! };
-      const { singleton, dependsOn } = task.request;
-      const isDependent =
-        (waitingFor === 'constraints' && singleton) ||
-        (waitingFor === 'begin' &&
-          dependsOn.some((each) => typeof each === 'object' && each.delaySeconds));
-      const hasStarted = waitingFor === 'end' && task.array === undefined;
-      if (hasStarted) return;
-      // In Slurm only the first job in the queue waits for resources.
-      const cause = waitingFor === 'resources' && ahead > 0 ? 'queue' : waitingFor;
-      for (const job of rows) {
-        job.waitingFor = isDependent ? 'dependencies' : cause;
-        job.dependencies = dependencies;
-        job.quotaSetting = quotaSetting;
-      }
-    }),
-  );
-}
-
-function guessWaitReason({ state, request }: TaskView): Job['waitingFor'] {
-  if (state !== 'TASK_BLOCKED') return 'queue';
-  if ((request.beginAtMs ?? 0) > Date.now()) return 'begin';
-  return request.dependsOn.length > 0 ? 'dependencies' : 'release';
-}
 
 /**
  * Builds a filter from the options that squeue, sacct and scancel share. `me` is the calling user.
  * Throws BAD_ARGUMENT.
  */
-export function createJobFilter(options: Options): (job: Job, me: string) => boolean {
+export function createJobFilter(options: Options): (job: JobWith, me: string) => boolean {
   const states = options.list('state', 'states')?.flatMap(parseStates);
   const users = options.has('me')
     ? [getOwnUser()]

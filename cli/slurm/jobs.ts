@@ -8,10 +8,13 @@ import { limits } from '#protocol/core/limits.ts';
 import { getArrayIndices, IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { findServiceName, formatSparedServices } from '#protocol/tasks/service-tasks.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
-import type { TaskView } from '#protocol/tasks/task-views.ts';
-import { listTasks } from '../tasks/lookup.ts';
+import type { TaskField, TaskView } from '#protocol/tasks/task-views.ts';
+import { isArrayTask, listProjectedPages, listTasks } from '../tasks/lookup.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';
-import { Job, toJobState } from './job.ts';
+import { JOB_FIELDS, Job, type JobTask, type JobWith, toJobState } from './job.ts';
+
+/** With this filter, the master does not read its history. */
+export const LIVE = { states: taskStates.filter((state) => !isFinal(state)) };
 
 export interface JobId {
   readonly number: number;
@@ -98,18 +101,41 @@ export interface JobQuery {
 }
 
 /** Returns the jobs sorted by number, then by array index. */
-export async function findJobs(call: SlurmContext, query: JobQuery): Promise<Job[]> {
+export function findJobs(call: SlurmContext, query: JobQuery): Promise<Job[]> {
+  return collectJobs(call, query, (filter) => listSorted(call, filter));
+}
+
+/** Like `findJobs`, but the tasks may have only `JOB_FIELDS` and `fields`. */
+export function findProjectedJobs(
+  call: SlurmContext,
+  query: JobQuery,
+  fields: readonly TaskField[],
+): Promise<JobWith[]> {
+  return collectJobs(call, query, async (filter) => {
+    const all = [...JOB_FIELDS, ...fields];
+    const tasks: JobTask[] = [];
+    for await (const page of listProjectedPages(await call.connect(), filter, all))
+      tasks.push(...page.tasks);
+    return tasks.sort((a, b) => a.number - b.number);
+  });
+}
+
+async function collectJobs<Task extends JobTask>(
+  call: SlurmContext,
+  query: JobQuery,
+  list: (filter: object) => Promise<Task[]>,
+): Promise<Job<Task | TaskView>[]> {
   const { names, sinceMs } = query;
   const { ids, tasks: named } = (query.ids && (await resolveJobIds(call, query.ids))) ?? {};
-  const live = { states: taskStates.filter((state) => !isFinal(state)) };
-  const tasks = named
+  const period = sinceMs === undefined ? LIVE : { sinceMs };
+  const tasks: (Task | TaskView)[] = named
     ? [...named.values()].sort((a, b) => a.number - b.number)
-    : await listSorted(call, {
-        ...(sinceMs === undefined ? live : { sinceMs }),
+    : await list({
+        ...period,
         ...(names?.length === 1 && { name: toTaskName(names[0]!) }),
       });
   const idsByNumber = Map.groupBy(ids ?? [], ({ number }) => number);
-  const rows: Job[][] = [];
+  const jobs: Job<Task | TaskView>[] = [];
   for (const task of tasks) {
     const job = new Job(task);
     if (names?.includes(job.name) === false) continue;
@@ -118,20 +144,18 @@ export async function findJobs(call: SlurmContext, query: JobQuery): Promise<Job
       ?.map(({ elements }) => elements && parseIndices(elements));
     const isSelected = (index: number) =>
       ranges?.some((some) => !some || some.positionOf(index) !== undefined) ?? true;
-    if (task.array !== undefined) {
+    if (isArrayTask(task)) {
       const elements = await listSorted(call, {
         array: task.taskId,
-        ...(sinceMs === undefined && live),
+        ...(sinceMs === undefined && LIVE),
       });
-      rows.push(expandArray(task, elements, isSelected, query.expandsArrays === true));
-    } else if (ranges?.includes(undefined) !== false) rows.push([job]);
+      for (const row of expandArray(task, elements, isSelected, query.expandsArrays === true))
+        jobs.push(row);
+    } else if (ranges?.includes(undefined) !== false) jobs.push(job);
   }
-  return rows
-    .flat()
-    .filter(
-      ({ hasEnded, endMs }) =>
-        !hasEnded || (sinceMs !== undefined && (endMs ?? sinceMs) >= sinceMs),
-    );
+  return jobs.filter(
+    ({ hasEnded, endMs }) => !hasEnded || (sinceMs !== undefined && (endMs ?? sinceMs) >= sinceMs),
+  );
 }
 
 /**

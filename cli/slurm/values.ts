@@ -147,12 +147,18 @@ export const hostList: Reader<string[]> = {
 /** `01:02:03`, `2-01:02:03` */
 export function formatSlurmDuration(seconds: number): string {
   const days = Math.floor(seconds / 86_400);
-  return `${days > 0 ? `${days}-` : ''}${new Date(seconds * 1000).toISOString().slice(11, 19)}`;
+  const clock = `${padClock((seconds / 3600) % 24)}:${padClock((seconds / 60) % 60)}:${padClock(seconds % 60)}`;
+  return days > 0 ? `${days}-${clock}` : clock;
+}
+
+function padClock(value: number): string {
+  return String(Math.floor(value)).padStart(2, '0');
 }
 
 /** The short form of squeue: `0:05`, `1:02:03`. */
 export function formatShortDuration(seconds: number): string {
-  return formatSlurmDuration(seconds).replace(/^(00:)?0?/, '');
+  if (seconds < 3600) return `${Math.floor(seconds / 60)}:${padClock(seconds % 60)}`;
+  return formatSlurmDuration(seconds).replace(/^0/, '');
 }
 
 /** Follows SLURM_TIME_FORMAT: `standard`, `relative`, or a format of strftime(3). */

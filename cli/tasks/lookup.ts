@@ -9,7 +9,7 @@ import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { getArrayIndices, type Indices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
-import type { TaskView } from '#protocol/tasks/task-views.ts';
+import type { TaskField, TaskView, TaskWith } from '#protocol/tasks/task-views.ts';
 import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -143,6 +143,53 @@ export async function listTasks(connection: Connection, filter: object): Promise
   return tasks;
 }
 
+export type TaskPage<Task> = Omit<TaskReplies['list'], 'tasks'> & { readonly tasks: Task[] };
+
+/**
+ * Lists tasks other than elements, of which only these fields are sure to arrive. The newest come
+ * first: that order is cheap to sort, and its cursor stays valid when its task is deleted.
+ * With the field `array`, arrays arrive whole: they are few, and tables read much more of them.
+ */
+export async function* listProjectedPages<Field extends TaskField>(
+  connection: Connection,
+  filter: object,
+  fields: readonly Field[],
+): AsyncGenerator<TaskPage<TaskWith<Field>>> {
+  const first = {
+    limit: limits.listPage,
+    ...filter,
+    order: 'newest',
+    fields: [...new Set(['number', ...fields])],
+  };
+  for (let request: object = first; ; ) {
+    const page = await readTaskPage(connection, request);
+    const tasks = await completeArrays(connection, filter, page.tasks);
+    yield { ...page, tasks } as TaskPage<never>;
+    if (!page.more) return;
+    request = { ...first, fromNumber: page.tasks.at(-1)!.number - 1 };
+  }
+}
+
+/** Drops an array that no longer matches the filter. */
+async function completeArrays(
+  connection: Connection,
+  filter: object,
+  tasks: TaskView[],
+): Promise<TaskView[]> {
+  const numbers = tasks.filter(isArrayTask).map(({ number }) => number);
+  if (numbers.length === 0) return tasks;
+  const arrays = await listTasks(connection, { ...filter, numbers });
+  const byNumber = new Map(arrays.map((array) => [array.number, array]));
+  return tasks.flatMap((task) => (task.array ? (byNumber.get(task.number) ?? []) : task));
+}
+
+/** An array is whole, also if it comes from `listProjectedPages`. */
+export function isArrayTask(
+  task: TaskWith<'array'>,
+): task is TaskView & Required<Pick<TaskView, 'array'>> {
+  return task.array !== undefined;
+}
+
 export async function* listTaskPages(
   connection: Connection,
   filter: object,
@@ -156,8 +203,17 @@ export async function* listTaskPages(
   }
 }
 
-function readTaskPage(connection: Connection, request: object): Promise<TaskReplies['list']> {
-  return connection.request(connection.subjects.task('list'), request, { idempotent: true });
+async function readTaskPage(connection: Connection, request: object): Promise<TaskReplies['list']> {
+  const options = { idempotent: true, hasLongReply: true };
+  try {
+    return await connection.request(connection.subjects.task('list'), request, options);
+  } catch (error) {
+    // A master of release 1.1 lists only whole tasks. It may take over between two pages.
+    if (!(error instanceof MesozooError && error.code === 'UNKNOWN_FIELD' && 'fields' in request))
+      throw error;
+    const { fields: _, ...filter } = request;
+    return readTaskPage(connection, filter);
+  }
 }
 
 /**

@@ -1,7 +1,7 @@
 /** A task's resource usage, compared with its request. */
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
-import type { AttemptView, TaskView, Used } from '#protocol/tasks/task-views.ts';
+import type { AttemptView, TaskView, TaskWith, Used } from '#protocol/tasks/task-views.ts';
 import { formatNumber, formatTable } from '../format/table.ts';
 import { formatLocalTime } from '../format/times.ts';
 import { getAllocation } from './allocation.ts';
@@ -15,6 +15,14 @@ type Run = Partial<AttemptView>;
  */
 export function getUsage(task: TaskView, nowMs: number): TaskUsage | undefined {
   return getRunUsage(getLastRun(task), nowMs);
+}
+
+/** `getUsage` for a task that is not an array. */
+export function getAttemptUsage(
+  { attempt, endedAtMs }: TaskWith<'attempt' | 'endedAtMs'>,
+  nowMs: number,
+): TaskUsage | undefined {
+  return attempt && getRunUsage({ ...attempt, endedAtMs: attempt.endedAtMs ?? endedAtMs }, nowMs);
 }
 
 /**

@@ -4,14 +4,17 @@
  */
 
 import { type Abortable, awaitAbortable, isAbortOf } from '#actors/client/abort.ts';
-import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
+import {
+  createRequestClient,
+  type RequestClient,
+  type SendOptions,
+} from '#actors/client/request-client.ts';
 import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import type { Ports, Timer } from '#actors/ports/actor.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { AbortedError, MesozooError, toIndefinite } from '#protocol/core/errors.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
-import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { silentLog } from '../basics/silent-log.ts';
@@ -50,7 +53,7 @@ export interface Connection {
   close(): Promise<void>;
 }
 
-export interface RequestOptions extends Abortable {
+export interface RequestOptions extends SendOptions {
   /** Timeout of each attempt. */
   readonly deadlineMs?: number;
   /** Total time for retries, for example while there is no leader. */
@@ -66,7 +69,6 @@ export interface RequestOptions extends Abortable {
   readonly idempotent?: boolean;
   /** The reply is expected to take long, so the "no answer yet" notice is suppressed. */
   readonly isLongRunning?: boolean;
-  readonly trace?: TraceContext | undefined;
 }
 
 export interface ConnectTimeouts {
@@ -217,10 +219,10 @@ function requestOnce(
   request: object,
   options: RequestOptions,
 ): Promise<Record<string, unknown>> {
-  const { deadlineMs = DEADLINE_MS, signal } = options;
+  const { deadlineMs = DEADLINE_MS, signal, trace, hasLongReply } = options;
   if (options.failIfDisconnected && !ports.transport.isConnected())
     throw new MesozooError('UNAVAILABLE', `no connection to NATS for a request on ${subject}`);
-  return client.request(subject, request, { deadlineMs, signal, trace: options.trace });
+  return client.request(subject, request, { deadlineMs, signal, trace, hasLongReply });
 }
 
 /** Repeats `send` as `Connection.request` describes. */

@@ -8,7 +8,7 @@ import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { formatHealth } from '#protocol/tasks/check-results.ts';
 import { isFinal, type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
-import type { TaskView, Used } from '#protocol/tasks/task-views.ts';
+import type { TaskView, TaskWith, Used } from '#protocol/tasks/task-views.ts';
 import { formatExpectedStart } from '#protocol/tasks/text/format-explanation.ts';
 import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { formatTaskName, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
@@ -23,9 +23,14 @@ import { formatState, paintState } from '../../format/labels.ts';
 import { type Column, formatNumber, formatTable } from '../../format/table.ts';
 import { createTimeParser } from '../../format/times.ts';
 import { formatAllocatedMemory, getAllocation, isRevocable } from '../../tasks/allocation.ts';
-import { listTaskPages } from '../../tasks/lookup.ts';
+import {
+  isArrayTask,
+  listProjectedPages,
+  listTaskPages,
+  type TaskPage,
+} from '../../tasks/lookup.ts';
 import { listElements, selectTasks } from '../../tasks/selector.ts';
-import { getUsage } from '../../tasks/usage.ts';
+import { getAttemptUsage, getUsage } from '../../tasks/usage.ts';
 
 interface PsOptions {
   readonly all?: boolean;
@@ -42,6 +47,39 @@ interface PsOptions {
 
 /** The default table is truncated to this many columns; `-o wide` never is. */
 const MAX_WIDTH = 100;
+
+/** What the tables read of a task. */
+const FIELDS = [
+  'taskId',
+  'number',
+  'name',
+  'owner',
+  'state',
+  'submittedAtMs',
+  'expectedStartMs',
+  'endedAtMs',
+  'reason',
+  'message',
+  'exitCode',
+  'signal',
+  'memoryKill',
+  'attempt',
+  'attempts',
+  'array',
+  'request.labels.service',
+  'request.labels.instance',
+] as const;
+const WIDE_FIELDS = [...FIELDS, 'request.queue', 'request.resources'] as const;
+type Row = TaskWith<(typeof FIELDS)[number]>;
+
+const WIDE_COLUMNS: readonly Column<TaskWith<(typeof WIDE_FIELDS)[number]>>[] = [
+  { title: 'QUEUE', value: (task) => task.request.queue },
+  { title: 'CPUS', align: 'right', value: (task) => getAllocation(task).cpus },
+  { title: 'MEM', align: 'right', value: formatAllocatedMemory },
+  { title: 'ATTEMPTS', align: 'right', value: (task) => task.attempts },
+  { title: 'USED', value: ({ attempt, array }) => formatUsed((array ?? attempt)?.used) },
+  { title: 'ID', value: (task) => task.taskId },
+];
 
 export function addPs(program: Command, deps: CommandDeps): void {
   const command = program
@@ -90,24 +128,47 @@ Examples:
     );
   addClusterOptions(command).action(async (words: string[], options: PsOptions) =>
     runWithCluster(deps, command, async (context) => {
-      const tasks = await findTasks(context, words, options);
-      const nowMs = context.connection.ports.clock.wallMs();
-      if (context.json)
-        context.printJson(tasks.map((task) => ({ ...task, used: getUsage(task, nowMs) })));
-      else if (tasks.length > 0)
-        context.print(formatTaskTable(tasks, nowMs, context.coloured, options.output === 'wide'));
-      else context.report(formatEmptyResult(words, options));
+      await printTasks(context, words, options);
       return exitCodes.ok;
     }),
   );
 }
 
-/** Returns the selected tasks, oldest first. */
-async function findTasks(
+async function printTasks(
   context: Context,
   words: readonly string[],
   options: PsOptions,
-): Promise<TaskView[]> {
+): Promise<void> {
+  const { connection, coloured } = context;
+  const { clock } = connection.ports;
+  const printTable = async <Task extends Row>(
+    listPages: ListPages<Task>,
+    wideColumns: readonly Column<Task | TaskView>[] = [],
+  ) => {
+    const tasks = await findTasks(context, words, options, listPages);
+    if (tasks.length === 0) context.report(formatEmptyResult(words, options));
+    else context.print(formatTaskTable(tasks, clock.wallMs(), coloured, wideColumns));
+  };
+  if (context.json) {
+    const tasks = await findTasks(context, words, options, (filter) =>
+      listTaskPages(connection, filter),
+    );
+    const nowMs = clock.wallMs();
+    context.printJson(tasks.map((task) => ({ ...task, used: getUsage(task, nowMs) })));
+  } else if (options.output === 'wide')
+    await printTable((filter) => listProjectedPages(connection, filter, WIDE_FIELDS), WIDE_COLUMNS);
+  else await printTable((filter) => listProjectedPages(connection, filter, FIELDS));
+}
+
+type ListPages<Task> = (filter: object) => AsyncIterable<TaskPage<Task>>;
+
+/** Returns the selected tasks, oldest first. */
+async function findTasks<Task extends Row>(
+  context: Context,
+  words: readonly string[],
+  options: PsOptions,
+  listPages: ListPages<Task>,
+): Promise<(Task | TaskView)[]> {
   const { connection } = context;
   const { all, state, name, queue, agent, user, since, last, array } = options;
   const onlyActive = words.length === 0 && (all ?? since ?? last) === undefined;
@@ -119,16 +180,16 @@ async function findTasks(
     ...(user !== undefined && { owner: user }),
     ...(since !== undefined && { sinceMs: since }),
   };
-  const found = new Map<string, TaskView>();
+  const found: (Task | TaskView)[] = [];
   const warnings = new Set<string>();
   const list = async (more: object) => {
     let count = 0;
-    for await (const page of listTaskPages(connection, {
+    for await (const page of listPages({
       ...filter,
       ...more,
       ...(last && { order: 'newest', limit: Math.min(last, limits.listPage) }),
     })) {
-      for (const task of page.tasks) found.set(task.taskId, task);
+      found.push(...page.tasks);
       for (const warning of page.warnings ?? []) warnings.add(warning);
       count += page.tasks.length;
       if (last !== undefined && count >= last) return;
@@ -140,13 +201,14 @@ async function findTasks(
     const selection = /[*?]/.test(word) ? undefined : await selectTasks(connection, word);
     if (selection === undefined) await list({ name: word });
     else if (selection.task.array !== undefined)
-      for await (const element of listElements(connection, selection, filter))
-        found.set(element.taskId, element);
-    else if (filter.states.includes(selection.task.state))
-      found.set(selection.task.taskId, selection.task);
+      for await (const element of listElements(connection, selection, filter)) found.push(element);
+    else if (filter.states.includes(selection.task.state)) found.push(selection.task);
   }
   for (const warning of warnings) context.report(`mesozoo: ${warning}`);
-  return [...found.values()]
+  // Only several arguments can select a task twice.
+  const distinct =
+    named.length > 1 ? [...new Map(found.map((task) => [task.taskId, task])).values()] : found;
+  return distinct
     .sort((a, b) => a.submittedAtMs - b.submittedAtMs || a.number - b.number)
     .slice(-(last ?? 0));
 }
@@ -157,15 +219,16 @@ async function resolveAgentId(connection: Connection, agent: string): Promise<st
   return isListed ? (await findAgent(connection, agent)).agentId : agent;
 }
 
-function formatTaskTable(
-  tasks: readonly TaskView[],
+function formatTaskTable<Task extends Row>(
+  tasks: readonly Task[],
   nowMs: number,
   coloured: boolean,
-  isWide: boolean,
+  wideColumns: readonly Column<Task>[],
 ): string {
-  const when = (isShown: boolean, ...columns: Column<TaskView>[]) => (isShown ? columns : []);
+  const isWide = wideColumns.length > 0;
+  const when = (isShown: boolean, ...columns: Column<Row>[]) => (isShown ? columns : []);
   const hasUsers = tasks.some(({ owner }) => owner !== LOCAL_USER);
-  return formatTable<TaskView>(
+  return formatTable<Task>(
     [
       { title: 'TASK', value: formatTaskNumber },
       { title: 'NAME', minWidth: 8, value: formatTaskName },
@@ -173,20 +236,12 @@ function formatTaskTable(
       {
         title: 'STATE',
         value: (task) => formatState(task.state),
-        paint: (text, task) => paintState(text, task.state, coloured),
+        paint: coloured ? (text, task) => paintState(text, task.state, true) : undefined,
       },
       { title: 'AGENT', minWidth: 8, value: formatAgents },
       { title: 'AGE', align: 'right', value: (task) => formatDuration(nowMs - task.submittedAtMs) },
       { title: 'TIME', align: 'right', value: (task) => formatWallTime(task, nowMs) },
-      ...when(
-        isWide,
-        { title: 'QUEUE', value: (task) => task.request.queue },
-        { title: 'CPUS', align: 'right', value: (task) => getAllocation(task).cpus },
-        { title: 'MEM', align: 'right', value: formatAllocatedMemory },
-        { title: 'ATTEMPTS', align: 'right', value: (task) => task.attempts },
-        { title: 'USED', value: ({ attempt, array }) => formatUsed((array ?? attempt)?.used) },
-        { title: 'ID', value: (task) => task.taskId },
-      ),
+      ...wideColumns,
       { title: 'DETAILS', minWidth: 8, value: (task) => formatDetails(task, nowMs) },
     ],
     tasks,
@@ -195,7 +250,9 @@ function formatTaskTable(
 }
 
 /** Why the task ended, or else the progress of an array, or else its expected start or how it runs. */
-function formatDetails(task: TaskView, nowMs: number): string | undefined {
+function formatDetails(task: Row, nowMs: number): string | undefined {
+  const hasDetails = task.attempt || task.array || task.expectedStartMs || isFinal(task.state);
+  if (!hasDetails) return undefined;
   const health = isFinal(task.state) ? undefined : formatHealth(task.attempt);
   const start =
     task.expectedStartMs && `starts ${formatExpectedStart(task.expectedStartMs, nowMs)}`;
@@ -206,7 +263,7 @@ function formatDetails(task: TaskView, nowMs: number): string | undefined {
   return formatFailure(task) || progress || running || undefined;
 }
 
-function formatArrayProgress({ array }: TaskView): string | undefined {
+function formatArrayProgress({ array }: Row): string | undefined {
   if (array === undefined) return undefined;
   const { elements, finished, unsuccessful, running } = array;
   const suffix = unsuccessful === 0 ? '' : `, ${unsuccessful} unsuccessful`;
@@ -214,9 +271,10 @@ function formatArrayProgress({ array }: TaskView): string | undefined {
 }
 
 /** For a gang, shows the first agent and the number of others. */
-function formatAgents({ attempt }: TaskView): string | undefined {
-  const agents = new Set(attempt?.ranks?.map(({ agentId }) => agentId));
-  const first = attempt && getAgentName(attempt.agentId);
+function formatAgents({ attempt }: Row): string | undefined {
+  if (attempt === undefined) return undefined;
+  const agents = new Set(attempt.ranks?.map(({ agentId }) => agentId));
+  const first = getAgentName(attempt.agentId);
   return agents.size > 1 ? `${first} +${agents.size - 1}` : first;
 }
 
@@ -227,9 +285,9 @@ function formatUsed(used: Used | undefined): string | undefined {
   return `${formatNumber(used.cpuSeconds, 2)}s${memory}`;
 }
 
-function formatWallTime(task: TaskView, nowMs: number): string | undefined {
-  const seconds = getUsage(task, nowMs)?.wallSeconds;
-  return seconds === undefined ? undefined : formatDuration(seconds * 1000);
+function formatWallTime(task: Row, nowMs: number): string | undefined {
+  const usage = isArrayTask(task) ? getUsage(task, nowMs) : getAttemptUsage(task, nowMs);
+  return usage && formatDuration(usage.wallSeconds * 1000);
 }
 
 function formatEmptyResult(words: readonly string[], options: PsOptions): string {

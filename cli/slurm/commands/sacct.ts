@@ -14,7 +14,7 @@ import {
 } from '../fields/documents.ts';
 import { ACCOUNTING_OPTIONS, createAccountingTable } from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { explainWaiting, Job } from '../job.ts';
+import { Job } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
 import {
   isNamedBy,
@@ -24,6 +24,7 @@ import {
   readReports,
   splitIds,
 } from '../records/job-steps.ts';
+import { explainWaiting } from '../waiting.ts';
 
 const formats: Readonly<Record<string, string>> = {
   usual: 'JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode',

@@ -20,12 +20,12 @@ import {
 } from '../fields/descriptions.ts';
 import { describeStep } from '../fields/step-fields.ts';
 import type { Options } from '../getopt.ts';
-import { explainWaiting } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, readTimeLimits } from '../nodes.ts';
 import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { KILL_WAIT_SECONDS } from '../request/submission.ts';
 import { compareHosts, formatHostList, formatSlurmTime, hostList } from '../values.ts';
+import { explainWaiting } from '../waiting.ts';
 import { MIN_JOB_AGE_SECONDS } from './squeue.ts';
 
 export const scontrol: SlurmCommand = {

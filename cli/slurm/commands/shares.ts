@@ -7,13 +7,15 @@ import {
   ACCOUNTING_OPTIONS,
   type AccountingFields,
   createAccountingTable,
-  createComparator,
   type Field,
   formatRows,
   parseFormat,
+  parseOrder,
+  sortRows,
 } from '../formats.ts';
-import { createJobFilter, explainWaiting, getOwnUser, type Job } from '../job.ts';
+import { createJobFilter, getOwnUser, type Job } from '../job.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
+import { explainWaiting } from '../waiting.ts';
 
 async function listShares(call: SlurmContext) {
   const { request, subjects } = await call.connect();
@@ -191,7 +193,7 @@ export const sprio: SlurmCommand = {
     const [short, full] = options.has('norm') ? [norm, longNorm] : [usual, long];
     const preset = options.has('long') ? full : call.platform.env.SPRIO_FORMAT || short;
     const format = parseFormat(priorityFields, options, preset);
-    const order = createComparator(priorityFields, options.list('sort') ?? ['i']);
+    const order = parseOrder(priorityFields, options.list('sort') ?? ['i']);
     const { shares, isEnabled } = await listShares(call);
     if (options.has('weights')) {
       const weights = { site: 1, age: Number(isEnabled), fairShare: Number(isEnabled) };
@@ -218,7 +220,7 @@ export const sprio: SlurmCommand = {
       call.print(['Unable to find jobs matching user/id(s) specified']);
       return 1;
     }
-    call.print(formatRows(format, rows.sort(order), options));
+    call.print(formatRows(format, sortRows(order, rows), options));
     return 0;
   },
 };

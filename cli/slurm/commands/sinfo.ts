@@ -16,7 +16,7 @@ import {
   sizeFields,
   summaryFields,
 } from '../fields/node-fields.ts';
-import { createComparator, formatRows, listFields, parseFormat } from '../formats.ts';
+import { formatRows, listFields, parseFormat, parseOrder, sortRows } from '../formats.ts';
 import type { Options } from '../getopt.ts';
 import { listNodes, listPartitions, type Node, readTimeLimits, shortNodeStates } from '../nodes.ts';
 import { hostList } from '../values.ts';
@@ -55,7 +55,7 @@ async function list(call: SlurmContext, options: Options): Promise<string[]> {
     return formatDocument(options, 'controller', {
       nodes: nodes.map((node) => describeNode(node, partitions)),
     });
-  const order = createComparator<NodeGroup>(
+  const order = parseOrder<NodeGroup>(
     [['#P', '', '', ({ partition }) => partitions.indexOf(partition)], ...nodeFields],
     keys,
   );
@@ -81,7 +81,7 @@ async function list(call: SlurmContext, options: Options): Promise<string[]> {
     ...group[0]!,
     nodes: [...new Set(group.flatMap((row) => row.nodes))],
   }));
-  return formatRows(format, rows.sort(order), options);
+  return formatRows(format, sortRows(order, rows), options);
 }
 
 /** Throws BAD_ARGUMENT. */

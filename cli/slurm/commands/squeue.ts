@@ -6,12 +6,19 @@ import {
   formatDocument,
   wantsDocument,
 } from '../fields/documents.ts';
-import { createQueueFields } from '../fields/queue-fields.ts';
+import { createQueueFields, listTaskFields } from '../fields/queue-fields.ts';
 import { createStepQueueFields } from '../fields/step-fields.ts';
-import { createComparator, type Field, formatRows, listFields, parseFormat } from '../formats.ts';
+import {
+  type Field,
+  formatRows,
+  listFields,
+  parseFormat,
+  parseOrder,
+  sortRows,
+} from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { createJobFilter, explainWaiting, type Job } from '../job.ts';
-import { findJobs, parseJobIds, resolveJobIds } from '../jobs.ts';
+import { createJobFilter, type Job, type JobWith } from '../job.ts';
+import { findJobs, findProjectedJobs, type JobQuery, parseJobIds, resolveJobIds } from '../jobs.ts';
 import {
   isNamedBy,
   type JobStep,
@@ -20,6 +27,7 @@ import {
   splitIds,
 } from '../records/job-steps.ts';
 import { formatSlurmMemory } from '../values.ts';
+import { explainWaiting } from '../waiting.ts';
 import { addVariables, printListing } from './listing.ts';
 
 /** How long `--states` still shows an ended job (Slurm's MinJobAge). */
@@ -75,11 +83,17 @@ async function list(
     options,
     formats[options.last('long', 'start')?.name ?? 'usual']!,
   );
-  const order = createComparator(
+  const order = parseOrder(
     fields,
     options.list('sort') ?? (options.has('start') ? ['S'] : ['P', 't', '-p']),
   );
-  const jobs = await selectJobs(call, options, operands);
+  const taskFields = listTaskFields([...listFields(format), ...order.map(({ field }) => field)]);
+  const jobs = await selectJobs(call, options, operands, (query) =>
+    taskFields === undefined || wantsDocument(options)
+      ? findJobs(call, query)
+      : // For the columns that have declared these fields, the jobs are complete.
+        (findProjectedJobs(call, query, taskFields) as Promise<Job[]>),
+  );
   if (
     wantsDocument(options) ||
     listFields(format).some(([, name]) => /^(Reason|Dependency)/.test(name))
@@ -89,7 +103,7 @@ async function list(
     ? formatDocument(options, 'controller', {
         jobs: jobs.map((job) => describeQueuedJob(job, cluster)),
       })
-    : formatRows(format, jobs.sort(order), options);
+    : formatRows(format, sortRows(order, jobs), options);
 }
 
 async function listSteps(
@@ -100,12 +114,13 @@ async function listSteps(
 ): Promise<string[]> {
   if (wantsDocument(options)) failUsage('--steps has no JSON or YAML form; use sacct --json');
   const format = parseFormat(fields, options, formats.steps!);
-  const order = createComparator(fields, options.list('sort') ?? ['P', 'i']);
+  const order = parseOrder(fields, options.list('sort') ?? ['P', 'i']);
   const named = splitIds([...options.list('steps')!, ...operands]).map(parseStepId);
   const jobs = await selectJobs(
     call,
     options,
     named.map(({ job }) => job),
+    (query) => findJobs(call, query),
   );
   const isNamed = (row: JobStep) =>
     named.every(({ step }) => step === undefined) ||
@@ -113,19 +128,20 @@ async function listSteps(
       ({ job, step = String(row.step) }) => step === String(row.step) && isNamedBy(row.job, job),
     );
   const steps = (await listRunningSteps(call, jobs)).filter(isNamed);
-  return formatRows(format, steps.sort(order), options);
+  return formatRows(format, sortRows(order, steps), options);
 }
 
-async function selectJobs(
+async function selectJobs<Row extends JobWith>(
   call: SlurmContext,
   options: Options,
   operands: readonly string[],
-): Promise<Job[]> {
+  find: (query: JobQuery) => Promise<Row[]>,
+): Promise<Row[]> {
   const matches = createJobFilter(options);
   const named = parseJobIds([...(options.list('jobs') ?? []), ...operands]);
   const ids = named.length > 0 ? named : undefined;
   const includesEnded = options.has('states') || wantsDocument(options);
-  const found = await findJobs(call, {
+  const found = await find({
     ids,
     names: options.list('name'),
     expandsArrays: options.has('array') || options.has('array-unique'),

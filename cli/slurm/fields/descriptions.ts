@@ -69,7 +69,7 @@ export function describeJob(job: Job): Description {
     },
     ...describeTimes(job),
     ...describeResources(job),
-    { Command: job.command },
+    { Command: job.getCommand() },
     { WorkDir: request.cwd },
     ...describeIfSet('Comment', job.label('comment')),
     { StdErr: job.file('stderr') },

@@ -115,7 +115,7 @@ export function describeQueuedJob(job: Job, cluster: string): object {
     user_id: uid,
     group_name: group,
     group_id: gid,
-    command: job.command === '(null)' ? '' : job.command,
+    command: job.getCommand() === '(null)' ? '' : job.getCommand(),
     current_working_directory: request.cwd ?? '',
     standard_input: job.label('input') ?? '/dev/null',
     standard_output: job.file('stdout') ?? '',

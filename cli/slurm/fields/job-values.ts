@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { Dependency } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import { getOwnUser, type Job } from '../job.ts';
+import { getOwnUser, type Job, type JobWith, type LabelField } from '../job.ts';
 import { formatSlurmMemory, limitSeconds, mebibytes } from '../values.ts';
 
 export type FormatMemory = (memMiB: number) => string;
@@ -17,7 +17,7 @@ export interface UnixAccount {
 const accounts = new Map<string, UnixAccount>();
 
 /** Empty for a user who has no account on this host. */
-export function getUnixAccount({ user }: Job): UnixAccount {
+export function getUnixAccount({ user }: JobWith): UnixAccount {
   return accounts.get(user) ?? accounts.set(user, readUnixAccount(user)).get(user)!;
 }
 
@@ -39,7 +39,11 @@ function findEntry(path: string, column: number, value: string): string[] | unde
 }
 
 /** When the job could first be scheduled. Undefined while a hold or a dependency blocks it. */
-export function getEligibleMs({ task, startMs, state }: Job): number | undefined {
+export function getEligibleMs({
+  task,
+  startMs,
+  state,
+}: JobWith<'history' | 'submittedAtMs'>): number | undefined {
   const { history, request, held, array, submittedAtMs } = task;
   if (state === 'PENDING' && (request.beginAtMs ?? 0) > Date.now()) return request.beginAtMs;
   if (state === 'PENDING' && (held || array?.held || task.state === 'TASK_BLOCKED'))
@@ -49,11 +53,13 @@ export function getEligibleMs({ task, startMs, state }: Job): number | undefined
 }
 
 /** The actual start or, for a pending job, the expected one. */
-export function getExpectedStartMs(job: Job): number | undefined {
+export function getExpectedStartMs(job: JobWith<'expectedStartMs'>): number | undefined {
   return job.startMs ?? job.endMs ?? job.task.expectedStartMs ?? job.task.request.beginAtMs;
 }
 
-export function getExpectedEndMs(job: Job): number | undefined {
+export function getExpectedEndMs(
+  job: JobWith<'expectedStartMs' | 'request.timeoutSeconds'>,
+): number | undefined {
   const [startMs, { timeoutSeconds }] = [getExpectedStartMs(job), job.task.request];
   return (
     job.endMs ?? (startMs && timeoutSeconds && startMs + job.suspendedMs + timeoutSeconds * 1000)
@@ -61,7 +67,7 @@ export function getExpectedEndMs(job: Job): number | undefined {
 }
 
 /** The dependencies that a pending job still waits for. Needs `explainWaiting`. */
-export function formatDependency(job: Job): string | undefined {
+export function formatDependency(job: JobWith<LabelField<'dependency'>>): string | undefined {
   const { state, task, dependencies = [] } = job;
   const text = job.label('dependency');
   if (task.reason === 'REASON_DEPENDENCY_FAILED') return text;
@@ -100,15 +106,15 @@ export function getSignalName(signal: number): string | undefined {
   return Object.entries(constants.signals).find(([, number]) => number === signal)?.[0];
 }
 
-export function getTasks(job: Job): number {
+export function getTasks(job: JobWith<LabelField<'ntasks'>>): number {
   return Number(job.label('ntasks') ?? 1);
 }
 
-export function getNice(job: Job): number {
+export function getNice(job: JobWith<LabelField<'nice'>>): number {
   return Math.max(0, -job.task.request.priority) || Number(job.label('nice') ?? 0);
 }
 
-export function getQos(job: Job): string {
+export function getQos(job: JobWith): string {
   return job.label('qos') ?? 'normal';
 }
 
@@ -116,12 +122,15 @@ export function getMinimumSeconds(job: Job): number {
   return limitSeconds.read(job.label('time-min') ?? '0') ?? 0;
 }
 
-export function getMemoryPerCpuMiB(job: Job): number | undefined {
+export function getMemoryPerCpuMiB(job: JobWith<LabelField<'mem-per-cpu'>>): number | undefined {
   return mebibytes.read(job.label('mem-per-cpu') ?? '');
 }
 
 /** The generic resources that the given options request: `gres:gpu:2`. */
-export function formatGenericResources(job: Job, per: 'job' | 'node' | 'task'): string | undefined {
+export function formatGenericResources(
+  job: JobWith<'request.resources' | LabelField<'gpus' | 'gpus-per-task' | 'gres'>>,
+  per: 'job' | 'node' | 'task',
+): string | undefined {
   const [perJob, perTask] = [job.label('gpus'), job.label('gpus-per-task')];
   const { gpus } = job.task.request.resources;
   if (per !== 'node') return (per === 'job' ? perJob : perTask)?.replace(/^/, 'gres:gpu:');
@@ -130,7 +139,9 @@ export function formatGenericResources(job: Job, per: 'job' | 'node' | 'task'): 
 }
 
 /** In the order of squeue and scontrol. A job without a memory request has none until it starts. */
-export function listTrackedResources(job: Job): [name: string, amount: number][] {
+export function listTrackedResources(
+  job: JobWith<'request.resources'>,
+): [name: string, amount: number][] {
   const cpus = job.total('cpus');
   return Object.entries({
     cpu: cpus,

@@ -1,6 +1,8 @@
 /** The fields of squeue(1) for jobs. */
+
+import type { TaskField } from '#protocol/tasks/task-views.ts';
 import { type Field, parseConstantFields } from '../formats.ts';
-import { type Job, stateCodes } from '../job.ts';
+import { type Job, type JobWith, type LabelField, stateCodes } from '../job.ts';
 import { getDerivedExitCode } from '../records/job-steps.ts';
 import { formatShortDuration, formatSlurmTime } from '../values.ts';
 import {
@@ -51,65 +53,119 @@ const CONSTANTS = `
 /** Slurm's priorities are unsigned 32-bit numbers, and `%p` is a fraction of the highest. */
 const PRIORITY_MAX = 2 ** 32 - 1;
 
+const RESOURCE_FIELDS = [
+  'request.resources',
+  'request.exclusive',
+  'request.labels.slurm.nodelist',
+  'request.labels.slurm.exclude',
+  'request.labels.slurm.constraint',
+  'request.labels.slurm.ntasks',
+  'request.labels.slurm.ntasks-per-node',
+  'request.labels.slurm.cpus-per-task',
+  'request.labels.slurm.mem-per-cpu',
+  'request.labels.slurm.gres',
+  'request.labels.slurm.gpus',
+  'request.labels.slurm.gpus-per-task',
+] as const;
+type ResourceField = (typeof RESOURCE_FIELDS)[number];
+
+const taskFieldsByColumn = new WeakMap<Field<Job>, readonly TaskField[]>();
+
+/** Declares what these columns read beyond `JOB_FIELDS`. Reading anything else does not compile. */
+function defineColumns<Name extends TaskField = never>(
+  taskFields: readonly Name[],
+  columns: readonly Field<NoInfer<JobWith<Name>>>[],
+): readonly Field<Job>[];
+function defineColumns(taskFields: readonly TaskField[], columns: readonly Field<Job>[]) {
+  for (const column of columns) taskFieldsByColumn.set(column, taskFields);
+  return columns;
+}
+
+/** Returns undefined if a column has not declared what it reads, and so needs whole tasks. */
+export function listTaskFields(columns: readonly Field<Job>[]): TaskField[] | undefined {
+  const declared = columns.map((column) => taskFieldsByColumn.get(column));
+  return declared.every((fields) => fields !== undefined) ? declared.flat() : undefined;
+}
+
 export function createQueueFields(cluster: string, formatMemory: FormatMemory): Field<Job>[] {
   return [
-    ['i', 'JobArrayID', 'JOBID', (job) => job.id, (job) => job.task.number],
-    ['A', 'JobID', 'JOBID', (job) => job.rawId, (job) => job.task.number],
-    ['F', 'ArrayJobID', 'ARRAY_JOB_ID', (job) => job.task.number],
-    ['K', 'ArrayTaskID', 'ARRAY_TASK_ID', (job) => formatElements(job) ?? 'N/A'],
-    ['j', 'Name', 'NAME', (job) => job.name],
-    ['P', 'Partition', 'PARTITION', (job) => job.partition],
-    ['u', 'UserName', 'USER', (job) => job.user],
-    ['U', 'UserID', 'UID', (job) => getUnixAccount(job).uid],
-    ['g', 'GroupName', 'GROUP', (job) => getUnixAccount(job).group],
-    ['G', 'GroupID', 'GROUP', (job) => getUnixAccount(job).gid],
-    ['a', 'Account', 'ACCOUNT', (job) => job.label('account')],
-    ['k', 'Comment', 'COMMENT', (job) => job.label('comment')],
-    ['w', 'WCKey', 'WCKEY', (job) => job.label('wckey')],
-    ['q', 'QOS', 'QOS', getQos],
-    ['E', 'Dependency', 'DEPENDENCY', formatDependency],
-    ['t', 'StateCompact', 'ST', (job) => stateCodes[job.state]],
-    ['T', 'State', 'STATE', (job) => job.state],
-    ['r', 'Reason', 'REASON', (job) => job.reason],
-    ['R', 'ReasonList', 'NODELIST(REASON)', formatNodesOrReason],
-    [
-      'p',
-      'Priority',
-      'PRIORITY',
-      (job) => (getPriority(job) / PRIORITY_MAX).toFixed(14),
-      getPriority,
-    ],
-    ['Q', 'PriorityLong', 'PRIORITY', getPriority],
-    ['y', 'Nice', 'NICE', getNice],
-    ['o', 'Command', 'COMMAND', (job) => job.command],
-    ['Z', 'WorkDir', 'WORK_DIR', (job) => job.task.request.cwd],
+    ...defineColumns(
+      [],
+      [
+        ['i', 'JobArrayID', 'JOBID', (job) => job.id, (job) => job.task.number],
+        ['A', 'JobID', 'JOBID', (job) => job.rawId, (job) => job.task.number],
+        ['F', 'ArrayJobID', 'ARRAY_JOB_ID', (job) => job.task.number],
+        ['K', 'ArrayTaskID', 'ARRAY_TASK_ID', (job) => formatElements(job) ?? 'N/A'],
+        ['j', 'Name', 'NAME', (job) => job.name],
+        ['P', 'Partition', 'PARTITION', (job) => job.partition],
+        ['u', 'UserName', 'USER', (job) => job.user],
+        ['U', 'UserID', 'UID', (job) => getUnixAccount(job).uid],
+        ['g', 'GroupName', 'GROUP', (job) => getUnixAccount(job).group],
+        ['G', 'GroupID', 'GROUP', (job) => getUnixAccount(job).gid],
+        ['a', 'Account', 'ACCOUNT', (job) => job.label('account')],
+        ['q', 'QOS', 'QOS', getQos],
+        ['t', 'StateCompact', 'ST', (job) => stateCodes[job.state]],
+        ['T', 'State', 'STATE', (job) => job.state],
+        ['r', 'Reason', 'REASON', (job) => job.reason],
+        ['R', 'ReasonList', 'NODELIST(REASON)', formatNodesOrReason],
+        [
+          'p',
+          'Priority',
+          'PRIORITY',
+          (job) => (getPriority(job) / PRIORITY_MAX).toFixed(14),
+          getPriority,
+        ],
+        ['Q', 'PriorityLong', 'PRIORITY', getPriority],
+        ['N', 'NodeList', 'NODELIST', (job) => job.nodeList],
+        ['B', 'BatchHost', 'EXEC_HOST', (job) => job.agents[0]?.hostname ?? 'n/a'],
+        ['D', 'NumNodes', 'NODES', (job) => job.nodes],
+        ['', 'MaxNodes', 'MAX_NODES', (job) => job.nodes],
+        ['', 'Cluster', 'CLUSTER', () => cluster],
+        createDurationField('M', 'TimeUsed', 'TIME', (job) => job.elapsedSeconds),
+      ],
+    ),
+    ...defineColumns(
+      [
+        'request.labels.slurm.comment',
+        'request.labels.slurm.wckey',
+        'request.labels.slurm.dependency',
+        'request.labels.slurm.nice',
+      ],
+      [
+        ['k', 'Comment', 'COMMENT', (job) => job.label('comment')],
+        ['w', 'WCKey', 'WCKEY', (job) => job.label('wckey')],
+        ['E', 'Dependency', 'DEPENDENCY', formatDependency],
+        ['y', 'Nice', 'NICE', getNice],
+      ],
+    ),
+    ...defineColumns(
+      ['request.cwd'],
+      [['Z', 'WorkDir', 'WORK_DIR', (job) => job.task.request.cwd]],
+    ),
+    ['o', 'Command', 'COMMAND', (job) => job.getCommand()],
     ['', 'StdIn', 'STDIN', (job) => job.label('input') ?? '/dev/null'],
     ['', 'StdOut', 'STDOUT', (job) => job.file('stdout')],
     ['', 'StdErr', 'STDERR', (job) => job.file('stderr')],
-    ['', 'Cluster', 'CLUSTER', () => cluster],
     ['', 'BatchFlag', 'BATCH_FLAG', (job) => Number(isBatchJob(job))],
     ['', 'Requeue', 'REQUEUE', (job) => Number(job.task.request.requeue !== false)],
     ['', 'RestartCnt', 'RESTART_COUNT', getRestarts],
     ['', 'exit_code', 'EXIT_CODE', (job) => getWaitStatus(job.exitCode)],
     ['', 'DerivedEC', 'DERIVED_EC', (job) => getWaitStatus(getDerivedExitCode(job))],
-    ...createResourceFields(formatMemory),
+    ...defineColumns(RESOURCE_FIELDS, createResourceFields(formatMemory)),
     ...timeFields,
-    ...parseConstantFields<Job>(CONSTANTS),
+    ...defineColumns([], parseConstantFields(CONSTANTS)),
   ];
 }
 
-function createResourceFields(formatMemory: FormatMemory): Field<Job>[] {
-  const getMemoryMiB = (job: Job) => getMemoryPerCpuMiB(job) ?? job.perNode('mem');
-  const genericResources = (per: 'job' | 'node' | 'task') => (job: Job) =>
+function createResourceFields(formatMemory: FormatMemory): Field<JobWith<ResourceField>>[] {
+  const getMemoryMiB = (job: JobWith<ResourceField>) =>
+    getMemoryPerCpuMiB(job) ?? job.perNode('mem');
+  const genericResources = (per: 'job' | 'node' | 'task') => (job: JobWith<ResourceField>) =>
     formatGenericResources(job, per) ?? 'N/A';
   return [
-    ['N', 'NodeList', 'NODELIST', (job) => job.nodeList],
     ['n', 'ReqNodes', 'REQ_NODES', (job) => job.label('nodelist') ?? ''],
     ['x', '', 'EXC_NODES', (job) => job.label('exclude') ?? ''],
     ['f', 'Feature', 'FEATURES', (job) => job.label('constraint')],
-    ['B', 'BatchHost', 'EXEC_HOST', (job) => job.agents[0]?.hostname ?? 'n/a'],
-    ['D', 'NumNodes', 'NODES', (job) => job.nodes],
-    ['', 'MaxNodes', 'MAX_NODES', (job) => job.nodes],
     ['C', 'NumCPUs', 'CPUS', (job) => job.total('cpus')],
     ['', 'MaxCPUs', 'MAX_CPUS', (job) => job.total('cpus')],
     ['c', 'MinCpus', 'MIN_CPUS', getMinimumCpus],
@@ -130,7 +186,7 @@ function createResourceFields(formatMemory: FormatMemory): Field<Job>[] {
     ['', 'tres-per-job', 'TRES_PER_JOB', genericResources('job')],
     ['', 'tres-per-task', 'TRES_PER_TASK', genericResources('task')],
     ...['tres-alloc', 'tres'].map(
-      (name): Field<Job> => [
+      (name): Field<JobWith<ResourceField>> => [
         '',
         name,
         'TRES_ALLOC',
@@ -141,44 +197,68 @@ function createResourceFields(formatMemory: FormatMemory): Field<Job>[] {
 }
 
 const timeFields: readonly Field<Job>[] = [
-  createDurationField('M', 'TimeUsed', 'TIME', (job) => job.elapsedSeconds),
-  createDurationField('l', 'TimeLimit', 'TIME_LIMIT', (job) => job.task.request.timeoutSeconds),
-  createDurationField(
-    'L',
-    'TimeLeft',
-    'TIME_LEFT',
-    ({ task: { request }, elapsedSeconds }) =>
-      request.timeoutSeconds && Math.max(0, request.timeoutSeconds - elapsedSeconds),
+  ...defineColumns(
+    ['request.timeoutSeconds'],
+    [
+      createDurationField('l', 'TimeLimit', 'TIME_LIMIT', (job) => job.task.request.timeoutSeconds),
+      createDurationField(
+        'L',
+        'TimeLeft',
+        'TIME_LEFT',
+        ({ task: { request }, elapsedSeconds }) =>
+          request.timeoutSeconds && Math.max(0, request.timeoutSeconds - elapsedSeconds),
+      ),
+    ],
+  ),
+  ...defineColumns(
+    ['submittedAtMs'],
+    [
+      createTimeField('V', 'SubmitTime', 'SUBMIT_TIME', (job) => job.task.submittedAtMs),
+      [
+        '',
+        'PendingTime',
+        'PENDING_TIME',
+        (job) =>
+          Math.max(
+            0,
+            Math.floor(((job.startMs ?? job.endMs ?? Date.now()) - job.task.submittedAtMs) / 1000),
+          ),
+      ],
+    ],
+  ),
+  ...defineColumns(
+    ['expectedStartMs', 'request.timeoutSeconds'],
+    [
+      createTimeField('S', 'StartTime', 'START_TIME', getExpectedStartMs),
+      createTimeField('e', 'EndTime', 'END_TIME', getExpectedEndMs),
+    ],
+  ),
+  ...defineColumns(
+    ['history', 'submittedAtMs'],
+    [
+      createTimeField('', 'EligibleTime', 'ELIGIBLE_TIME', getEligibleMs),
+      createTimeField('', 'AccrueTime', 'ACCRUE_TIME', getEligibleMs),
+      createTimeField(
+        '',
+        'LastSchedEval',
+        'LAST_SCHED_EVAL',
+        (job) => job.task.history.at(-1)?.atMs,
+      ),
+    ],
   ),
   createDurationField('', 'MinTime', 'TIME_MIN', getMinimumSeconds),
-  createTimeField('V', 'SubmitTime', 'SUBMIT_TIME', (job) => job.task.submittedAtMs),
-  createTimeField('S', 'StartTime', 'START_TIME', getExpectedStartMs),
-  createTimeField('e', 'EndTime', 'END_TIME', getExpectedEndMs),
-  createTimeField('', 'EligibleTime', 'ELIGIBLE_TIME', getEligibleMs),
-  createTimeField('', 'AccrueTime', 'ACCRUE_TIME', getEligibleMs),
   createTimeField('', 'Deadline', 'DEADLINE', (job) => job.task.request.deadlineAtMs),
-  createTimeField('', 'LastSchedEval', 'LAST_SCHED_EVAL', (job) => job.task.history.at(-1)?.atMs),
-  [
-    '',
-    'PendingTime',
-    'PENDING_TIME',
-    (job) =>
-      Math.max(
-        0,
-        Math.floor(((job.startMs ?? job.endMs ?? Date.now()) - job.task.submittedAtMs) / 1000),
-      ),
-  ],
 ];
 
-type GetNumber = (job: Job) => number | undefined;
+type GetNumber<Row> = (job: Row) => number | undefined;
 
 /** An unknown time sorts last. */
-function createTimeField(
+function createTimeField<Row>(
   letter: string,
   name: string,
   header: string,
-  getMs: GetNumber,
-): Field<Job> {
+  getMs: GetNumber<Row>,
+): Field<Row> {
   return [
     letter,
     name,
@@ -188,12 +268,12 @@ function createTimeField(
   ];
 }
 
-function createDurationField(
+function createDurationField<Row>(
   letter: string,
   name: string,
   header: string,
-  getSeconds: GetNumber,
-): Field<Job> {
+  getSeconds: GetNumber<Row>,
+): Field<Row> {
   const format = (seconds?: number) =>
     seconds === undefined ? 'UNLIMITED' : formatShortDuration(seconds);
   return [
@@ -205,14 +285,14 @@ function createDurationField(
   ];
 }
 
-function formatNodesOrReason({ state, reason, nodeList }: Job): string {
-  return ['PENDING', 'FAILED', 'TIMEOUT', 'OUT_OF_MEMORY', 'DEADLINE'].includes(state)
-    ? `(${reason})`
-    : nodeList;
+function formatNodesOrReason(job: JobWith): string {
+  return ['PENDING', 'FAILED', 'TIMEOUT', 'OUT_OF_MEMORY', 'DEADLINE'].includes(job.state)
+    ? `(${job.reason})`
+    : job.nodeList;
 }
 
 /** `3`, or `4-9%2` for pending elements. */
-export function formatElements({ id, elements }: Job): string | undefined {
+export function formatElements({ id, elements }: JobWith): string | undefined {
   return /\[(.*)\]/.exec(id)?.[1] ?? elements;
 }
 
@@ -220,7 +300,7 @@ export function isBatchJob(job: Job): boolean {
   return (job.label('kind') ?? 'batch') === 'batch';
 }
 
-export function getPriority(job: Job): number {
+export function getPriority(job: JobWith): number {
   return job.task.request.priority;
 }
 
@@ -228,16 +308,16 @@ export function getRestarts({ task, attempt }: Job): number {
   return Math.max(0, task.attempts - (attempt ? 1 : 0));
 }
 
-export function getTasksPerNode(job: Job): number {
+export function getTasksPerNode(job: JobWith<LabelField<'ntasks-per-node'>>): number {
   return Number(job.label('ntasks-per-node') ?? 0);
 }
 
-export function getMinimumCpus(job: Job): number {
+export function getMinimumCpus(job: JobWith<ResourceField>): number {
   return getCpusPerTask(job) * (getTasksPerNode(job) || 1);
 }
 
 /** A task that was not submitted through Slurm's commands counts as one task with all its cpus. */
-export function getCpusPerTask(job: Job): number {
+export function getCpusPerTask(job: JobWith<ResourceField>): number {
   return Number(
     job.label('cpus-per-task') ?? (job.label('ntasks') ? 1 : Math.ceil(job.perNode('cpus'))),
   );
