@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8';
 
 /**
- * For masters and coords: starts the next major GC when the heap has tripled since the last one.
+ * For masters, coords and proxies: starts a major GC when the heap has tripled since the last one.
  * With V8's default headroom, a new leader can hit two major GCs of a second each during takeover,
  * and a coord one per second because of short-lived buffers.
  */
@@ -22,7 +22,7 @@ export function countBuffersWithHeap(): void {
 
 /**
  * For coords: long-lived data is stored off-heap, and almost every other object dies when its write
- * is answered (decision 23).
+ * is answered (decision 23). The same holds for the requests of a proxy.
  */
 export function tuneForShortLivedObjects(): void {
   // Young buffers are collected at twice this size. By default, V8 would reach its external memory

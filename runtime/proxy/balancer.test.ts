@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { Balancer } from './balancer.ts';
-import type { Flow } from './forwarding/drain.ts';
+import type { Flow } from './forwarding/flows.ts';
 import { Traffic } from './forwarding/traffic.ts';
 import { buildEntry, silentLog } from './testing/fixture.ts';
 

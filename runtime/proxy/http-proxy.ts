@@ -12,7 +12,7 @@ import type { Socket } from 'node:net';
 import { limits } from '#protocol/core/limits.ts';
 import { SERVICE_DOMAIN } from '#protocol/services/catalog.ts';
 import type { Backend, Balancer } from './balancer.ts';
-import type { Flow } from './forwarding/drain.ts';
+import type { Flow } from './forwarding/flows.ts';
 import { abort, SOCKET_OPTIONS } from './forwarding/sockets.ts';
 import { type Rejection, rejections } from './forwarding/traffic.ts';
 import { Tunnel } from './forwarding/tunnel.ts';
@@ -180,8 +180,6 @@ class Exchange {
     if (this.isUpgrade) headers.push('Connection', 'Upgrade', 'Upgrade', request.headers.upgrade!);
     const upstream = sendRequest({
       agent: backend.pool,
-      host: backend.endpoint.address,
-      port: backend.endpoint.ports[0],
       method: request.method,
       path: request.url,
       headers,
@@ -251,7 +249,7 @@ class Exchange {
     this.balancer.traffic.countError(backend.endpoint.index, reason);
     request.unpipe(upstream).pause();
     backend.avoid();
-    backend.closeIdleConnections();
+    backend.pool.closeIdleConnections();
     // A healthy instance may have closed a pooled connection, so it remains the last resort.
     if (!upstream!.reusedSocket) this.failed.push(backend);
     const mayResend =

@@ -12,6 +12,7 @@ import type { CatalogEntry } from '#protocol/services/catalog.ts';
 import { isHostStopping } from '../basics/host-state.ts';
 import { createLogger } from '../basics/log.ts';
 import { rotateLog } from '../basics/log-file.ts';
+import { reduceMajorGcFrequency, tuneForShortLivedObjects } from '../process/v8-flags.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 import {
   HEARTBEAT_MS,
@@ -186,6 +187,8 @@ function exit(): never {
 // The log may be on a full disk, which must not stop the proxy.
 process.stderr.on('error', () => undefined);
 process.umask(0o077);
+reduceMajorGcFrequency();
+tuneForShortLivedObjects();
 lockDirectory('.').then(
   () => new ProxyProcess().start(),
   (error) => {

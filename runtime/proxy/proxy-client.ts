@@ -40,6 +40,8 @@ const RECONNECT_MS = 25;
 const START_BACKOFF_MS = 1000;
 const START_BACKOFF_MAX_MS = 30_000;
 const MISSED_HEARTBEATS_MAX = 20;
+/** V8 shrinks it in a quiet moment, and then collects every hundred requests of the next burst. */
+const FIXED_YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=8'];
 
 export class ProxyClient implements ServiceProxy {
   /** At most a second old. Of the agents that share a proxy, only one gets them. */
@@ -175,7 +177,7 @@ export class ProxyClient implements ServiceProxy {
     try {
       mkdirSync(this.directory, { recursive: true, mode: 0o700 });
       this.child = spawnWithLog(logFile, (stderr) =>
-        spawn(process.execPath, getProgramArgs('proxy'), {
+        spawn(process.execPath, [...FIXED_YOUNG_GENERATION, ...getProgramArgs('proxy')], {
           cwd: this.directory,
           detached: true,
           // The agent's environment holds secrets.

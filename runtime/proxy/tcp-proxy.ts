@@ -1,7 +1,7 @@
 /** Forwards each TCP connection to one instance of a service. */
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Backend, Balancer } from './balancer.ts';
-import type { Flow } from './forwarding/drain.ts';
+import type { Flow } from './forwarding/flows.ts';
 import { abort, connectUpstream, SOCKET_OPTIONS } from './forwarding/sockets.ts';
 import { closeGracefully, Tunnel } from './forwarding/tunnel.ts';
 

@@ -5,20 +5,10 @@
  */
 import type { UnlistedEndpoint } from '#protocol/services/catalog.ts';
 import type { Activity } from '../observers/observer.ts';
+import type { Flow, FlowSet } from './flows.ts';
 
 /** After the signal, the server has this long to close its lasting connections itself. */
 const LINGER_MS = 1000;
-
-/** A request or connection that one instance serves. */
-export interface Flow {
-  getActivity(): Activity;
-  /** Ends the flow if the kernel knows that the instance has closed it. */
-  check?(): void;
-  /** Sends the client to another instance, if that interrupts nothing. Called repeatedly. */
-  redirect?(activity: Activity): void;
-  /** Never called while the flow is `busy`. */
-  close(): void;
-}
 
 export class Drain {
   /** An instance that the catalog does not mention has been signalled, or has ended. */
@@ -27,15 +17,15 @@ export class Drain {
   hasAlternative = false;
   /** The flows that were busy at the last `advance`. */
   awaitedCount = 0;
-  private readonly flows: ReadonlySet<Flow>;
+  private readonly flows: FlowSet;
   /** The flows that have been busy ever since the drain began. */
   private readonly earlier: Set<Flow>;
   private closeAtMs = Infinity;
 
   /** `flows` is the backend's own set, which shrinks. */
-  constructor(flows: ReadonlySet<Flow>) {
+  constructor(flows: FlowSet) {
     this.flows = flows;
-    this.earlier = new Set(flows);
+    this.earlier = new Set(flows.list());
   }
 
   private get isClosing(): boolean {
@@ -44,10 +34,10 @@ export class Drain {
 
   advance(): void {
     const { flows, earlier } = this;
-    for (const flow of flows) flow.check?.();
+    for (const flow of flows.list()) flow.check?.();
     const isBusy = (flow: Flow) => flows.has(flow) && flow.getActivity() === 'busy';
     for (const flow of earlier) if (!isBusy(flow)) earlier.delete(flow);
-    this.awaitedCount = [...flows].filter((flow) => this.advanceFlow(flow) === 'busy').length;
+    this.awaitedCount = flows.list().filter((flow) => this.advanceFlow(flow) === 'busy').length;
     if (this.state === 'stopping')
       this.closeAtMs = Math.min(this.closeAtMs, performance.now() + LINGER_MS);
   }

@@ -3,7 +3,8 @@ import type { Socket } from 'node:net';
 import { finished } from 'node:stream';
 import { ProtocolDetector } from '../observers/detector.ts';
 import type { Activity, Observer } from '../observers/observer.ts';
-import type { Drain, Flow } from './drain.ts';
+import type { Drain } from './drain.ts';
+import type { Flow } from './flows.ts';
 import { abort, checkHalfClosed } from './sockets.ts';
 
 /** How long a client that has lost its instance may keep its side of the connection open. */
