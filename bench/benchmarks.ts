@@ -99,6 +99,7 @@ export const benchmarks: readonly Benchmark[] = [
     file: 'services/main.ts',
     measures: 'a service through updates and failures, beside Nomad and release 1.0.0',
   },
+  { name: 'proxy', file: 'proxy/main.ts', measures: 'the HTTP proxy, beside Traefik' },
   {
     name: 'lending',
     file: 'lending/main.ts',

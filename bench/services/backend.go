@@ -1,6 +1,6 @@
 // The service that both systems run. It answers "PID VERSION GREETING", after 20 ms for /work and at
-// once for other paths. Version "bad" answers every request with 503. On SIGTERM, it finishes the
-// requests in progress and exits.
+// once for other paths; /large adds 64 KiB. Version "bad" answers every request with 503. On SIGTERM,
+// it finishes the requests in progress and exits.
 package main
 
 import (
@@ -17,6 +17,7 @@ import (
 func main() {
 	version := os.Getenv("VERSION")
 	body := []byte(fmt.Sprint(os.Getpid(), " ", version, " ", os.Getenv("GREETING")))
+	padding := make([]byte, 64*1024)
 	handle := func(response http.ResponseWriter, request *http.Request) {
 		if version == "bad" {
 			response.WriteHeader(http.StatusServiceUnavailable)
@@ -24,6 +25,9 @@ func main() {
 			time.Sleep(20 * time.Millisecond)
 		}
 		response.Write(body)
+		if request.URL.Path == "/large" {
+			response.Write(padding)
+		}
 	}
 	server := http.Server{Addr: "127.0.0.1:" + os.Getenv("PORT0"), Handler: http.HandlerFunc(handle)}
 	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)

@@ -147,7 +147,5 @@ function formatTarget(target: Sample['target'], ours: number[], theirs: number[]
   const judge = (isReached: boolean) => (isReached ? 'reached' : 'MISSED');
   if (target === 'none') return `none: ${judge(ours.every((value) => value === 0))}`;
   const ratio = median(ours) / median(theirs);
-  return 'ratioMax' in target
-    ? `at most ${target.ratioMax}×: ${judge(ratio <= target.ratioMax)} (${ratio.toFixed(2)}×)`
-    : `at least ${target.ratioMin}×: ${judge(ratio >= target.ratioMin)} (${ratio.toFixed(2)}×)`;
+  return `at most ${target.ratioMax}×: ${judge(ratio <= target.ratioMax)} (${ratio.toFixed(2)}×)`;
 }

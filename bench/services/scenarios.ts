@@ -1,7 +1,6 @@
 /** The scenarios. They run in this order on one cluster, and each begins with three instances. */
 import assert from 'node:assert/strict';
 import { pause } from '#tests/cluster/harness.ts';
-import { runProgram } from '../tasks/contenders/run-command.ts';
 import { type Contender, type Release, waitFor } from './contender.ts';
 import { SteadyClient } from './steady-client.ts';
 
@@ -10,7 +9,7 @@ export interface Sample {
   readonly value: number;
   readonly unit: string;
   /** `none`: zero in every round. A ratio is our median divided by the other system's. */
-  readonly target?: 'none' | { readonly ratioMax: number } | { readonly ratioMin: number };
+  readonly target?: 'none' | { readonly ratioMax: number };
   /** For the progress output. */
   readonly detail?: string;
 }
@@ -29,16 +28,6 @@ export const firstRelease: Release = {
 const TAIL_MS = 1000;
 
 export const scenarios: Readonly<Record<string, Scenario>> = {
-  async proxy({ proxyUrl }) {
-    const runWrk = (duration: string) =>
-      runProgram(['wrk', '-t1', '-c32', `-d${duration}`, `${proxyUrl}/rate`]);
-    await runWrk('2s'); // Warm-up.
-    const { stdout } = await runWrk('4s');
-    assert.doesNotMatch(stdout, /Non-2xx|Socket errors/);
-    const value = Number(/Requests\/sec:\s+(\S+)/.exec(stdout)![1]);
-    return [{ what: 'proxy: request rate', value, unit: '/s', target: { ratioMin: 0.5 } }];
-  },
-
   update(contender, state) {
     state.release = { ...state.release, version: 'v2' };
     return measureChange(contender, 'rolling update', { failures: 'none' }, (client) =>

@@ -76,8 +76,6 @@ job "web" {
           "traefik.http.services.web.loadbalancer.healthcheck.path=/health",
           "traefik.http.services.web.loadbalancer.healthcheck.interval=2s",
           "traefik.http.services.web.loadbalancer.healthcheck.unhealthyinterval=100ms",
-          # The request rate is measured without the cost of the middleware.
-          "traefik.http.routers.rate.rule=PathPrefix(`/rate`)",
         ]
 
         check {
