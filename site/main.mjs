@@ -54,7 +54,8 @@ function ensureInstalled() {
   const stampFile = 'node_modules/.installed-lock.json';
   if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === lock) return;
   console.log('Installing VitePress into site/node_modules (npm ci, about 100 MB) …');
-  const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund'];
+  // npm would warn that Mermaid wants a newer Node, but only browsers run it.
+  const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
   if (spawnSync('npm', args, { stdio: 'inherit' }).status !== 0) fail('"npm ci" failed in site/.');
   writeFileSync(stampFile, lock);
 }
