@@ -101,9 +101,29 @@ export function findChanged(
     return aclResults.get(acl) ?? false;
   };
   const prefix = parent === '/' ? parent : `${parent}/`;
-  return names.flatMap((name, position) =>
-    mayHaveChanged(find(tree, prefix + name), isReadable, sinceZxid) ? position : [],
-  );
+  if (names.length === 0) return [];
+  const node = find(tree, parent);
+  const { acl } = find(tree, prefix + names[0]);
+  // Walking the children is much cheaper than looking up each name, but cannot be limited to a page.
+  const candidates =
+    names.length === node.childCount && isReadable(acl)
+      ? listCandidates(node, acl, sinceZxid)
+      : undefined;
+  const changed: number[] = [];
+  names.forEach((name, position) => {
+    if (candidates?.has(name) === false) return;
+    if (mayHaveChanged(find(tree, prefix + name), isReadable, sinceZxid)) changed.push(position);
+  });
+  return changed;
+}
+
+/** Returns the names of all children except those whose subtree is unchanged and has only this ACL. */
+function listCandidates(parent: Znode, acl: Acl, sinceZxid: number): Set<string> {
+  const names = new Set<string>();
+  const isSame = (other: Acl) => other === acl;
+  for (let child = parent.firstChild; child !== undefined; child = child.nextSibling)
+    if (mayHaveChanged(child, isSame, sinceZxid)) names.add(child.name);
+  return names;
 }
 
 /** False only if the subtree is certainly unchanged and the client may read all of it. */

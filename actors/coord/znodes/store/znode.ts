@@ -97,6 +97,9 @@ export class Znode implements NodeRecord {
   get path(): string {
     return this.store.getPath(this.number);
   }
+  get name(): string {
+    return this.store.getName(this.number);
+  }
   get acl(): Acl {
     return this.page.getAcl(this.row);
   }
