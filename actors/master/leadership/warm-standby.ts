@@ -16,9 +16,9 @@ import { readLaunches } from './recovery.ts';
 
 /**
  * A restarted master may have to lead soon. It does not scan at once, because the master that has
- * replaced it is probably still recovering from the same coords.
+ * replaced it is probably still recovering from the same coords, and often on the same cpus.
  */
-const FIRST_SCAN_MS = 2_000;
+export const FIRST_SCAN_MS = 5_000;
 
 export class WarmStandby {
   /** Number of tasks and launch znodes that the last scan found. */
