@@ -10,6 +10,7 @@ import {
   orderedPorts,
   type PortRange,
   type Resources,
+  roundScalar,
   scalarNames,
 } from './resources.ts';
 import { normalizeRole, validateRoleName } from './role-names.ts';
@@ -184,14 +185,15 @@ export interface MesosAttribute {
 
 /** Sums entries of the same name, as Mesos does, regardless of their reservations. */
 export function fromMesos(resources: readonly MesosResource[]): Resources {
-  let sum: Resources = NOTHING;
+  const sum: { -readonly [Name in keyof Resources]: Resources[Name] } = { ...NOTHING };
   for (const one of resources) {
-    const ports = one.type === 'RANGES' ? one.ranges.range : [];
-    sum = addResources(sum, {
-      ...NOTHING,
-      ...(one.type === 'SCALAR' && { [one.name]: one.scalar.value }),
-      ports: orderedPorts(ports.map(({ begin, end }): PortRange => [begin, end])),
-    });
+    if (one.type === 'RANGES') {
+      const ranges = one.ranges.range.map(({ begin, end }): PortRange => [begin, end]);
+      sum.ports = orderedPorts([...sum.ports, ...ranges]);
+    } else if (one.type === 'SCALAR' && one.name !== 'ports') {
+      const amount = roundScalar(getAmount(sum, one.name) + one.scalar.value);
+      if (amount !== 0) sum[one.name] = amount;
+    }
   }
   return sum;
 }

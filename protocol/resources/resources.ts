@@ -83,7 +83,7 @@ export function getAmount(resources: Resources | ResourceRequest, name: string):
 }
 
 /** Scalars have three decimals, as in Mesos: sums of fractions stay exact. */
-function roundScalar(value: number): number {
+export function roundScalar(value: number): number {
   return Math.round(value * 1000) / 1000;
 }
 

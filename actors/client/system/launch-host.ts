@@ -16,8 +16,10 @@ export interface LendingFields {
   readonly hasImage: boolean;
 }
 
-/** A task's resource request. Its id is that of the task. */
-export interface PlacementRequest extends ResourcesRequest, LendingFields {
+/** A task's resource request. */
+export interface PlacementRequest extends LendingFields {
+  readonly id: TaskId;
+  readonly requested: ResourcesRequest;
   /** Within a priority, lower values go first. */
   readonly order: number;
   /** The task may run in a series, in the allocation of another. */

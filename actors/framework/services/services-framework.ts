@@ -171,7 +171,7 @@ export class ServicesFramework implements ServiceListener {
   }
 
   findPlaceId(taskOrAttemptId: string): string | undefined {
-    const preparing = this.commandOwners.get(taskOrAttemptId.split('.')[0]!);
+    const preparing = this.commandOwners.get(getTaskId(taskOrAttemptId));
     if (preparing !== undefined) return getCommandPlaceId(preparing);
     const instance = this.findInstance(taskOrAttemptId);
     // A user may retry the last task of an instance that waits. That is an ordinary task then.
@@ -254,6 +254,11 @@ export class ServicesFramework implements ServiceListener {
 
   /** An attempt's id begins with the id of its task. */
   private findInstance(attemptId: string): Instance | undefined {
-    return this.store.instancesByTask.get(attemptId.split('.')[0]!);
+    return this.store.instancesByTask.get(getTaskId(attemptId));
   }
+}
+
+function getTaskId(taskOrAttemptId: string): string {
+  const end = taskOrAttemptId.indexOf('.');
+  return end === -1 ? taskOrAttemptId : taskOrAttemptId.slice(0, end);
 }

@@ -100,10 +100,7 @@ export class TaskRecovery {
       const position = progress?.elements.positionOf(Number(index));
       if (position !== undefined) progress!.unsuccessful.add(position);
     }
-    yield* restore(
-      tasks.sort((a, b) => a.order - b.order),
-      orphans,
-    );
+    yield* restore(sortByNumber(tasks), orphans);
   }
 
   private collect(found: RecoveredRecord): void {
@@ -118,6 +115,19 @@ export class TaskRecovery {
     this.unreadable.add(id);
     this.reader.skip(treePaths.task(id), error, hasState ? [treePaths.taskState(id)] : []);
   }
+}
+
+/**
+ * A stable sort. It packs each task's number and index into one key, because a comparison function
+ * would fetch the tasks from memory millions of times.
+ */
+export function sortByNumber<Item extends Pick<Task, 'order'>>(tasks: readonly Item[]): Item[] {
+  const { length } = tasks;
+  const keys = new Float64Array(length);
+  for (let index = 0; index < length; index++) keys[index] = tasks[index]!.order * length + index;
+  keys.sort();
+  if (!Number.isSafeInteger(keys.at(-1))) return tasks.toSorted((a, b) => a.order - b.order);
+  return tasks.map((_, position) => tasks[keys[position]! % length]!);
 }
 
 /**

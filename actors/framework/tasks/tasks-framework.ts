@@ -46,7 +46,7 @@ import { addLaunchZnodes, type Backlogs, reconcileLaunchZnodes } from './launch-
 import { AttemptController } from './lifecycle/attempts.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
 import { MetricsCollector } from './lifecycle/metrics.ts';
-import { ResourceRequests } from './lifecycle/resource-requests.ts';
+import { hasRequest, ResourceRequests } from './lifecycle/resource-requests.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
@@ -120,7 +120,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       getAccount: (owner) => (owner === LOCAL_USER ? undefined : deps.getAccount(owner)),
       onMoreAgents: (task) => {
         // The task may have been launched or held in the meantime.
-        if (this.requests.taskIds.has(task.id)) this.requests.enqueue(task);
+        if (hasRequest(task)) this.requests.enqueue(task);
       },
     });
     const lifecycleDeps = {
@@ -215,16 +215,19 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   ): Steps<void> {
     const { taskStore, lifecycle, attempts, deps } = this;
     const arrays: Task[] = [];
+    const active: Task[] = [];
+    const withEnds: Task[] = [];
     taskStore.skipNumbers(this.archiver.accounting.numbersUpTo);
     for (const orphan of orphans) taskStore.removeOrphan(orphan);
     yield* forEachInSteps(tasks, (task) => {
       taskStore.addRecovered(task);
       if (task.element !== undefined) lifecycle.arrays.onElementRecovered(task);
       if (task.array !== undefined) arrays.push(task);
+      else if (task.chart.isActive) active.push(task);
+      if (task.ends !== undefined) withEnds.push(task);
       this.metricsCollector.onRecovered(task);
     });
-    yield* this.ends.restore(tasks, orphans, this.archiver.accounting.lastEnds);
-    const active = tasks.filter(({ chart, array }) => chart.isActive && array === undefined);
+    yield* this.ends.restore(withEnds, orphans, this.archiver.accounting.lastEnds);
     const backlogs = new Map<Task, Backlogs>();
     yield* forEachInSteps(active, (task) => {
       if (task.storedLaunches === undefined) backlogs.set(task, addLaunchZnodes(launches, task));
@@ -363,6 +366,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   }
 
   private *queuedTasks(): Generator<Task> {
-    for (const id of this.requests.taskIds) yield this.taskStore.get(id)!;
+    if (!this.hasLiveTasks()) return;
+    for (const task of this.taskStore.all()) if (hasRequest(task)) yield task;
   }
 }

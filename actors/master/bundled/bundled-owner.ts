@@ -59,16 +59,14 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void {
     const { calls, allocator } = this.kernel;
     for (const id of withdrawn) calls.withdraw(this.framework, id as string as RequestId);
-    for (const requested of requests) {
-      const id = requested.id as RequestId;
-      const request = calls.createRequest(this.framework, id, requested, requested.order);
+    for (const task of requests) {
+      const id = task.id as string as RequestId;
+      const request = calls.createRequest(this.framework, id, task.requested, task);
       const placeId = allocator.instances.listener?.findPlaceId(id);
       const instance = placeId === undefined ? undefined : { placeId, isTask: true };
-      const { mayPrefetch, borrowsAfterMs } = requested;
-      const revocable = instance === undefined ? requested.revocable : undefined;
       calls.enqueue(
         this.framework,
-        Object.assign(request, { instance, mayPrefetch, revocable, borrowsAfterMs }),
+        instance === undefined ? request : { ...request, instance, revocable: undefined },
       );
     }
   }
@@ -102,20 +100,17 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     held: Allocation | Loan,
     prefetched: readonly PendingRequest[] = [],
   ): Placed {
-    const takeId = ({ requestId }: PendingRequest) => {
-      this.framework.requests.delete(requestId);
-      return requestId as string as TaskId;
-    };
+    const getId = ({ requestId }: PendingRequest) => requestId as string as TaskId;
     const { agentId } = held.pool;
     const { hostname, attributes } = this.kernel.agents.get(agentId)!.info!;
     this.unused.add(held);
     return {
-      taskId: takeId(request),
+      taskId: getId(request),
       agentId,
       hostname,
       nodeName: attributes.nodeName,
       resources: held.resources,
-      prefetched: prefetched.map(takeId),
+      prefetched: prefetched.map(getId),
       request,
       held,
     };

@@ -74,6 +74,33 @@ test('the new leader reads only the changed znodes, and has the current state', 
   expect(cluster.crashes).toEqual([]);
 });
 
+test('a queue starts in the order that the changes after the last scan have given it', () => {
+  const { cluster, agent, tasks, takeOver } = waitingMaster();
+  const submit = (name: string, priority = 0) =>
+    cluster.submit({ name, priority, resources: { cpus: 16 } });
+  const [first, held, killed, second, raised] = ['a', 'b', 'c', 'd', 'e'].map((name) =>
+    submit(name),
+  );
+  cluster.run(READ_MS);
+  cluster.ask('task.hold', { taskId: held });
+  cluster.ask('task.kill', { taskId: killed });
+  cluster.ask('task.change', { taskId: raised, changes: { priority: 2 } });
+  const expected = [raised!, submit('late', 1), first!, second!];
+  takeOver();
+  expect(cluster.ask('cluster.frameworks', {})).toMatchObject({ frameworks: [{ requests: 4 }] });
+
+  for (const id of Object.values(tasks)) agent.finish(cluster.attempt(id));
+  for (const id of expected) {
+    cluster.run(100);
+    agent.run(cluster.attempt(id));
+    cluster.run(2_000);
+    agent.finish(cluster.attempt(id));
+  }
+  cluster.run(100);
+  expect(agent.started.slice(3)).toEqual(expected.map((id) => cluster.attempt(id)));
+  expect(cluster.ask('cluster.frameworks', {})).toMatchObject({ frameworks: [{ requests: 0 }] });
+});
+
 test('deleted znodes are dropped from the cache', () => {
   const { cluster, second, agent, tasks, takeOver } = waitingMaster();
   const id = tasks.ends as TaskId;

@@ -58,7 +58,7 @@ export class Framework {
   readonly operations = new Map<string, OperationStatus>();
   /** Set by the current subscription. */
   offerConstraints: OfferConstraintMatcher | undefined;
-  /** Pending resource requests. */
+  /** Pending resource requests. Those of the bundled framework are only in the allocator. */
   readonly requests = new Map<RequestId, PendingRequest>();
   readonly filters: Filters;
   lifecycle!: Lifecycle<typeof frameworkMachine>;

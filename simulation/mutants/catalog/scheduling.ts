@@ -38,8 +38,8 @@ export const schedulingMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/tasks/lifecycle/resource-requests.ts',
-        find: 'this.unsent.set(id, {',
-        replace: 'request.kind = id; this.unsent.set(id, {',
+        find: 'requested: requested as ResourcesRequest,',
+        replace: 'requested: { ...requested, kind: id },',
       },
     ],
   },

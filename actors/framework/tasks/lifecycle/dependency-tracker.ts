@@ -51,7 +51,8 @@ export class DependencyTracker {
   resume(task: Task, unreadable: ReadonlySet<string>): void {
     const { taskStore, clock } = this.deps;
     if (task.chart.value !== 'blocked') {
-      this.pin(task, resolveConditions(taskStore, task.request).filter(isNeededLater));
+      if (task.request.dependsOn.length > 0)
+        this.pin(task, resolveConditions(taskStore, task.request).filter(isNeededLater));
       return;
     }
     const corrupt = normalizeDependencies(task.request).find(({ taskId }) =>

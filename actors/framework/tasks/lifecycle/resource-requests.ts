@@ -4,6 +4,7 @@ import type { LaunchHost, PlacementRequest } from '#actors/client/system/launch-
 import type { Clock } from '#actors/ports/actor.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import { getBorrowsAfterMs, toLendingFields } from '../model/revocable.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { mayPrefetch } from './prefetcher.ts';
@@ -16,9 +17,12 @@ const REQUESTS_PER_CALL = 250;
 export class ResourceRequests {
   private readonly host: LaunchHost;
   private readonly clock: Clock;
-  /** The tasks whose request the master has, or will have at the end of the turn. */
-  private readonly queued = new Set<TaskId>();
-  private readonly unsent = new Map<TaskId, PlacementRequest>();
+  /**
+   * From `nextUnsent` on, the tasks that were enqueued since they were last sent. Some may have been
+   * withdrawn or be listed twice, so `Task.requestState` decides.
+   */
+  private readonly unsent: Task[] = [];
+  private nextUnsent = 0;
   private readonly withdrawn: TaskId[] = [];
 
   constructor(host: LaunchHost, clock: Clock) {
@@ -27,11 +31,7 @@ export class ResourceRequests {
   }
 
   get hasUnsent(): boolean {
-    return this.unsent.size > 0;
-  }
-
-  get taskIds(): ReadonlySet<TaskId> {
-    return this.queued;
+    return this.unsent.length > 0;
   }
 
   /**
@@ -39,46 +39,68 @@ export class ResourceRequests {
    * placement arrives in attempts.ts.
    */
   enqueue(task: Task): void {
-    const { id, order, element } = task;
-    this.queued.add(id);
-    // The fraction keeps the elements of an array in order, between the neighbouring tasks.
-    const position =
-      element === undefined ? order : order + element.position / limits.arrayElements;
-    const request = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
-    this.unsent.set(id, {
-      id,
-      order: position,
-      mayPrefetch: mayPrefetch(task),
-      ...toLendingFields(task),
-      borrowsAfterMs: getBorrowsAfterMs(task),
-      ...request,
-    } as PlacementRequest);
+    if (task.requestState !== 'unsent') this.unsent.push(task);
+    task.requestState = 'unsent';
   }
 
   /** Withdraws the task's request, unless it has already been placed. */
   dequeue(task: Task): void {
-    const { id } = task;
-    if (!this.queued.delete(id)) return;
     // An unsent request may be the replacement of one that the master has.
-    this.unsent.delete(id);
-    this.withdrawn.push(id);
+    if (hasRequest(task)) this.withdrawn.push(task.id);
+    task.requestState = undefined;
   }
 
   /** Marks the task's request as placed. Returns false if it had been withdrawn. */
-  fulfill({ id }: Task): boolean {
-    return this.queued.delete(id);
+  fulfill(task: Task): boolean {
+    const wasPending = hasRequest(task);
+    task.requestState = undefined;
+    return wasPending;
   }
 
   /** Sends the withdrawals, and as many new requests as a turn allows. */
   flush(): void {
-    const { clock, unsent, withdrawn } = this;
+    const { clock, withdrawn } = this;
     const untilMs = clock.monotonicMs() + FLUSH_MAX.ms;
-    for (let sent = 0; withdrawn.length + unsent.size > 0; ) {
-      const requests = [...unsent.values().take(REQUESTS_PER_CALL)];
-      for (const { id } of requests) unsent.delete(id as TaskId);
+    for (let sent = 0; withdrawn.length > 0 || this.hasUnsent; ) {
+      const requests = this.takeUnsent();
       this.host.request(requests, withdrawn.splice(0));
       sent += requests.length;
       if (sent >= FLUSH_MAX.requests || clock.monotonicMs() > untilMs) break;
     }
   }
+
+  /** Builds the requests only now, so that they are garbage before the collector has to move them. */
+  private takeUnsent(): PlacementRequest[] {
+    const { unsent } = this;
+    const tasks: Task[] = [];
+    while (this.nextUnsent < unsent.length && tasks.length < REQUESTS_PER_CALL) {
+      const task = unsent[this.nextUnsent++]!;
+      if (task.requestState !== 'unsent') continue;
+      task.requestState = 'sent';
+      tasks.push(task);
+    }
+    if (this.nextUnsent === unsent.length) unsent.length = this.nextUnsent = 0;
+    return tasks.map(toPlacementRequest);
+  }
+}
+
+/** Whether the master has a request for the task, or will have one before it allocates again. */
+export function hasRequest(task: Task): boolean {
+  return task.requestState !== undefined;
+}
+
+function toPlacementRequest(task: Task): PlacementRequest {
+  const { id, order, element } = task;
+  const { revocable, hasImage } = toLendingFields(task);
+  const requested = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
+  return {
+    id,
+    requested: requested as ResourcesRequest,
+    // The fraction keeps the elements of an array in order, between the neighbouring tasks.
+    order: element === undefined ? order : order + element.position / limits.arrayElements,
+    mayPrefetch: mayPrefetch(task),
+    revocable,
+    hasImage,
+    borrowsAfterMs: getBorrowsAfterMs(task),
+  };
 }

@@ -9,7 +9,8 @@ import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import { type Constraint, EVERYWHERE, toGroupKind } from '#protocol/resources/constraints.ts';
 import { DEFAULT_CPUS } from '#protocol/resources/defaults.ts';
 import { toMesos } from '#protocol/resources/mesos-resources.ts';
-import { NOTHING } from '#protocol/resources/resources.ts';
+import { standardNames } from '#protocol/resources/names.ts';
+import { NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import { containerConstraints, countPorts } from '#protocol/tasks/spec/container-request.ts';
 import {
   buildMpiArgv,
@@ -138,7 +139,7 @@ export function toResourceRequest(
   if (directoryAgents !== undefined)
     constraints.push({
       attribute: 'agentId',
-      in: [...directoryAgents],
+      in: directoryAgents as AgentId[],
       requirement: 'directory',
       because: formatMissingDirectory(cwd),
     });
@@ -146,14 +147,15 @@ export function toResourceRequest(
   const { cpus: cpusMax = UNLIMITED, mem: memMax = UNLIMITED } = request.limits ?? {};
   const cpus = resources.cpus ?? Math.min(DEFAULT_CPUS, Number(cpusMax));
   const mem = resources.mem ?? (memMax === UNLIMITED ? 0 : memMax);
-  const unnamed = { cpus: resources.cpus === undefined, mem: resources.mem === undefined };
   return {
-    resources: toMesos({ ...NOTHING, ...resources, cpus, mem, ports: [] }),
-    unnamed: unnamed.cpus || unnamed.mem ? unnamed : undefined,
+    resources: toMesos(toAmounts(resources, cpus, mem)),
+    unnamed: getUnnamed(resources),
     port_count: gang?.mpi ? STEP_PORTS : countPorts(request),
     queue,
     priority,
-    constraints,
+    // The allocator keeps the list, so the task's own is used if nothing was added.
+    constraints:
+      constraints.length === request.constraints.length ? request.constraints : constraints,
     user: owner,
     account: request.user,
     kind: singleton && element ? toGroupKind(name, element.array.order) : name,
@@ -163,6 +165,26 @@ export function toResourceRequest(
     time_limit_seconds: request.timeoutSeconds,
     gang: gang && { ranks: gang.ranks, perAgent: gang.perAgent },
   };
+}
+
+/** Shared by all requests, because the allocator keeps them. */
+const UNNAMED = {
+  cpus: { cpus: true, mem: false },
+  mem: { cpus: false, mem: true },
+  both: { cpus: true, mem: true },
+} as const;
+
+function getUnnamed({ cpus, mem }: TaskRequest['resources']): RequestInput['unnamed'] {
+  if (cpus === undefined) return mem === undefined ? UNNAMED.both : UNNAMED.cpus;
+  return mem === undefined ? UNNAMED.mem : undefined;
+}
+
+/** Avoids object spreads, which are slow: a new leader does this for every queued task. */
+function toAmounts(requested: TaskRequest['resources'], cpus: number, mem: number): Resources {
+  const { disk = 0, gpus = 0 } = requested;
+  const amounts: Record<string, unknown> = { cpus, mem, disk, gpus, ports: NOTHING.ports };
+  for (const name in requested) if (!standardNames.has(name)) amounts[name] = requested[name];
+  return amounts as Resources;
 }
 
 /** The reason given for an agent that lacks the working directory. */

@@ -236,6 +236,7 @@ export function restoreTask(
     notification: stored.notification,
     hasStateZnode: state !== undefined,
     storedLaunches: stored.launches,
+    requestState: undefined,
     openDependencies: 0,
     pins: 0,
   };

@@ -97,6 +97,8 @@ export interface Task {
   hasStateZnode?: boolean;
   /** During recovery: see `TaskStateNode.launches`. */
   storedLaunches?: readonly (LaunchRecord | null)[] | undefined;
+  /** Set while the task has a resource request. Only lifecycle/resource-requests.ts uses it. */
+  requestState?: 'unsent' | 'sent' | undefined;
   /** The tasks that wait for this one, by condition. */
   dependents?: Map<Condition, Task>;
   openDependencies: number;

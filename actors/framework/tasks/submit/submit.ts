@@ -101,6 +101,7 @@ export function submitTask(
     array: request.array && new ArrayProgress(request),
     attempts: 0,
     history: [],
+    requestState: undefined,
     openDependencies: 0,
     pins: 0,
   };

@@ -16,7 +16,7 @@ import type { Kernel } from '../../kernel/kernel.ts';
 import type { Framework } from '../../model/framework.ts';
 import { getLaunchTaskId } from '../../relay/stats.ts';
 
-type Deps = Pick<Kernel, 'frameworks' | 'ledger' | 'clock'>;
+type Deps = Pick<Kernel, 'frameworks' | 'ledger' | 'allocator' | 'clock'>;
 
 /** Names and role lists are truncated, so that a page of rows fits into a message. */
 const NAME_CHARACTERS = 200;
@@ -46,7 +46,7 @@ export function listFrameworks(
   };
 }
 
-export function buildFrameworkRow({ ledger }: Deps, framework: Framework): FrameworkRow {
+export function buildFrameworkRow({ ledger, allocator }: Deps, framework: Framework): FrameworkRow {
   const { id, info, isBundled, subscribedAtMs, launches, endedLaunches } = framework;
   return {
     frameworkId: id,
@@ -57,7 +57,7 @@ export function buildFrameworkRow({ ledger }: Deps, framework: Framework): Frame
     subscribedAtMs,
     roles: framework.roles.slice(0, ROLES_MAX),
     tasks: launches.size - endedLaunches,
-    requests: framework.requests.size,
+    requests: allocator.pending.countOf(id),
     offers: framework.offers.size,
     allocated: toAmounts(toQuantities(ledger.sumByFramework(id))),
   };

@@ -1,6 +1,6 @@
 /** Dispatches the calls of subscribed frameworks. */
 
-import type { LendingFields } from '#actors/client/system/launch-host.ts';
+import type { LendingFields, PlacementRequest } from '#actors/client/system/launch-host.ts';
 import { requirePermission, requirePriority } from '#actors/shared/auth/caller.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -236,12 +236,13 @@ export class CallHandler {
   enqueue(framework: Framework, request: PendingRequest): void {
     this.withdraw(framework, request.requestId);
     this.lastOrder = Math.max(this.lastOrder, request.order);
-    framework.requests.set(request.requestId, request);
+    if (!framework.isBundled) framework.requests.set(request.requestId, request);
     this.deps.allocator.enqueue(request);
   }
 
   withdraw(framework: Framework, requestId: RequestId): void {
-    if (framework.requests.delete(requestId)) this.deps.allocator.dequeue(requestId);
+    if (framework.isBundled || framework.requests.delete(requestId))
+      this.deps.allocator.dequeue(requestId);
   }
 
   /**
@@ -271,15 +272,18 @@ export class CallHandler {
     return { ...requested, constraints: [...requested.constraints, ...more] };
   }
 
-  /** Converts a request without queueing it. By default it comes after all earlier ones. */
+  /** Converts a request without queueing it. Unless it is a task's, it comes after all earlier ones. */
   createRequest(
     framework: Framework,
     requestId: RequestId,
     requested: ResourcesRequest,
-    order = this.lastOrder + 1,
+    task?: PlacementRequest,
   ): PendingRequest {
     const pinned = this.pinToVolumes(framework, requested);
-    return toPendingRequest(this.deps, framework, requestId, pinned, order);
+    // Only a dry run's request has the lending fields: the schema of other frameworks lacks them.
+    const { revocable, hasImage } = requested as Partial<LendingFields>;
+    const queueing = task ?? { order: this.lastOrder + 1, revocable, hasImage };
+    return toPendingRequest(this.deps, framework, requestId, pinned, queueing);
   }
 }
 
@@ -288,17 +292,18 @@ function toPendingRequest(
   framework: Framework,
   requestId: RequestId,
   requested: ResourcesRequest,
-  order: number,
+  queueing: Partial<PlacementRequest> & { readonly order: number },
 ): PendingRequest {
   const { constraints = [], agent_id: agentId, resources = [], port_count: ports = 0 } = requested;
   const onAgent = agentId && { attribute: 'agentId', equals: agentId.value };
   const user = getRequestUser(framework, requested);
   const owner = getLaunchOwner({ framework, user });
-  // The schema of other frameworks' requests lacks these fields.
-  const { revocable, hasImage } = requested as Partial<LendingFields>;
+  const { order, revocable, hasImage, mayPrefetch, borrowsAfterMs } = queueing;
   return {
     revocable,
     hasImage,
+    mayPrefetch,
+    borrowsAfterMs,
     requestId,
     frameworkId: framework.id,
     role: getRequestRole(requested),

@@ -16,6 +16,7 @@ import { RoleUsers, UserQueue } from './user-queues.ts';
 
 /** Above every priority that a request can have. */
 const NOMINATED_PRIORITY = 2_000_000;
+const COMPARED_GROUPS_MAX = 8;
 
 export interface PendingRequestsDeps extends InstanceClassDeps {
   readonly places: Places;
@@ -65,12 +66,14 @@ export class PendingRequests {
   add(request: PendingRequest): QueueEntry {
     const { requestId, frameworkId, role, promotes } = request;
     assert(!this.entries.has(requestId), `request ${requestId} is already pending`);
-    const queue = this.getOrCreateQueue(frameworkId, role);
-    const group = this.getOrCreateGroup(queue, this.getOrCreateClass(request), request);
+    const requestClass = this.getOrCreateClass(request);
+    const group =
+      findGroupAmongFew(requestClass, request) ??
+      this.getOrCreateGroup(this.getOrCreateQueue(frameworkId, role), requestClass, request);
     const entry = new QueueEntry(request, group);
     this.entries.set(requestId, entry);
     group.add(entry);
-    if (group.first === entry) queue.refresh(group);
+    if (group.first === entry) group.queue.refresh(group);
     if (promotes !== undefined) {
       const { agentId } = promotes.pool;
       this.promotions.set(agentId, (this.promotions.get(agentId) ?? new Set()).add(requestId));
@@ -137,6 +140,20 @@ export class PendingRequests {
         for (const role of isForPromotions ? [] : account.role.path)
           counts.set(role, (counts.get(role) ?? 0) + size);
     return counts;
+  }
+
+  /** Counts the framework's own requests, without those that the master makes for promotions and places. */
+  countOf(frameworkId: FrameworkId): number {
+    let count = 0;
+    for (const { account, groups } of this.queues.values()) {
+      if (account.frameworkId !== frameworkId) continue;
+      for (const group of groups.values()) {
+        if (group.isForInstances)
+          count += [...group.entries()].filter(({ request }) => request.instance!.isTask).length;
+        else if (!group.isForPromotions) count += group.size;
+      }
+    }
+    return count;
   }
 
   /** Throws InvariantError. */
@@ -232,6 +249,26 @@ export class PendingRequests {
     for (const above of role.path) above.countPending(user, change);
     this.deps.onUsersChanged(role);
   }
+}
+
+/** Compares the fields of a queue's and a group's key, which is cheaper than building the keys. */
+function findGroupAmongFew(
+  { groups }: EquivalenceClass,
+  request: PendingRequest,
+): RequestGroup | undefined {
+  if (groups.size > COMPARED_GROUPS_MAX) return undefined;
+  for (const group of groups) {
+    const other = group.first!.request;
+    if (
+      other.user === request.user &&
+      other.role === request.role &&
+      other.frameworkId === request.frameworkId &&
+      other.revocable === request.revocable &&
+      other.borrowsAfterMs === request.borrowsAfterMs
+    )
+      return group;
+  }
+  return undefined;
 }
 
 /** Also the key of offer queues. */
