@@ -66,7 +66,7 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: 'queue',
     file: 'scale/queue.ts',
-    measures: '200,000 queued tasks: memory, ps and a failover, beside the previous release',
+    measures: '200,000 queued tasks: memory, ps and failovers, beside the previous release',
   },
   {
     name: 'policies',

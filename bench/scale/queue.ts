@@ -1,9 +1,10 @@
 /**
  * `npm run bench -- queue`: a long queue of separate tasks that fit on no agent. Measures the
- * servers' memory, `mesozoo ps`, and a failover to a warm standby. Each measurement has a time
+ * servers' memory, `mesozoo ps`, and failovers to a warm standby. Each measurement has a time
  * limit, so that the run ends even if a release cannot bear the load.
  */
 import { defaultTiming } from '#actors/master/config/options.ts';
+import { FIRST_SCAN_MS } from '#actors/master/leadership/warm-standby.ts';
 import { pause } from '#tests/cluster/harness.ts';
 import { readUsage } from '../idle/process-usage.ts';
 import { readOptions } from '../options.ts';
@@ -12,12 +13,19 @@ import { type MeasuredCluster, waitFor } from './measured-cluster.ts';
 import { compareReleases, releaseOptions } from './releases.ts';
 import { INSPECTOR_OPTION, measureRetainedMiB } from './retained-memory.ts';
 
-const options = readOptions({ tasks: { type: 'string', default: '200000' }, ...releaseOptions });
-/** The task that measures the failover is the last one, because a master admits only 200,000. */
+const options = readOptions({
+  tasks: { type: 'string', default: '200000' },
+  /** The tasks differ in name, command, environment, size, role, priority and time limit. */
+  varied: { type: 'boolean', default: false },
+  /** How often each command runs. */
+  'command-rounds': { type: 'string', default: '3' },
+  failovers: { type: 'string', default: '3' },
+  ...releaseOptions,
+});
+/** The task that measures a failover is the last one, because a master admits only 200,000. */
 const queued = Number(options.tasks) - 1;
 
 const IN_FLIGHT = 1000;
-const COMMAND_ROUNDS = 3;
 const IDLE_CPU_MS_PER_SECOND = 30;
 const LIMITS_SECONDS = { submit: 150, command: 30, standby: 60, failover: 60, state: 10 };
 
@@ -39,16 +47,18 @@ await compareReleases(options, async (cluster) => {
     const limit = LIMITS_SECONDS.command;
     const run = async () => (await cluster.release.commandWithin(limit + 1, ...args)).wallMs / 1000;
     const values: number[] = [];
-    while (values.length < COMMAND_ROUNDS && values.every(Number.isFinite))
+    while (values.length < Number(options['command-rounds']) && values.every(Number.isFinite))
       values.push(await ifFilled(limit, run));
-    add(`mesozoo ${args.join(' ')}`, 's', values, limit);
+    if (values.length > 0) add(`mesozoo ${args.join(' ')}`, 's', values, limit);
   }
 
   const leader = await ifFilled(LIMITS_SECONDS.state, () => cluster.findLeaderPid());
   const ifLeading: typeof measureWithin = async (...args) =>
     Number.isFinite(leader) ? measureWithin(...args) : Number.NaN;
   const standby = cluster.listPids(/^master-/).filter((pid) => pid !== leader);
-  await ifLeading(LIMITS_SECONDS.standby, () => waitForWarmStandby(standby[0]!, filledAtMs));
+  await ifLeading(LIMITS_SECONDS.standby, () =>
+    waitForWarmStandby(standby[0]!, filledAtMs + defaultTiming.standbyScanMs),
+  );
   const readMemory = (pids: readonly number[]) =>
     pids.map((pid) => (Number.isFinite(leader) && readUsage(pid)?.pssMiB) || Number.NaN);
   add('resident memory of the leading master', 'MiB', readMemory([leader]));
@@ -68,10 +78,18 @@ await compareReleases(options, async (cluster) => {
   // The first election is expected.
   add('changes of leader before the kill', '', [cluster.countLeaderships() - 1]);
 
-  const nextStart = await ifLeading(LIMITS_SECONDS.failover, () =>
-    cluster.measureNextStart(() => process.kill(leader, 'SIGKILL')),
-  );
-  add('kill -9 of the leader: the next task starts', 's', [nextStart], LIMITS_SECONDS.failover);
+  const nextStarts: number[] = [];
+  while (nextStarts.length < Number(options.failovers) && nextStarts.every(Number.isFinite)) {
+    const pid =
+      nextStarts.length === 0
+        ? leader
+        : await measureWithin(LIMITS_SECONDS.standby, () => waitForRestartedMaster(cluster));
+    const measure = () => cluster.measureNextStart(() => process.kill(pid, 'SIGKILL'));
+    nextStarts.push(
+      Number.isFinite(pid) ? await measureWithin(LIMITS_SECONDS.failover, measure) : Number.NaN,
+    );
+  }
+  add('kill -9 of the leader: the next task starts', 's', nextStarts, LIMITS_SECONDS.failover);
   const lost = await ifLeading(
     LIMITS_SECONDS.state,
     async () => queued - (await cluster.readState()).tasks.TASK_QUEUED,
@@ -103,19 +121,41 @@ async function measureWithin(
 }
 
 async function fillQueue(cluster: MeasuredCluster): Promise<void> {
-  const task = { name: 'queued', command: 'true', resources: { cpus: 1000 } };
   let submitted = 0;
   const submitSome = async () => {
-    while (submitted < queued)
-      await cluster.ask('task.submit', { ...task, idempotencyKey: `${submitted++}` });
+    while (submitted < queued) await cluster.ask('task.submit', buildTask(submitted++));
   };
   await Promise.all(Array.from({ length: IN_FLIGHT }, submitSome));
 }
 
-/** Waits until the standby has begun to read the last tasks, and is idle again. */
-async function waitForWarmStandby(pid: number, filledAtMs: number): Promise<void> {
-  const { standbyScanMs } = defaultTiming;
-  await pause(Math.max(0, filledAtMs + standbyScanMs - performance.now()));
+function buildTask(index: number): object {
+  const idempotencyKey = `${index}`;
+  if (!options.varied)
+    return { name: 'queued', command: 'true', resources: { cpus: 1000 }, idempotencyKey };
+  return {
+    name: `job-${index}`,
+    command: `python run.py --seed ${index}`,
+    env: { [`SEED_${index % 5}`]: `${index}` },
+    resources: { cpus: 1000 + (index % 7), ...(index % 2 === 1 && { mem: 100 + (index % 11) }) },
+    queue: `team-${index % 4}`,
+    priority: -(index % 3),
+    ...(index % 3 === 0 && { timeoutSeconds: 60 + (index % 1000) }),
+    idempotencyKey,
+  };
+}
+
+/** Waits until the master that was killed is a warm standby again. Returns the leader's pid. */
+async function waitForRestartedMaster(cluster: MeasuredCluster): Promise<number> {
+  await cluster.waitForCandidates(2);
+  const leader = await cluster.findLeaderPid();
+  const standby = cluster.listPids(/^master-/).find((pid) => pid !== leader)!;
+  await waitForWarmStandby(standby, performance.now() + FIRST_SCAN_MS);
+  return leader;
+}
+
+/** Waits for the time by which the standby has begun to read the last tasks, and until it is idle. */
+async function waitForWarmStandby(pid: number, scanAtMs: number): Promise<void> {
+  await pause(Math.max(0, scanAtMs - performance.now()));
   await waitFor('the standby', async () => {
     const before = readUsage(pid)!.cpuMs;
     await pause(1000);
