@@ -80,7 +80,7 @@ function addAdd(user: Command, deps: CommandDeps): void {
 }
 
 function formatAccountNotice(account: string): string {
-  return `Tasks run as the account "${account}", which must exist on the agents' hosts. If this is another account on the cluster's own host, programs and the web UI now need a login: see "mesozoo whoami --env" and "mesozoo ui".`;
+  return `Tasks run as the account "${account}", which must exist on the agents' hosts.`;
 }
 
 function addList(user: Command, deps: CommandDeps): void {
