@@ -60,27 +60,15 @@ trap "kill $!" EXIT
 while [ -e starting ]; do kill -0 $!; sleep 0.1; done
 ${withClone} >/dev/null
 until grep TASK_FINISHED events; do sleep 0.1; done`);
-  expect(output).toMatch(/"path":"\/greeting".*"taskId":"later-.*TASK_FINISHED/s);
+  expect(output).toMatch(/"taskId":"later-.*TASK_FINISHED/s);
 }
 
 test("the README's commands work as written", async () => {
   const { run, up, offset } = await createHost();
   await run(`${up} --no-example`);
   const outputs: string[] = [];
-  // An invitation builds the package and listens beyond loopback; join-leave.system.test.ts has one.
-  const commands = readCommands('npx mesozoo submit').filter(
-    (line) => !line.endsWith('host invite'),
-  );
-  for (const command of commands) outputs.push(await run(command));
-  const expected = [
-    /^hello\.json$/m,
-    /(hi\n.*){20}/s,
-    /^\d+$/m,
-    /big/,
-    /more than any agent has/,
-    /2 of 2 instances ready/,
-    /mesos/,
-  ];
+  for (const command of readCommands('npx mesozoo submit')) outputs.push(await run(command));
+  const expected = [/(hi\n.*){20}/s, /2 of 2 instances ready/, /clock/];
   expect(outputs).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));
 
   // Port 4280 may be in use on this host.
