@@ -34,7 +34,12 @@ export function buildRequestHeaders(request: IncomingMessage, defaultHost: strin
 }
 
 export function buildResponseHeaders(response: IncomingMessage): string[] {
-  return copyHeaders(response, DROPPED_FROM_RESPONSES, []);
+  const list = copyHeaders(response, DROPPED_FROM_RESPONSES, []);
+  if (response.headers['content-disposition'] === undefined) return list;
+  // Node recodes or refuses a file name after the length (findings/node-http-recodes-header-bytes.sh).
+  const lengthAt = list.findIndex((text, at) => at % 2 === 0 && /^content-length$/i.test(text));
+  if (lengthAt >= 0) list.push(...list.splice(lengthAt, 2));
+  return list;
 }
 
 /** Also drops the headers that `Connection` names. */

@@ -44,6 +44,11 @@ function afterReads(write: () => void): void {
   });
 }
 
+/** For a message with a body. `flushHeaders` would encode each byte above 127 as UTF-8. */
+function sendHeaders(message: ClientRequest | ServerResponse): void {
+  message.write('', 'latin1');
+}
+
 export function createHttpProxy(balancer: Balancer): Server {
   const server = createServer({
     ...SOCKET_OPTIONS,
@@ -234,7 +239,7 @@ class Exchange {
         if (this.bodyBytes <= RESEND_BYTES_MAX) bodyChunks.push(chunk);
       });
     for (const chunk of bodyChunks) upstream.write(chunk);
-    if (request.readableLength === 0) upstream.flushHeaders();
+    if (request.readableLength === 0) sendHeaders(upstream);
     request.pipe(upstream);
   }
 
@@ -281,7 +286,7 @@ class Exchange {
     afterReads(() => {
       if (response.writableEnded) return;
       // The headers leave with the first chunk, unless that is late, as in an event stream.
-      if (answer.readableLength === 0 && !answer.complete) response.flushHeaders();
+      if (answer.readableLength === 0 && !answer.complete) sendHeaders(response);
       answer.on('data', (chunk) => response.write(chunk) || answer.pause());
       response.on('drain', () => answer.resume());
     });

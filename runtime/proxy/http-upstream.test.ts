@@ -136,3 +136,20 @@ it('reads a response only as fast as its client does', async () => {
   await once(slow.resume(), 'end');
   expect(slow.bytesRead).toBeGreaterThan(body.length);
 });
+
+it('keeps the bytes of a file name that follows the length', async () => {
+  const header = 'Content-Disposition: attachment; filename="\xe2\x82\xac"';
+  const { send } = await startWithAnswer(OK.replace('\n\n', `\n${header}\n\n`));
+  expect(await send('GET / HTTP/1.0\n\n')).toBe(addHeader(header));
+});
+
+it('keeps the bytes of headers whose body is late', async () => {
+  const header = 'Name: \xc3\xa9\n';
+  const { port, getReceived } = await startWithAnswer(`HTTP/1.1 200 OK\n${header}${CHUNKED}\n`);
+  const client = connect(port, host);
+  client.write(encode(`POST / HTTP/1.1\nHost: x\n${header}${CHUNKED}\n`));
+  const [head] = await once(client, 'data');
+  client.destroy();
+  expect(decode(head)).toContain(header);
+  expect(getReceived()).toContain(header);
+});
