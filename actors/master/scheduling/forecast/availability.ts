@@ -18,8 +18,16 @@ interface Step {
 export class Availability {
   /** Ascending. The first step begins now, and the last never ends. */
   private readonly steps: Step[];
+  private readonly onVisited: (steps: number) => void;
 
-  constructor(pool: ResourcePool, nowMs: number, getEndMs: (allocation: Allocation) => number) {
+  /** `onVisited` is told how many steps a call has read or changed, which is its cost. */
+  constructor(
+    pool: ResourcePool,
+    nowMs: number,
+    getEndMs: (allocation: Allocation) => number,
+    onVisited: (steps: number) => void,
+  ) {
+    this.onVisited = onVisited;
     const free: Tally = toQuantities(pool.agent!.total);
     subtract(free, toQuantities(pool.allocated));
     this.steps = [{ fromMs: nowMs, free }];
@@ -33,11 +41,14 @@ export class Availability {
   findStart(needed: Quantities, fromMs: number, runMs: number): number {
     const { steps } = this;
     let startMs = fromMs;
-    for (let index = this.findStep(fromMs); index < steps.length; index++) {
+    const first = this.findStep(fromMs);
+    let index = first;
+    for (; index < steps.length; index++) {
       const untilMs = steps[index + 1]?.fromMs ?? UNKNOWN_TIME;
       if (countFitting(steps[index]!.free, needed) < 1) startMs = untilMs;
       else if (untilMs >= startMs + runMs) break;
     }
+    this.onVisited(index - first);
     return startMs;
   }
 
@@ -45,6 +56,7 @@ export class Availability {
     const first = this.split(startMs);
     const end = runMs === UNKNOWN_TIME ? this.steps.length : this.split(startMs + runMs);
     for (let index = first; index < end; index++) subtract(this.steps[index]!.free, needed);
+    this.onVisited(end - first);
   }
 
   /** Takes resources from an unknown time on, and so only from requests that may never end. */

@@ -21,6 +21,8 @@ import { Availability } from './availability.ts';
  * that the budget does not reach have no expected start.
  */
 const WORK_MAX = 50_000;
+/** Each request adds a step to its agent's availability, so searches get longer and longer. */
+const STEPS_PER_WORK = 40;
 /** A forecast is reused for this long per unit of work, so that polling takes little cpu time. */
 const REUSE_MS_PER_WORK = 0.2;
 /** A forecast with less work is cheap enough to follow every change. */
@@ -49,6 +51,8 @@ export class StartForecast {
   private readonly deps: StartForecastDeps;
   private cached: Simulation | undefined;
   private cachedVersion = 0;
+  /** When it was finished. By its start, a slow forecast would be too old for a list's next task. */
+  private cachedAtMs = 0;
 
   constructor(deps: StartForecastDeps) {
     this.deps = deps;
@@ -71,6 +75,7 @@ export class StartForecast {
     if (this.cached === undefined || !this.isFresh(this.cached, requestId, nowMs)) {
       this.cached = new Simulation(this.deps, nowMs);
       this.cachedVersion = allocator.version;
+      this.cachedAtMs = clock.wallMs();
     }
     return this.cached.getStart(requestId, nowMs);
   }
@@ -83,7 +88,7 @@ export class StartForecast {
 
   private isFresh(simulation: Simulation, requestId: RequestId, nowMs: number): boolean {
     const { work, starts } = simulation;
-    const ageMs = Math.abs(nowMs - simulation.nowMs);
+    const ageMs = Math.abs(nowMs - this.cachedAtMs);
     const reuseMs = work * REUSE_MS_PER_WORK;
     if (this.cachedVersion === this.deps.allocator.version) return ageMs < Math.max(1_000, reuseMs);
     return ageMs < reuseMs && work >= (starts.has(requestId) ? CHEAP_WORK : MODERATE_WORK);
@@ -105,8 +110,8 @@ interface Duration {
 
 class Simulation {
   readonly starts = new Map<RequestId, ExpectedStart>();
-  readonly nowMs: number;
   work = 0;
+  private readonly nowMs: number;
   private readonly deps: StartForecastDeps;
   private readonly availabilities = new Map<ResourcePool, Availability>();
   /** By `getSearchKey`. */
@@ -117,6 +122,9 @@ class Simulation {
   private hasWithheld = false;
   private readonly getEndMs = (allocation: Allocation) =>
     this.deps.allocator.runTimes.estimateEndMs(allocation, this.nowMs);
+  private readonly chargeSteps = (steps: number) => {
+    this.work += steps / STEPS_PER_WORK;
+  };
 
   /** Ends early with the request `lastId`. */
   constructor(deps: StartForecastDeps, nowMs: number, lastId?: RequestId) {
@@ -255,7 +263,7 @@ class Simulation {
     return getOrInsert(
       this.availabilities,
       pool,
-      () => new Availability(pool, this.nowMs, this.getEndMs),
+      () => new Availability(pool, this.nowMs, this.getEndMs, this.chargeSteps),
     );
   }
 
