@@ -119,6 +119,18 @@ test('a step of a list examines a part of the tasks and of the history', () => {
   expect([...selectPage(small, { order: 'id', limit: 1, name: 'none' })]).toHaveLength(2);
 });
 
+test('a step of a list with fields reads few archived records', () => {
+  const taskStore = createStore('a');
+  addHistory(taskStore, createIds(100), (at) => at + 2);
+  const [first] = taskStore.all();
+  let reads = 0;
+  taskStore.archived!.get = (id) => ({ ...first!, id, order: ++reads });
+  const steps = listInSteps(taskStore, taskRequests.list.parse({ fields: [] }), toTaskView);
+  steps.next();
+  expect(reads).toBe(20);
+  expect(finish(steps).tasks).toHaveLength(100);
+});
+
 test.each(['id', 'oldest', 'newest'] as const)(
   'all pages by %s together examine each task about once',
   (order) => {

@@ -31,6 +31,8 @@ interface Examined {
 const ARCHIVED_PER_STEP = 2000;
 /** Few enough for a name pattern that takes 10 µs per task. */
 const LIVE_PER_STEP = 1000;
+/** With `fields`, the size of a page does not limit the size of the archived records that it reads. */
+const RECORDS_PER_STEP = 20;
 
 /** Throws NO_HISTORY, or NO_TASK if the task that `after` refers to no longer exists. */
 export function* listTasks(
@@ -49,6 +51,7 @@ export function* listTasks(
   const finish = (more: boolean) =>
     withKnownJson({ tasks, more }, `{"tasks":[${texts.join()}],"more":${more}}`);
   let bytes = 0;
+  let records = 0;
   // A damaged record, of which the reply warns, must not hide the other tasks.
   const find = (id: TaskId) => (filter.numbers ? taskStore.find(id) : taskStore.findIfReadable(id));
   for (const { id, live } of page) {
@@ -64,6 +67,7 @@ export function* listTasks(
     texts.push(text);
     // An explanation may scan all agents.
     if (explains) yield;
+    else if (filter.fields && task !== live && ++records % RECORDS_PER_STEP === 0) yield;
   }
   return finish(tasks.length > 0 && more);
 }
