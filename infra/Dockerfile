@@ -19,7 +19,7 @@ COPY . .
 # A new volume inherits the owner and permissions of its mount point.
 RUN install -d -o node -g node /data /data/coord-1 /data/coord-2 /data/coord-3 /data/master-1 /data/master-2 \
       /data/agent-1 /data/agent-2 /data/agent-3 /run/mesozoo /var/cache/mesozoo \
-    && printf '#!/bin/sh\nexec node /mesozoo/cli/main.ts "$@"\n' >/usr/local/bin/mesozoo \
+    && printf '#!/bin/sh\nexec node -- /mesozoo/cli/main.ts "$@"\n' >/usr/local/bin/mesozoo \
     && chmod 755 /usr/local/bin/mesozoo
 USER node
 # Run each program once to fill the compile cache. Without options, a server exits with a usage error (64).

@@ -70,6 +70,10 @@ test.each([
   expect(run(`${home}/links/${link}${rest}`)).toBe('bundle');
 });
 
+test.each(['mesozoo', 'slurm/bin/srun'])('Node ignores an --env-file given to %s', (script) => {
+  expect(run(`${createClone()}/cli/${script}`, 'docker', '--env-file', 'missing')).toBe('bundle');
+});
+
 test('a command uses its own code cache, until one of its own sources changes', () => {
   const home = createClone();
   utimesSync(join(home, 'other.ts'), 1, 1);

@@ -8,4 +8,4 @@ mesozoo_cli=${mesozoo_cli%/*/*/*}
 case ${0##*/} in sbatch | srun | salloc) export MESOZOO_OPEN_FILES=$(ulimit -Sn) ;; esac
 mesozoo_node=$mesozoo_cli/../node_modules/node/bin/node
 [ -x "$mesozoo_node" ] || exec "$mesozoo_cli/mesozoo" slurm "${0##*/}" "$@"
-exec "$mesozoo_node" "$mesozoo_cli/launcher/run-cli.cjs" slurm "${0##*/}" "$@"
+exec "$mesozoo_node" -- "$mesozoo_cli/launcher/run-cli.cjs" slurm "${0##*/}" "$@"
