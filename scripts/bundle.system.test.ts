@@ -7,16 +7,18 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { OutputChunk } from 'rolldown';
+import { type OutputChunk, rolldown } from 'rolldown';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { getProgramArgs } from '../runtime/process/programs.ts';
 import { version } from '../runtime/process/version.ts';
 import { bundleProgram, makeRequiresLazy } from './bundle.ts';
 import { COMMAND_TABLES } from './plugins/command-modules.ts';
+import { recordInputTimes } from './plugins/input-times.ts';
 
 const root = fileURLToPath(new URL('../', import.meta.url));
 /** The test bundle is built inside node_modules, so that its external packages resolve. */
@@ -124,6 +126,20 @@ describe('the bundle', () => {
     for (const name of readdirSync(join(directory, 'commands')))
       expect(readFileSync(join(directory, 'commands', name), 'utf8'), name).not.toContain(root);
   });
+});
+
+test('a source that is edited during a build keeps the time of the version that was read', async () => {
+  const input = join(directory, 'edited.js');
+  writeFileSync(input, 'console.log(1)');
+  utimesSync(input, 1, 1);
+  const mtimesMs = new Map<string, number>();
+  const editor = { name: 'editor', buildEnd: () => writeFileSync(input, 'console.log(2)') };
+  const plugins = [editor, recordInputTimes(mtimesMs, (id) => id === input)];
+  const build = await rolldown({ input, plugins });
+  const { output } = await build.generate();
+  await build.close();
+  expect(output[0].code).toContain('log(1)');
+  expect([...mtimesMs]).toEqual([[input, 1000]]);
 });
 
 describe('the code cache', () => {

@@ -21,6 +21,7 @@ import { compileLibrary } from './library/code.ts';
 import { findCommandModules, findSharedModules } from './plugins/command-modules.ts';
 import { plainMessagePack, withoutJetStream } from './plugins/dependencies.ts';
 import { ImportGraph } from './plugins/import-graph.ts';
+import { recordInputTimes } from './plugins/input-times.ts';
 
 const require = createRequire(import.meta.url);
 const { COMMANDS, LIBRARY, toDirectoryName } = require('../cli/launcher/bundle-loader.cjs') as {
@@ -36,8 +37,9 @@ const BUILD_INPUTS = [
   'scripts/plugins/command-modules.ts',
   'scripts/plugins/dependencies.ts',
   'scripts/plugins/import-graph.ts',
+  'scripts/plugins/input-times.ts',
   'package-lock.json',
-];
+].map((path) => join(root, path));
 const COMMAND_LINE = 'cli/main.ts';
 const TEST_CLUSTER = 'cli/test-cluster/main.ts';
 /** Entry points, relative to web/, of the scripts that a master serves to browsers. */
@@ -68,14 +70,18 @@ export async function bundleAll(directory: string): Promise<void> {
 export async function bundleProgram(parent: string, program: string): Promise<OutputChunk[]> {
   const directory = resolve(parent, toDirectoryName(program));
   const graph = new ImportGraph();
-  const files = await compileProgram(program, directory, graph);
-  const browserChunks =
-    program === programSources.master ? await Promise.all(WEB_ENTRIES.map(bundleForBrowser)) : [];
-  const bundled = [...files, ...browserChunks].flatMap(({ moduleIds }) => moduleIds);
-  // A module whose constants were all inlined is in no chunk.
-  const manifests = new Map([['manifest.json', listInputs([...bundled, ...graph.listModules()])]]);
+  const mtimesMs = new Map(BUILD_INPUTS.map((path) => [path, statSync(path).mtimeMs]));
+  const inputTimes = recordInputTimes(mtimesMs, isOwnSource);
+  const files = await compileProgram(program, directory, graph, inputTimes);
+  const webEntries = program === programSources.master ? WEB_ENTRIES : [];
+  const browserChunks = await Promise.all(
+    webEntries.map((entry) => bundleForBrowser(entry, inputTimes)),
+  );
+  const listInputs = (ids: readonly string[]) =>
+    ids.filter(isOwnSource).map((id) => [relative(root, id), mtimesMs.get(id)]);
+  const manifests = new Map([['manifest.json', listInputs([...mtimesMs.keys()])]]);
   for (const [command, ids] of program === COMMANDS ? findCommandModules(graph) : [])
-    manifests.set(`manifest.${command}.json`, listInputs(ids));
+    manifests.set(`manifest.${command}.json`, listInputs([...ids, ...BUILD_INPUTS]));
   mkdirSync(directory, { recursive: true });
   for (const file of files) {
     writeAtomically(join(directory, file.fileName), file.code);
@@ -93,23 +99,23 @@ export async function bundleProgram(parent: string, program: string): Promise<Ou
   return files;
 }
 
-function listInputs(moduleIds: Iterable<string>): [path: string, mtimeMs: number][] {
-  const sources = [...new Set(moduleIds)].filter(isOwnSource).map((id) => relative(root, id));
-  return [...sources, ...BUILD_INPUTS].map((path) => [path, statSync(join(root, path)).mtimeMs]);
-}
-
 function compileProgram(
   program: string,
   directory: string,
   graph: ImportGraph,
+  inputTimes: Plugin,
 ): Promise<OutputChunk[]> {
-  if (program === LIBRARY) return compileLibrary();
+  if (program === LIBRARY) return compileLibrary(inputTimes);
   return program === COMMANDS
-    ? bundleChunks(directory, graph)
-    : bundleSingleFile(program, directory, graph);
+    ? bundleChunks(directory, graph, inputTimes)
+    : bundleSingleFile(program, directory, inputTimes);
 }
 
-function bundleChunks(directory: string, graph: ImportGraph): Promise<OutputChunk[]> {
+function bundleChunks(
+  directory: string,
+  graph: ImportGraph,
+  inputTimes: Plugin,
+): Promise<OutputChunk[]> {
   let shared: Set<string> | undefined;
   const isShared = (id: string) => {
     shared ??= findSharedModules(graph);
@@ -128,6 +134,7 @@ function bundleChunks(directory: string, graph: ImportGraph): Promise<OutputChun
         lazyRequire,
         plainMessagePack,
         graph.plugin,
+        inputTimes,
       ],
     },
     {
@@ -152,7 +159,7 @@ function bundleChunks(directory: string, graph: ImportGraph): Promise<OutputChun
 function bundleSingleFile(
   source: string,
   directory: string,
-  graph: ImportGraph,
+  inputTimes: Plugin,
 ): Promise<OutputChunk[]> {
   return generate(
     source,
@@ -163,7 +170,7 @@ function bundleSingleFile(
         withoutJetStream,
         lazyRequire,
         lazyPackages,
-        graph.plugin,
+        inputTimes,
         ...(source === programSources.master ? [webScripts] : []),
       ],
     },
@@ -187,10 +194,10 @@ function bundleSingleFile(
 
 const toScriptName = (entry: string) => `web${entry.replaceAll('/', '-').replace(/ts$/, 'js')}`;
 
-async function bundleForBrowser(entry: string): Promise<OutputChunk> {
+async function bundleForBrowser(entry: string, inputTimes: Plugin): Promise<OutputChunk> {
   const [script] = await generate(
     `web${entry}`,
-    { platform: 'browser', treeshake: true },
+    { platform: 'browser', treeshake: true, plugins: [inputTimes] },
     { format: 'esm', entryFileNames: toScriptName(entry), codeSplitting: false, comments: false },
   );
   return script!;

@@ -21,14 +21,14 @@ const REPLACED_MODULES: Readonly<Record<string, string>> = {
 };
 
 /** Returns the shared chunks, and then `client.cjs` and `framework.cjs`, which require them. */
-export async function compileLibrary(): Promise<OutputChunk[]> {
+export async function compileLibrary(...plugins: Plugin[]): Promise<OutputChunk[]> {
   const build = await rolldown({
     input: ENTRIES,
     cwd: root,
     platform: 'node',
     transform: { target: 'node20' },
     treeshake: { moduleSideEffects: (id) => id.startsWith(join(root, 'node_modules')) },
-    plugins: [selfContained, withoutJetStream, plainMessagePack],
+    plugins: [selfContained, withoutJetStream, plainMessagePack, ...plugins],
     // By default, the bundler leaves such an import for the user's program to fail on.
     onLog: (_level, log, report) => {
       if (log.code === 'UNRESOLVED_IMPORT') report('error', log);

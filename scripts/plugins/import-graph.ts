@@ -25,10 +25,6 @@ export class ImportGraph {
     };
   }
 
-  listModules(): string[] {
-    return [...this.imports.keys()];
-  }
-
   /**
    * Returns `roots` and every module that they reach through the imports that `select` returns.
    * Throws if a root is not part of the bundle.
