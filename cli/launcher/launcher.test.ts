@@ -5,6 +5,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  realpathSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -72,6 +73,13 @@ test.each([
 
 test.each(['mesozoo', 'slurm/bin/srun'])('Node ignores an --env-file given to %s', (script) => {
   expect(run(`${createClone()}/cli/${script}`, 'docker', '--env-file', 'missing')).toBe('bundle');
+});
+
+test.each(['mesozoo', 'slurm/bin/srun'])('%s names its release, not the link to it', (script) => {
+  const home = realpathSync(createClone());
+  symlinkSync(home, join(home, 'links/current'));
+  writeFileSync(join(home, BUNDLE, 'main.cjs'), 'console.log(process.argv[1])');
+  expect(run(`${home}/links/current/cli/${script}`)).toBe(`${home}/cli/launcher/run-cli.cjs`);
 });
 
 test('a command uses its own code cache, until one of its own sources changes', () => {
