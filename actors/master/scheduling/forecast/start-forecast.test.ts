@@ -24,9 +24,9 @@ test('the budget ends sooner if each request has to search past all earlier ones
 test('a slow forecast is not repeated for each task of a list', () => {
   const { master, getStartMs } = createQueue(3, () => 1);
   const agents = [...master.ledger.openAgents()];
-  const openAgents = vi.spyOn(master.ledger, 'openAgents').mockImplementation(() => {
+  const openAgents = vi.spyOn(master.ledger, 'openAgents').mockImplementation(function* () {
     master.nowMs += 60_000;
-    return agents.values();
+    yield* agents;
   });
   getStartMs(0);
   expect(openAgents).toHaveBeenCalled();
