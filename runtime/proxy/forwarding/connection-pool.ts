@@ -19,6 +19,7 @@ interface Connection {
   readonly socket: Socket;
   /** Monotonic time. Infinity while the connection is in use. */
   expiresAtMs: number;
+  isReusable: boolean;
 }
 
 export class ConnectionPool extends Agent {
@@ -38,11 +39,12 @@ export class ConnectionPool extends Agent {
   /** `http.request` calls this. The socket emits `free` when it could carry another request. */
   addRequest(request: ClientRequest): void {
     const pooled = this.takeIdle();
+    const connection = pooled ?? this.connect();
     request.reusedSocket = pooled !== undefined;
     request.on('response', ({ headers }: IncomingMessage) => {
-      if (SHORT_KEEP_ALIVE.test(String(headers['keep-alive']))) request.shouldKeepAlive = false;
+      if (SHORT_KEEP_ALIVE.test(String(headers['keep-alive']))) connection.isReusable = false;
     });
-    request.onSocket(pooled ?? this.connect());
+    request.onSocket(connection.socket);
   }
 
   closeIdleConnections(): void {
@@ -56,29 +58,34 @@ export class ConnectionPool extends Agent {
   }
 
   /** Takes the newest connection, so that those left over from a burst expire. */
-  private takeIdle(): Socket | undefined {
+  private takeIdle(): Connection | undefined {
     while (this.idle.length > 0) {
       const connection = this.idle.pop()!;
       connection.expiresAtMs = Infinity;
-      if (connection.socket.writable) return connection.socket;
+      if (connection.socket.writable) return connection;
     }
     return undefined;
   }
 
-  private connect(): Socket {
+  private connect(): Connection {
     const socket = connectUpstream(this.address, this.port, false);
-    const connection = { socket, expiresAtMs: Infinity };
+    const connection = { socket, expiresAtMs: Infinity, isReusable: true };
     // Bytes that no request has asked for could pass for the next client's response.
-    const closeIfIdle = () => {
-      if (connection.expiresAtMs !== Infinity) socket.destroy();
-    };
-    socket.on('data', closeIfIdle).on('error', closeIfIdle);
-    return socket.on('free', () => this.release(connection));
+    socket.on('data', () => {
+      if (isIdle(connection)) socket.destroy();
+      // The parser leaves after the response, which can be long before the request has ended.
+      else if (socket.listenerCount('data') === 1) connection.isReusable = false;
+    });
+    // A request reports its own errors, and an idle connection that has failed is not taken.
+    socket.on('error', () => undefined).on('free', () => this.release(connection));
+    return connection;
   }
 
   private release(connection: Connection): void {
     const { socket } = connection;
-    const isReusable = !socket.connecting && socket.readableLength === 0;
+    // After a repeated `free`, two requests would share the connection.
+    if (isIdle(connection)) connection.isReusable = false;
+    const isReusable = connection.isReusable && !socket.connecting && socket.readableLength === 0;
     if (!isReusable || this.isDestroyed || this.idle.length >= IDLE_CONNECTIONS_MAX) {
       socket.destroy();
       return;
@@ -96,4 +103,8 @@ export class ConnectionPool extends Agent {
     this.expiryTimer =
       idle[0] && setTimeout(() => this.closeExpired(), idle[0].expiresAtMs - nowMs).unref();
   }
+}
+
+function isIdle({ expiresAtMs }: Connection): boolean {
+  return expiresAtMs !== Infinity;
 }
