@@ -2,7 +2,7 @@
  * Builds and caches the archives that a joining host downloads: the `npm pack` package, Node, and
  * koffi's native library. Each file is named by its digest.
  */
-import { execFile } from 'node:child_process';
+import { type ExecFileException, execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm, symlink, utimes, writeFile } from 'node:fs/promises';
@@ -18,6 +18,7 @@ import { isPackage } from '#runtime/process/version.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
+const run = promisify(execFile);
 const PACK_MS = 300_000;
 const LOCK_RETRY_MS = 250;
 
@@ -162,12 +163,22 @@ export function packInstallation(work: string, source = root): Promise<string> {
   return (existsSync(join(source, 'package-lock.json')) ? npmPack : repackInstalled)(work, source);
 }
 
-async function npmPack(work: string, source: string): Promise<string> {
+/** Rejects with MISSING_PROGRAM. */
+export async function npmPack(work: string, source: string, timeoutMs = PACK_MS): Promise<string> {
   const args = ['pack', '--ignore-scripts=false', '--loglevel=error', '--pack-destination', work];
   try {
-    await promisify(execFile)('npm', args, { cwd: source, timeout: PACK_MS });
+    await run('npm', args, { cwd: source, timeout: timeoutMs });
   } catch (cause) {
-    const reason = (cause as Error).message.trim().slice(-1000);
+    const { killed, message } = cause as ExecFileException;
+    let reason = killed
+      ? `it has not finished within ${timeoutMs / 1000} s; try again when the host is less busy`
+      : message.trim().slice(-1000);
+    // npm skips this script after a failure. It undoes what `prepack` has changed in the clone.
+    await run('npm', ['run', '--if-present', 'postpack'], { cwd: source, timeout: PACK_MS }).catch(
+      () => {
+        reason += '; "npm run postpack" has failed too';
+      },
+    );
     throw new MesozooError(
       'MISSING_PROGRAM',
       `cannot build the package: "npm pack" failed in ${source} (${reason})`,
