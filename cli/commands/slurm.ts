@@ -70,7 +70,7 @@ async function runSlurmCommand(
     platform,
     commandLine: [name, ...words],
     clusterVariables: getClusterVariables(command, platform.env),
-    connect: () => (connecting ??= connectCommand(platform, command, name)),
+    connect: (options) => (connecting ??= connectCommand(platform, command, name, options)),
     print(lines) {
       platform.stdout.write(lines.map((line) => `${line}\n`).join(''));
     },

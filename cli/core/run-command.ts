@@ -19,6 +19,8 @@ import { getOption, resolveClusterOptions } from './options.ts';
 const OWN_JOB_COMMANDS = ['ps', 'explain', 'kill', 'scontrol', 'squeue', 'sacct', 'scancel'];
 /** For a login that will hardly succeed. A job that requeues itself has only the time of its warning. */
 const BRIEF_LOGIN_MS = 200;
+/** How long such a job waits for a supervisor, before it asks its agent. */
+const URGENT_LOGIN_MS = 3_000;
 const CLUSTER_OPTIONS = ['nats', 'cluster', 'context', 'config'];
 
 /** The dependencies that every command receives. */
@@ -41,7 +43,7 @@ export async function runWithCluster(
   const json = getOption(command, 'json') === true;
   const report = (text: string) => platform.stderr.write(`mesozoo: ${text}\n`);
   const name = command.parent?.parent ? undefined : command.name();
-  const connection = await connectCommand(platform, command, name, report);
+  const connection = await connectCommand(platform, command, name, { report });
   try {
     // Without this race, a command that only subscribes would never notice that NATS has revoked
     // its login.
@@ -57,21 +59,30 @@ export async function runWithCluster(
   }
 }
 
+export interface CommandConnectOptions {
+  /** Gets warnings and progress. */
+  readonly report?: (text: string) => void;
+  /** The command concerns only the calling job, and cannot wait long for a login. */
+  readonly isUrgent?: boolean;
+}
+
 /**
  * Connects with a login or, in a task that has none, through its agent (decision 119).
  *
- * `name` is that of a top-level command, or of a Slurm command. `report` gets warnings and progress.
+ * `name` is that of a top-level command, or of a Slurm command.
  * Rejects as `resolveAddress` and `connectCluster` do.
  */
 export async function connectCommand(
   platform: Platform,
   command: Command,
   name = '',
-  report?: (text: string) => void,
+  { report, isUrgent }: CommandConnectOptions = {},
 ): Promise<Connection> {
   const { env } = platform;
   // An option may name another cluster. Variables come from the submitter, and so name this one.
   const isNamed = CLUSTER_OPTIONS.some((option) => getOption(command, option) !== undefined);
+  const { [AGENT_URL_VARIABLE]: url, [TASK_TOKEN_VARIABLE]: token } = env;
+  const hasAgent = url && token && !isNamed;
   try {
     const { address, warnings } = await resolveClusterOptions(command, env);
     for (const warning of warnings) report?.(warning);
@@ -81,10 +92,11 @@ export async function connectCommand(
       !address.credentials &&
       parseLoopbackPort(address.url) !== undefined;
     const isBrief = isUnlikely && OWN_JOB_COMMANDS.includes(name);
-    return await platform.connect(address, report, isBrief ? { timeoutMs: BRIEF_LOGIN_MS } : {});
+    if (isBrief) return await platform.connect(address, report, { timeoutMs: BRIEF_LOGIN_MS });
+    const timeouts = isUrgent && hasAgent ? { loginTimeoutMs: URGENT_LOGIN_MS } : {};
+    return await platform.connect(address, report, timeouts);
   } catch (error) {
-    const { [AGENT_URL_VARIABLE]: url, [TASK_TOKEN_VARIABLE]: token } = env;
-    if (!url || !token || isNamed) throw error;
+    if (!hasAgent) throw error;
     const refusal = explainMissingLogin(error);
     if (!OWN_JOB_COMMANDS.includes(name)) throw refusal;
     const { connectThroughAgent } = await import('#runtime/net/agent-connection.ts');

@@ -4,6 +4,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { Platform } from '../core/context.ts';
+import type { CommandConnectOptions } from '../core/run-command.ts';
 import type { Options, Syntax } from './getopt.ts';
 
 /** The Slurm release whose manual these commands follow. */
@@ -30,7 +31,7 @@ export interface SlurmContext {
    * Connects on the first call and returns the same connection afterwards. It is closed when the
    * command ends.
    */
-  connect(): Promise<Connection>;
+  connect(options?: CommandConnectOptions): Promise<Connection>;
   print(lines: readonly string[]): void;
   /** Writes a line to stderr, prefixed with the command's name. */
   report(text: string): void;

@@ -64,7 +64,11 @@ export const scontrol: SlurmCommand = {
 };
 
 async function requeue(call: SlurmContext, words: readonly string[], held: boolean): Promise<void> {
-  const jobs = await findJobs(call, { ids: parseJobIds(words), sinceMs: 0 });
+  const ids = parseJobIds(words);
+  const { env } = call.platform;
+  const ownIds = [env.SLURM_JOB_ID, `${env.SLURM_ARRAY_JOB_ID}_${env.SLURM_ARRAY_TASK_ID}`];
+  await call.connect({ isUrgent: ownIds.includes(words.join()) });
+  const jobs = await findJobs(call, { ids, sinceMs: 0 });
   if (jobs.length === 0) failUsage('Invalid job id specified');
   const pinned = jobs.find(({ task }) => task.request.requeue === false);
   if (pinned !== undefined)
@@ -78,7 +82,7 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
     const { taskId } = task;
     // The field is sent only where it matters, because a master of release 1.1 refuses it.
     const waits =
-      taskId === call.platform.env.MESOZOO_TASK_ID &&
+      taskId === env.MESOZOO_TASK_ID &&
       [task, ...(attempt?.ranks ?? [])].some(({ state }) => state === 'TASK_UNREACHABLE');
     const request = { taskId, held, evenIfEnded: true, ...(waits && { waitsForAgents: true }) };
     if (task.array === undefined && (held || hasEnded || attempt !== undefined))
