@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nkeys } from 'nats';
+import { connect, nkeys } from 'nats';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createLogger } from '#runtime/basics/log.ts';
 import { type ClusterAddress, connectCluster } from '#runtime/nats/client-connection.ts';
@@ -69,9 +69,14 @@ describe('credentials', () => {
       code: 'AUTH_FAILED',
       message: `${url} rejected the token`,
     });
+    const first = await connect({ servers: url, token: 's_right' });
     await expect(canRoundTrip({ url, cluster: 'mz' })).rejects.toThrow(
       'rejected a connection without credentials',
     );
+    // The server numbers its connections, and logs each rejection.
+    const last = await connect({ servers: url, token: 's_right' });
+    expect(last.info!.client_id - first.info!.client_id).toBeLessThan(6);
+    await Promise.all([first.close(), last.close()]);
   });
 
   test('the seed in a credentials file authenticates', async () => {

@@ -80,12 +80,14 @@ export async function proveAccount(
       return code === undefined ? 'noAnswer' : (socketFailures[code] ?? 'notIssued');
     }
     const { directory } = challenge;
-    if (typeof directory !== 'string' || !createProof(join(directory, getProofName(natsPort))))
-      return 'notIssued';
+    if (typeof directory !== 'string') return 'notIssued';
+    const hasProof = createProof(join(directory, getProofName(natsPort)));
     socket.setTimeout(PROOF_TIMEOUT_MS);
     send(socket, {});
     const reply = await nextMessage();
     if (reply === undefined) return 'noAnswer';
+    // Only now, because a server that drops a slow caller also removes its directory.
+    if (!hasProof) return 'notIssued';
     const { login, error } = reply as { login?: Login; error?: ErrorBody };
     if (error !== undefined) throw MesozooError.fromBody(error);
     if (typeof login?.user !== 'string' || typeof login.password !== 'string') return 'notIssued';

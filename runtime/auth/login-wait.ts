@@ -5,7 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { NoLogin } from './local-auth.ts';
+import { type NoLogin, PROOF_TIMEOUT_MS } from './local-auth.ts';
 import { findManagedServer } from './managed-server.ts';
 
 export interface LoginWaitOptions {
@@ -24,7 +24,9 @@ const LOGIN_TIMEOUT_MS = 300_000;
 const RESTART_TIMEOUT_MS = 10_000;
 /** The server is probably an external one, but /proc may be hiding a supervisor. */
 const UNKNOWN_SERVER_TIMEOUT_MS = 4_000;
-const NOTICE_MS = 1_000;
+/** Short, so that a suspended supervisor (Ctrl-Z) does not block a command that needs no login. */
+const FIRST_ATTEMPT_MS = 1_000;
+const NOTICE_MS = 2_000;
 const POLL_MS = 250;
 
 /** Whether a supervisor runs, but has yet to answer. */
@@ -34,6 +36,8 @@ export function isLoginPending(natsPort: number, reason: NoLogin): boolean {
 }
 
 export class LoginWait {
+  /** Set while a server that seems external has rejected the client. It logs each further attempt. */
+  externalRejection: MesozooError | undefined;
   private readonly natsPort: number;
   private readonly options: LoginWaitOptions;
   private readonly startedMs = performance.now();
@@ -47,13 +51,18 @@ export class LoginWait {
     this.options = options;
   }
 
+  /** Grows with the wait, so that a silent socket delays neither the notice nor a timeout by much. */
+  get attemptTimeoutMs(): number {
+    return Math.min(FIRST_ATTEMPT_MS + performance.now() - this.startedMs, PROOF_TIMEOUT_MS);
+  }
+
   /** An anonymous connection acts as `local`, so it must not replace the login of another user. */
   acceptsAnonymous(reason: NoLogin): boolean {
     if (reason === 'notIssued') return true;
     const server = findManagedServer(this.natsPort);
     if (server === undefined) return reason === 'noSocket';
-    // The next release may end anonymous access.
-    if (reason === 'noSocket' && server.hasSupervisor) return false;
+    // A slow supervisor may be the next release, which may end anonymous access.
+    if (server.hasSupervisor && (reason === 'noSocket' || !server.isParentSuspended)) return false;
     const { requestedOwner = LOCAL_USER } = this.options;
     return server.uid === process.getuid?.() && requestedOwner === LOCAL_USER;
   }
@@ -69,11 +78,12 @@ export class LoginWait {
     const isOver = (timeoutMs: number) =>
       waitedMs > loginTimeoutMs || nowMs - this.supervisorSeenMs > timeoutMs;
     const supervisor = `the supervisor of the cluster on port ${this.natsPort}`;
+    this.externalRejection = undefined;
     if (isLoginPending(this.natsPort, reason)) {
       this.supervisorSeenMs = nowMs;
       if (waitedMs > loginTimeoutMs)
         refuse(`${supervisor} does not answer: see its output, or resume it if it is suspended`);
-      if (!this.hasNotified && (reason === 'noAnswer' || waitedMs > NOTICE_MS)) {
+      if (!this.hasNotified && waitedMs > NOTICE_MS) {
         this.hasNotified = true;
         notify?.(`no login yet from ${supervisor}; still trying`);
       }
@@ -82,6 +92,7 @@ export class LoginWait {
       if (!this.hasNatsAnswered) throw failure;
     } else if (failure && (reason === 'notIssued' || !findManagedServer(this.natsPort))) {
       if (isOver(UNKNOWN_SERVER_TIMEOUT_MS)) throw failure;
+      this.externalRejection = failure;
     } else if (isOver(RESTART_TIMEOUT_MS)) {
       refuse(`${supervisor} has exited and left NATS running: start it again with "mesozoo up"`);
     }

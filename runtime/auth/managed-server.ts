@@ -12,6 +12,7 @@ export interface ManagedServer {
   readonly uid: number;
   /** Whether its parent is `mesozoo up`, as `execRelease` starts it. */
   readonly hasSupervisor: boolean;
+  readonly isParentSuspended: boolean;
 }
 
 /** Returns undefined also if /proc hides the process, as with `hidepid` or in a container. */
@@ -30,13 +31,16 @@ function readServer(pid: number, natsPort: number): ManagedServer | undefined {
   // This compares the network namespaces. Only its own account may read a process's `ns/net`.
   if (statSync(`/proc/${pid}/net/unix`).ino !== statSync('/proc/self/net/unix').ino)
     return undefined;
+  const parent = readStat(pid)?.parent;
+  if (parent === undefined) return undefined;
   return {
     uid: statSync(`/proc/${pid}`).uid,
-    hasSupervisor: /\/run-cli\.cjs\0(.*\0)?up\0/s.test(readArguments(readStat(pid)?.parent)),
+    hasSupervisor: /\/run-cli\.cjs\0(.*\0)?up\0/s.test(readArguments(parent)),
+    isParentSuspended: readStat(parent)?.state === 'T',
   };
 }
 
-function readArguments(pid: number | undefined): string {
+function readArguments(pid: number): string {
   return readIfVisible(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? '';
 }
 

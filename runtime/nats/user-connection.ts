@@ -18,8 +18,6 @@ export interface ConnectedUser extends ConnectedTransport {
   readonly login: Login | undefined;
 }
 
-/** Short, so that a suspended supervisor (Ctrl-Z) does not block a command that needs no login. */
-const LOCAL_AUTH_QUICK_TIMEOUT_MS = 1_000;
 /** The NATS server learns a new password shortly after the master has issued it. */
 const RELOAD_TIMEOUT_MS = 1_500;
 const RELOAD_POLL_MS = 100;
@@ -41,20 +39,26 @@ export async function connectUser(options: UserConnectOptions): Promise<Connecte
   const port = hasLogin ? undefined : parseLoopbackPort(options.url);
   if (port === undefined) return connectWith(options, credentials);
   const wait = new LoginWait(port, options);
-  for (let timeoutMs = LOCAL_AUTH_QUICK_TIMEOUT_MS; ; timeoutMs = PROOF_TIMEOUT_MS) {
-    const outcome = await proveAccount(port, { owner, timeoutMs, signal });
+  for (;;) {
+    const outcome = await proveAccount(port, { owner, timeoutMs: wait.attemptTimeoutMs, signal });
     if (typeof outcome !== 'string') return connectLocally(options, port, outcome);
-    try {
-      const anonymous = await connectWith(options, undefined);
-      if (!mayBeManaged(anonymous) || wait.acceptsAnonymous(outcome)) return anonymous;
-      await anonymous.close();
-    } catch (error) {
-      if (!isAuthError(error) && !isUnavailable(error)) throw error;
-      await wait.awaitRetry(outcome, error);
+    const anonymous = wait.externalRejection ?? (await tryAnonymous(options));
+    if (anonymous instanceof MesozooError) {
+      await wait.awaitRetry(outcome, anonymous);
       continue;
     }
+    if (!mayBeManaged(anonymous) || wait.acceptsAnonymous(outcome)) return anonymous;
+    await anonymous.close();
     await wait.awaitRetry(outcome);
   }
+}
+
+/** Resolves with the error if that is AUTH_FAILED or UNAVAILABLE. */
+function tryAnonymous(options: UserConnectOptions): Promise<ConnectedUser | MesozooError> {
+  return connectWith(options, undefined).catch((error: unknown) => {
+    if (isAuthError(error) || isUnavailable(error)) return error;
+    throw error;
+  });
 }
 
 /** Spares the clients of other servers a search of /proc. Only a standalone host can be anonymous. */

@@ -1,6 +1,6 @@
 /** Tests the login server and its client on the real file system. */
 import { chmodSync, existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -109,6 +109,19 @@ test('a connection flood evicts the oldest connection', async () => {
 test('a server that closes during a login has given no answer', async () => {
   loginOf = async () => void server.close();
   expect(await proveAccount(port, options)).toBe('noAnswer');
+});
+
+test.each([
+  ['has dropped the caller', '', 'noAnswer'],
+  ['has another /tmp', '{"error":{}}\n', 'notIssued'],
+])('the directory is missing, because the server %s', async (_, reply, outcome) => {
+  const otherPort = await reservePort();
+  const other = createServer((socket) => {
+    socket.on('error', () => socket.destroy());
+    socket.resume().end(`{"directory":"/proc/missing"}\n${reply}`);
+  }).listen(getLoginSocketAddress(otherPort));
+  onTestFinished(() => void other.close());
+  expect(await proveAccount(otherPort, options)).toBe(outcome);
 });
 
 test('a caller waits at a socket that is not served yet', async () => {

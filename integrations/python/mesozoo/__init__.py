@@ -515,17 +515,18 @@ async def _wait_for_login(port: int) -> dict[str, str] | None:
             has_socket = not isinstance(error, ConnectionRefusedError)
         # A new supervisor opens its socket and then stops the old NATS, perhaps just now.
         had_server = uid is not None
-        uid, has_supervisor = await asyncio.to_thread(_find_managed_server, port)
+        uid, supervisor = await asyncio.to_thread(_find_managed_server, port)
         if uid is None and not has_socket and not had_server:
             return None
         # An anonymous connection acts as `local`, so it must not replace another user's login.
         is_local = uid == os.getuid() and os.environ.get("MESOZOO_OWNER") in (None, "", "local")
-        is_restarting = has_supervisor and not has_socket
-        if is_local and not is_restarting and await asyncio.to_thread(_admits_anonymous, port):
+        # A slow supervisor may be the next release, which may end anonymous access.
+        is_away = supervisor is None or (supervisor == "suspended" and has_socket)
+        if is_local and is_away and await asyncio.to_thread(_admits_anonymous, port):
             return None
         now = time.monotonic()
         state = 'has exited and left NATS running: start it again with "mesozoo up"'
-        if has_socket or has_supervisor:
+        if has_socket or supervisor:
             supervisor_seen = now
             state = "does not answer: see its output, or resume it if it is suspended"
         if now - started > _LOGIN_SECONDS or now - supervisor_seen > _RESTART_SECONDS:
@@ -534,8 +535,8 @@ async def _wait_for_login(port: int) -> dict[str, str] | None:
         await asyncio.sleep(0.25)
 
 
-def _find_managed_server(port: int) -> tuple[int | None, bool]:
-    """Returns the uid of the nats-server that a supervisor has started, and whether that runs."""
+def _find_managed_server(port: int) -> tuple[int | None, Literal["running", "suspended"] | None]:
+    """Returns the uid of the nats-server that a supervisor has started, and the latter's state."""
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):  # The process has exited, or is hidden from this account.
             if (
@@ -543,10 +544,15 @@ def _find_managed_server(port: int) -> tuple[int | None, bool]:
                 and (process / "cmdline").read_bytes().endswith(b"/nats/nats.conf\0-p\0%d\0" % port)
                 and (process / "net/unix").samefile("/proc/self/net/unix")
             ):
-                parent = Path("/proc", (process / "stat").read_text().split()[3], "cmdline")
-                command = parent.read_bytes() if os.access(parent, os.R_OK) else b""
-                return process.stat().st_uid, b"/run-cli.cjs\0" in command and b"\0up\0" in command
-    return None, False
+                parent = Path("/proc", (process / "stat").read_text().split()[3])
+                uid = process.stat().st_uid
+                with suppress(OSError):
+                    command = (parent / "cmdline").read_bytes()
+                    if b"/run-cli.cjs\0" in command and b"\0up\0" in command:
+                        is_suspended = b") T " in (parent / "stat").read_bytes()
+                        return uid, "suspended" if is_suspended else "running"
+                return uid, None
+    return None, None
 
 
 def _admits_anonymous(port: int) -> bool:
@@ -568,13 +574,18 @@ def _authenticate_locally(port: int) -> dict[str, str] | None:
             server.connect(f"\0mesozoo-login-{port}")
             server.sendall(json.dumps({"owner": owner}).encode() + b"\n")
             proof = Path(json.loads(lines.readline())["directory"], f"for-port-{port}")
-            proof.mkdir(0o1700)
-            account = proof.owner()
+            account = None
+            # The directory is missing in a sandbox, but also if the server has dropped this caller.
+            with suppress(FileNotFoundError):
+                proof.mkdir(0o1700)
+                account = proof.owner()
             server.sendall(b"{}\n")
             reply = json.loads(lines.readline())
     except _NO_ANSWER:
         raise
     except (OSError, ValueError, KeyError):
+        return None
+    if account is None:
         return None
     if error := reply.get("error"):
         raise MesozooError(error["code"], error["message"], error["definite"])

@@ -11,6 +11,8 @@ import type { openShell } from '../shell.ts';
 export type Shell = Awaited<ReturnType<typeof openShell>>;
 
 const NODE_EXISTS = -110;
+/** Among a thousand connections on a busy host, one may need more than a command's two seconds. */
+const CONNECT_MS = 240_000;
 /**
  * The guide's advice for the commands of 1.1.0, which wait only four seconds for a supervisor.
  * `startLoad` saves the login.
@@ -61,7 +63,9 @@ export async function startLoad(shell: Shell, clientPorts: number[]) {
   let longestLoginMs = 0;
   const logIn = async () => {
     const startedMs = performance.now();
-    const connection = await connectCluster({ url: natsUrl, cluster: 'mz' });
+    const connection = await connectCluster({ url: natsUrl, cluster: 'mz' }, undefined, {
+      timeoutMs: CONNECT_MS,
+    });
     longestLoginMs = Math.max(longestLoginMs, performance.now() - startedMs);
     await connection.close();
     expect(connection.login?.user).toBe('local');

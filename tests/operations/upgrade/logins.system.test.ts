@@ -1,5 +1,5 @@
 /** Clients that log in with their Unix account while the supervisor is away. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
@@ -8,6 +8,7 @@ import { readStat } from '#runtime/basics/process-stat.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { signalProcess } from '#supervisor/core/process-identity.ts';
+import { isLong } from '../../long-form.ts';
 import { ensurePythonModule } from '../../support/python.ts';
 import { openShell } from '../shell.ts';
 import { buildRelease } from './release.ts';
@@ -15,8 +16,10 @@ import { buildRelease } from './release.ts';
 const root = resolve(import.meta.dirname, '../../..');
 const UP = 'mesozoo up --detach --no-example --coords 1 --masters 1';
 const PATIENT = { timeout: 240_000, interval: 100 };
-/** Longer than a client waits without a supervisor. */
-const PAUSE_MS = 11_000;
+/** The long form exceeds what a client waits without a supervisor, and Python for one answer. */
+const PAUSE_MS = isLong ? 17_000 : 0;
+/** The drill also upgrades a cluster without anonymous access. */
+const ANONYMOUS = isLong ? ['on', 'off'] : ['on'];
 const AS_ADA = 'export MESOZOO_OWNER=ada;';
 
 /** These two programs print their user. Root becomes `nobody`, which may not read this clone. */
@@ -34,7 +37,7 @@ async def main():
         print(cluster.connection.options["user"])
 asyncio.run(main())'`;
 
-async function startCluster(anonymous: 'on' | 'off') {
+async function startCluster(anonymous: string) {
   const shell = await openShell();
   shell.env.MESOZOO_ANONYMOUS = anonymous;
   await shell.run(`${UP} && mesozoo user add ada --account ${process.getuid!()}`);
@@ -44,56 +47,62 @@ async function startCluster(anonymous: 'on' | 'off') {
   return { ...shell, data, supervisor, address: { url: shell.natsUrl, cluster: 'mz' } };
 }
 
-test('clients wait for a successor that is paused before it has a login socket', async () => {
-  const { run, attempt, directory, supervisor, address } = await startCluster('off');
-  // The second pause follows the launcher, before the supervisor has run.
-  const prelude = `const stop = () => process.kill(process.pid, 'SIGSTOP');
-    if (process.env.MESOZOO_HANDOVER && process.env.MALLOC_ARENA_MAX) {
-      stop();
-      process.nextTick(stop);
+test.for(ANONYMOUS)(
+  'clients wait for a slow successor (anonymous %s)',
+  { timeout: 600_000 },
+  async (anonymous) => {
+    const { run, attempt, directory, supervisor, address } = await startCluster(anonymous);
+    // It is suspended before it has a socket, and busy after the launcher has opened that.
+    const prelude = `if (process.env.MESOZOO_HANDOVER && process.env.MALLOC_ARENA_MAX) {
+      process.kill(process.pid, 'SIGSTOP');
+      const block = 'touch busy; while [ -e busy ]; do sleep 0.1; done';
+      process.nextTick(() => require('child_process').execSync(block, { cwd: '${directory}' }));
     }`;
-  await buildRelease(join(directory, 'next.tgz'), '99.0.0', prelude);
-  const isRoot = process.getuid!() === 0;
-  await run(`touch notices ${isRoot ? '&& mesozoo user add nobody' : ''}`);
-  const upgrade = attempt('mesozoo upgrade next.tgz');
-  await expect.poll(() => readStat(supervisor.pid)?.state, PATIENT).toBe('T');
+    await buildRelease(join(directory, 'next.tgz'), '99.0.0', prelude);
+    const isRoot = process.getuid!() === 0;
+    await run(`touch notices ${isRoot ? '&& mesozoo user add nobody' : ''}`);
+    const upgrade = attempt('mesozoo upgrade next.tgz');
+    await expect.poll(() => readStat(supervisor.pid)?.state, PATIENT).toBe('T');
 
-  // These send no request, which would have to outlast the restart of the only coord.
-  const command = 'mesozoo whoami --credentials 2> notices';
-  const clients = Promise.all([command, NODE, PYTHON, `${AS_ADA} ${PYTHON}`].map(attempt));
-  const readNotices = () => readFileSync(join(directory, 'notices'), 'utf8');
-  await expect.poll(readNotices, PATIENT).toContain('no login yet');
-  const aborter = new AbortController();
-  const aborted = connectCluster(address, () => aborter.abort(), { signal: aborter.signal });
-  await Promise.all([expect(aborted).rejects.toThrow('aborted'), pause(PAUSE_MS)]);
-  signalProcess(supervisor, 'SIGCONT');
+    // These send no request, which would have to outlast the restart of the only coord.
+    const command = 'mesozoo whoami --credentials 2> notices';
+    const clients = Promise.all([command, NODE, PYTHON, `${AS_ADA} ${PYTHON}`].map(attempt));
+    const readNotices = () => readFileSync(join(directory, 'notices'), 'utf8');
+    await expect.poll(readNotices, PATIENT).toContain('no login yet');
+    const aborter = new AbortController();
+    const aborted = connectCluster(address, () => aborter.abort(), { signal: aborter.signal });
+    await Promise.all([expect(aborted).rejects.toThrow('aborted'), pause(PAUSE_MS)]);
+    signalProcess(supervisor, 'SIGCONT');
 
-  // From here on one attempt is enough, which is all that a command of 1.1.0 may have left.
-  await expect.poll(() => readStat(supervisor.pid)?.state, PATIENT).toBe('T');
-  const single = proveAccount(Number(new URL(address.url).port), { timeoutMs: PATIENT.timeout });
-  signalProcess(supervisor, 'SIGCONT');
-  expect(await single).toMatchObject({ user: 'local' });
+    await expect.poll(() => existsSync(join(directory, 'busy')), PATIENT).toBe(true);
+    const impatient = connectCluster(address, undefined, { loginTimeoutMs: 0 });
+    await expect(impatient).rejects.toThrow(/the supervisor .* does not answer/);
+    await pause(PAUSE_MS);
+    // From here on one attempt is enough, which is all that a command of 1.1.0 may have left.
+    const single = proveAccount(Number(new URL(address.url).port), { timeoutMs: PATIENT.timeout });
+    await run('rm busy');
+    expect(await single).toMatchObject({ user: 'local' });
 
-  expect((await clients).map(({ output }) => output.trim())).toEqual([
-    expect.stringMatching(/^user +local\n/),
-    isRoot ? 'nobody' : 'ada',
-    'local',
-    'ada',
-  ]);
-  expect(await upgrade).toMatchObject({ isSuccess: true });
-
-  signalProcess(supervisor, 'SIGSTOP');
-  await expect(connectCluster(address, undefined, { loginTimeoutMs: 0 })).rejects.toThrow(
-    /the supervisor .* does not answer/,
-  );
-}, 600_000);
+    expect((await clients).map(({ output }) => output.trim())).toEqual([
+      expect.stringMatching(/^user +local\n/),
+      isRoot ? 'nobody' : 'ada',
+      'local',
+      'ada',
+    ]);
+    expect(await upgrade).toMatchObject({ isSuccess: true });
+  },
+);
 
 test('without its supervisor, an anonymous cluster takes no other user for local', async () => {
   const { run, fail, data, supervisor, address } = await startCluster('on');
   signalProcess(supervisor, 'SIGSTOP');
+  // A job that gets no login requeues itself through its agent.
+  const job = `if mkdir first; then ${AS_ADA} scontrol requeue $SLURM_JOB_ID; sleep 600; fi`;
+  const requeued = run(`mesozoo slurm sbatch --wait --mem 256 --wrap '${job}'`);
   const waiting = run(`${AS_ADA} mesozoo whoami 2> notices`);
   expect(await run('mesozoo whoami 2> /dev/null')).toBe('local\n');
   await expect.poll(() => run('grep -c "no login yet" notices'), PATIENT).toBe('1\n');
+  await requeued;
   signalProcess(supervisor, 'SIGCONT');
   expect(await waiting).toBe('ada\n');
 
