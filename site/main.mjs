@@ -3,6 +3,7 @@
  * JavaScript for the host's own Node (20 or later), and needs none of the project's dependencies.
  */
 import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
@@ -33,9 +34,7 @@ if (problems.length > 0) fail(`${problems.join('\n')}\n\nThe site was not built.
 console.log(`Checked the links of ${pages.size} pages.`);
 
 if (option !== '--check') {
-  writePages(pages);
-  const { build } = await import('vitepress');
-  await build('.');
+  await ensureBuilt();
   if (option === '--serve') await serve();
   else console.log('The site is in site/dist. To read it: npm run site -- --serve');
 }
@@ -52,12 +51,31 @@ function listRepositoryFiles() {
 function ensureInstalled() {
   const lock = readFileSync('package-lock.json', 'utf8');
   const stampFile = 'node_modules/.installed-lock.json';
-  if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === lock) return;
+  if (hasContent(stampFile, lock)) return;
   console.log('Installing VitePress into site/node_modules (npm ci, about 100 MB) …');
   // npm would warn that Mermaid wants a newer Node, but only browsers run it.
   const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
   if (spawnSync('npm', args, { stdio: 'inherit' }).status !== 0) fail('"npm ci" failed in site/.');
   writeFileSync(stampFile, lock);
+}
+
+/** A build takes about a minute, so it is repeated only if a page, an image or site/ has changed. */
+async function ensureBuilt() {
+  const hash = createHash('sha256').update(JSON.stringify([...pages]));
+  for (const path of files)
+    if (pages.has(path) || path.startsWith('site/')) hash.update(readFileSync(`../${path}`));
+  const digest = hash.digest('hex');
+  const stampFile = 'dist/.sources-digest';
+  if (hasContent(stampFile, digest)) return;
+  console.log('Building the site, which takes about a minute …');
+  writePages(pages);
+  const { build } = await import('vitepress');
+  await build('.');
+  writeFileSync(stampFile, digest);
+}
+
+function hasContent(path, text) {
+  return existsSync(path) && readFileSync(path, 'utf8') === text;
 }
 
 /** Unlike VitePress' own server, Vite's can listen on loopback only, and finds a free port. */

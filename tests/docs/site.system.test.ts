@@ -53,9 +53,9 @@ function createRepository(files: Readonly<Record<string, string>>): string {
 }
 
 function runSite(cwd: string, ...args: string[]) {
-  return new Promise<{ isSuccess: boolean; stderr: string }>((done) =>
-    execFile(process.execPath, ['site/main.mjs', ...args], { cwd }, (error, _, stderr) =>
-      done({ isSuccess: error === null, stderr }),
+  return new Promise<{ isSuccess: boolean; stdout: string; stderr: string }>((done) =>
+    execFile(process.execPath, ['site/main.mjs', ...args], { cwd }, (error, stdout, stderr) =>
+      done({ isSuccess: error === null, stdout, stderr }),
     ),
   );
 }
@@ -103,10 +103,11 @@ test('every kind of broken link fails the build', { timeout: TIMEOUT_MS }, async
   expect(stderr).toContain('docs/new.md: not in the index');
 });
 
-test('a browser shows text, diagrams, sources and search results', {
+test('a browser shows text, diagrams, sources and search results; only a change rebuilds them', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  const address = await serveSite(createRepository(FILES));
+  const repository = createRepository(FILES);
+  const address = await serveSite(repository);
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());
   const page = await browser.newPage();
@@ -129,4 +130,9 @@ test('a browser shows text, diagrams, sources and search results', {
   await page.locator('#local-search button').click();
   await page.locator('#localsearch-input').fill('backfill');
   await expect.poll(() => readTexts('.result .titles .text')).toEqual(['Guide', 'Backfill']);
+
+  expect((await runSite(repository)).stdout).toMatch(/^Checked.*\nThe site is in/);
+  writeFileSync(join(repository, 'SECURITY.md'), '# Threats\n');
+  await runSite(repository);
+  expect(await (await fetch(`${address}/guide.html`)).text()).toContain('Threats');
 });

@@ -29,6 +29,9 @@ async function drawDiagrams(isDark) {
   const mermaid = await loadMermaid();
   mermaid.initialize({ startOnLoad: false, theme });
   for (const diagram of diagrams) {
+    // Mermaid never yields, so a page with many diagrams would freeze until the last is drawn.
+    await new Promise((resolve) => setTimeout(resolve));
+    if (!diagram.isConnected || diagram.dataset.theme !== theme) return;
     const source = decodeURIComponent(diagram.dataset.source);
     diagram.innerHTML = (await mermaid.render(`diagram-${diagramCount++}`, source)).svg;
     const svg = diagram.querySelector('svg');
