@@ -11,7 +11,9 @@ if (body === undefined || rest.length > 0)
 
 const { NATS_URL: servers = '127.0.0.1:4222', NATS_USER: user, NATS_PASSWORD: pass } = process.env;
 const nats = await connect({ servers, user, pass }).catch(({ message }) =>
-  fail(`cannot connect to ${servers}: ${message}. Run "npm start", and the login line it prints.`),
+  fail(
+    `cannot connect to ${servers}: ${message}. Check NATS_URL, NATS_USER and NATS_PASSWORD; "npm start" prints a line that sets them.`,
+  ),
 );
 
 const { taskId, state } = await request('mz.task.submit', body);

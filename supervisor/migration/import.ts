@@ -98,7 +98,7 @@ function merge({ tree, sessions }: StateImage, own: StateImage): void {
     }
     for (const child of node.children()) waiting.push(child);
   }
-  refuseProblems(clashes.sort());
+  refuseProblems(clashes.sort(), 'import into an empty data directory (--data DIR)');
   for (const session of [...own.sessions.all.values()]) {
     own.sessions.remove(session);
     if (sessions.find(session.id) === undefined) sessions.add(session);

@@ -231,7 +231,9 @@ test('a stopped cluster keeps its znodes, secrets and higher zxid', async () => 
   const [secrets, cluster] = [data.loadSecrets(), data.readCluster()];
   writeSource({ '/config': {}, '/config/topics': {}, '/both': {} });
   for (const dryRun of [true, false])
-    await expect(runImport({ dryRun })).rejects.toThrow('/both: the cluster already has');
+    await expect(runImport({ dryRun })).rejects.toThrow(
+      /empty data directory.*\/both: the cluster already has/s,
+    );
   expect(data.readCluster()).toEqual(cluster);
   await runImport({ exclude: ['/both'] });
   const { tree, zxid } = readCompleteState(data);

@@ -139,12 +139,12 @@ function isInRange(value: number): boolean {
 }
 
 /** Throws BAD_ZOOKEEPER_DATA unless the list of `path: reason` is empty. */
-export function refuseProblems(problems: readonly string[]): void {
+export function refuseProblems(problems: readonly string[], remedy = 'change them'): void {
   if (problems.length === 0) return;
   const lines = problems.slice(0, LISTED_PROBLEMS_MAX);
   if (problems.length > lines.length) lines.push(`and ${problems.length - lines.length} more`);
   throw badData(
-    `these znodes cannot be imported: change them, or leave them out with --exclude PATH\n  ${lines.join('\n  ')}`,
+    `these znodes cannot be imported: ${remedy}, or leave them out with --exclude PATH\n  ${lines.join('\n  ')}`,
   );
 }
 

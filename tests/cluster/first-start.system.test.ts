@@ -79,7 +79,7 @@ curl --fail --silent "$(cat address)"`);
   expect(page).toContain('<html');
 
   const publish = `NATS_URL=127.0.0.1:${4222 + offset} node examples/publish-task.mjs`;
-  await expect(run(`${publish} {}`)).rejects.toThrow(/Authorization Violation.*the login line/);
+  await expect(run(`${publish} {}`)).rejects.toThrow(/Authorization Violation.*NATS_PASSWORD/);
   const [login] = readCommands('export NATS_USER');
   await expect(run(`${login}; ${publish} '{"name":"a","comand":""}'`)).rejects.toThrow(
     'UNKNOWN_FIELD',
