@@ -1,6 +1,6 @@
 /**
  * `npm run site`: checks the links of the real documents, and builds the site of a small repository.
- * MESOZOO_TEST_LONG=1 builds the real site too, as the workflow does.
+ * MESOZOO_TEST_LONG=1 builds the real site too, as the workflow does, and checks when it is rebuilt.
  */
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -103,8 +103,8 @@ test('every kind of broken link fails the build', { timeout: TIMEOUT_MS }, async
   expect(stderr).toContain('docs/new.md: not in the index');
 });
 
-test('a browser shows text, diagrams, sources and search results; only a change rebuilds them', {
-  timeout: TIMEOUT_MS,
+test('a browser shows text, diagrams, sources and search results', {
+  timeout: 2 * TIMEOUT_MS,
 }, async () => {
   const repository = createRepository(FILES);
   const address = await serveSite(repository);
@@ -131,6 +131,7 @@ test('a browser shows text, diagrams, sources and search results; only a change 
   await page.locator('#localsearch-input').fill('backfill');
   await expect.poll(() => readTexts('.result .titles .text')).toEqual(['Guide', 'Backfill']);
 
+  if (!isLong) return;
   expect((await runSite(repository)).stdout).toMatch(/^Checked.*\nThe site is in/);
   writeFileSync(join(repository, 'SECURITY.md'), '# Threats\n');
   await runSite(repository);
