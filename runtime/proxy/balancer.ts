@@ -1,10 +1,11 @@
 /** Chooses among the instances behind one port, and knows their requests and connections. */
+import { Agent } from 'node:http';
 import type { Socket } from 'node:net';
 import type { CatalogEntry, Endpoint } from '#protocol/services/catalog.ts';
-import { ConnectionPool } from './forwarding/connection-pool.ts';
 import { Drain } from './forwarding/drain.ts';
 import { type Flow, FlowSet } from './forwarding/flows.ts';
 import { HoldQueue } from './forwarding/hold-queue.ts';
+import { connectUpstream, SOCKET_OPTIONS } from './forwarding/sockets.ts';
 import type { Traffic } from './forwarding/traffic.ts';
 
 /** Allows for one retransmitted SYN. */
@@ -12,12 +13,21 @@ const CONNECT_TIMEOUT_MS = 2000;
 /** For the last instance that a request can try. */
 const LAST_CONNECT_TIMEOUT_MS = 10_000;
 const AVOID_MS = 5000;
+/**
+ * Below the keep-alive timeouts of common servers. A POST that meets a closing connection could not
+ * be retried.
+ */
+const POOL_IDLE_MS = 1000;
 /** How often the connections of an instance that has left the catalog are examined. */
 const DRAIN_INTERVAL_MS = 50;
 
 export class Backend {
   readonly endpoint: Endpoint;
-  readonly pool: ConnectionPool;
+  readonly pool = new Agent({
+    ...SOCKET_OPTIONS,
+    keepAliveMsecs: SOCKET_OPTIONS.keepAliveInitialDelay,
+    timeout: POOL_IDLE_MS,
+  });
   /** Requests and connections in progress. */
   readonly flows = new FlowSet();
   /** Set while the catalog does not list the instance. */
@@ -27,11 +37,16 @@ export class Backend {
 
   constructor(endpoint: Endpoint) {
     this.endpoint = endpoint;
-    this.pool = new ConnectionPool(endpoint.address, endpoint.ports[0]!);
+    this.pool.createConnection = () =>
+      connectUpstream(endpoint.address, endpoint.ports[0]!, false).setTimeout(POOL_IDLE_MS);
   }
 
   avoid(): void {
     this.avoidUntilMs = performance.now() + AVOID_MS;
+  }
+
+  closeIdleConnections(): void {
+    for (const socket of Object.values(this.pool.freeSockets).flat()) socket?.destroy();
   }
 }
 

@@ -185,6 +185,8 @@ class Exchange {
     if (this.isUpgrade) headers.push('Connection', 'Upgrade', 'Upgrade', request.headers.upgrade!);
     const upstream = sendRequest({
       agent: backend.pool,
+      host: backend.endpoint.address,
+      port: backend.endpoint.ports[0],
       method: request.method,
       path: request.url,
       headers,
@@ -254,7 +256,7 @@ class Exchange {
     this.balancer.traffic.countError(backend.endpoint.index, reason);
     request.unpipe(upstream).pause();
     backend.avoid();
-    backend.pool.closeIdleConnections();
+    backend.closeIdleConnections();
     // A healthy instance may have closed a pooled connection, so it remains the last resort.
     if (!upstream!.reusedSocket) this.failed.push(backend);
     const mayResend =
