@@ -52,7 +52,7 @@ export async function buildOptDisk(disk: string, stage: string): Promise<void> {
   const checkout = join(stage, 'mesozoo');
   await copyCheckout(checkout);
   // mke2fs keeps only whole seconds, and the loader would take the sources for changed.
-  for (const path of listManifests(checkout)) {
+  for (const path of listManifests(checkout, 'manifest*.json')) {
     const manifest = readManifest(path);
     for (const input of manifest.inputs) input[1] = Math.floor(input[1] / 1000) * 1000;
     writeFileSync(path, JSON.stringify(manifest));
@@ -71,11 +71,11 @@ export async function buildOptDisk(disk: string, stage: string): Promise<void> {
 
 /** Bundling in the guest would take minutes. */
 async function ensureBundles(): Promise<void> {
-  const manifests = listManifests(root).map(readManifest);
+  const manifests = listManifests(root, 'manifest.json').map(readManifest);
   const isUnchanged = ([path, mtimeMs]: [string, number]) =>
     statSync(join(root, path), { throwIfNoEntry: false })?.mtimeMs === mtimeMs;
-  // The command line has two bundles.
-  const isComplete = manifests.length >= Object.keys(programSources).length + 2;
+  // The command line has two bundles; the library and the test cluster have one each.
+  const isComplete = manifests.length >= Object.keys(programSources).length + 4;
   if (isComplete && manifests.every(({ inputs }) => inputs.every(isUnchanged))) return;
   await execute(process.execPath, ['scripts/bundle-main.mjs', BUNDLES], { cwd: root });
 }
@@ -98,9 +98,9 @@ async function copyCheckout(target: string): Promise<void> {
   await execute('bash', ['-o', 'pipefail', '-ec', script, target, ...excluded], { cwd: root });
 }
 
-function listManifests(checkout: string): string[] {
+function listManifests(checkout: string, pattern: string): string[] {
   const cwd = join(checkout, BUNDLES);
-  return globSync('*/manifest.json', { cwd }).map((path) => join(cwd, path));
+  return globSync(`*/${pattern}`, { cwd }).map((path) => join(cwd, path));
 }
 
 function readManifest(path: string): Manifest {
