@@ -74,8 +74,10 @@ test('1.1.0 is upgraded, rolled back and finalized in its unit, and the new rele
   expect(booted).toEqual({ ...upgraded, starts: 2, service: booted.service });
 
   // The upgrade leaves the unit as it is, so that a rollback finds its own. This rewrites it.
+  const readLockLimit = () => run('systemctl show --property=LimitMEMLOCK --value mesozoo');
+  expect(await readLockLimit()).toMatch(/^\d+$/);
   await run(AT_BOOT);
   await guest.waitUntil('root', 'mesozoo agent ls | grep active');
-  expect(await run('systemctl show --property=Slice --value mesozoo')).toBe('mesozoo.slice');
+  expect(await readLockLimit()).toBe('infinity');
   expect(await observe()).toEqual(booted);
 }, 3_600_000);
