@@ -24,7 +24,9 @@ test("user add prints a new user's password, and sends only the given fields", a
     'Password, for NATS and HTTP: u_1',
     '',
   ]);
-  expect((await cluster.run('user', 'add', 'ada')).stderr).toMatch(/account "ada", which must exist/);
+  expect((await cluster.run('user', 'add', 'ada')).stderr).toMatch(
+    /account "ada", which must exist/,
+  );
   await cluster.run('user', 'add', 'ada', '--no-group');
   expect(cluster.requests.map(({ request }) => request)).toEqual([
     { name: 'ada', groups: ['lab'] },
