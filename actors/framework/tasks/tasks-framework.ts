@@ -266,7 +266,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.output.tick();
     this.schedules.tick();
     this.waits.tick();
-    this.directories.tick(this.queuedTasks());
+    this.directories.tick(this.requests.tasksWithDirectory);
     this.archiver.tick();
     this.health.tick();
     this.taskStore.archived?.tick();
@@ -363,10 +363,5 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       ...this.services.store.listVersions(),
       ...schedules.flatMap(({ definition }) => listScheduledTasks(definition)),
     ]);
-  }
-
-  private *queuedTasks(): Generator<Task> {
-    if (!this.hasLiveTasks()) return;
-    for (const task of this.taskStore.all()) if (hasRequest(task)) yield task;
   }
 }

@@ -1,12 +1,15 @@
 import { expect, test } from 'vitest';
 import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
-import type { TaskId } from '#protocol/core/ids.ts';
+import type { AgentId, TaskId } from '#protocol/core/ids.ts';
 import { submitRequest, type TaskRequest } from '#protocol/tasks/task-request.ts';
 import { restoreTask } from '../model/task-codec.ts';
 import { ResourceRequests } from './resource-requests.ts';
 
 const TASKS = 6000;
+const request = submitRequest.parse({ name: 'queued', command: 'true' }) as TaskRequest;
+const createTask = (order: number) =>
+  restoreTask(`t${order}` as TaskId, { order, submittedAtMs: 0, request }, undefined, undefined);
 
 test('tasks that change while a long queue is being sent end up with their current request', () => {
   const priorities = new Map<TaskId, number | undefined>();
@@ -19,10 +22,7 @@ test('tasks that change while a long queue is being sent end up with their curre
     },
   };
   const requests = new ResourceRequests(host as LaunchHost, { monotonicMs: () => 0 } as Clock);
-  const request = submitRequest.parse({ name: 'queued', command: 'true' }) as TaskRequest;
-  const tasks = Array.from({ length: TASKS }, (_, order) =>
-    restoreTask(`t${order}` as TaskId, { order, submittedAtMs: 0, request }, undefined, undefined),
-  );
+  const tasks = Array.from({ length: TASKS }, (_, order) => createTask(order));
   for (const task of tasks) requests.enqueue(task);
   requests.flush();
   expect(requests.hasUnsent).toBe(true);
@@ -45,4 +45,14 @@ test('tasks that change while a long queue is being sent end up with their curre
     expect(three.map(({ id }) => priorities.get(id))).toEqual([undefined, 0, 7]);
     expect(three.map((task) => requests.fulfill(task))).toEqual([false, true, true]);
   }
+});
+
+test('the probe of directories gets only the waiting tasks that depend on one', () => {
+  const requests = new ResourceRequests({} as LaunchHost, {} as Clock);
+  const [anywhere, waiting, withdrawn, placed] = [0, 1, 2, 3].map(createTask);
+  for (const task of [waiting, withdrawn, placed]) task!.directoryAgents = ['a1' as AgentId];
+  for (const task of [anywhere, waiting, withdrawn, placed]) requests.enqueue(task!);
+  requests.dequeue(withdrawn!);
+  requests.fulfill(placed!);
+  expect([...requests.tasksWithDirectory]).toEqual([waiting]);
 });

@@ -15,6 +15,8 @@ const FLUSH_MAX = { requests: 5000, ms: 30 } as const;
 const REQUESTS_PER_CALL = 250;
 
 export class ResourceRequests {
+  /** The tasks that have a request, and can run only on the agents with their working directory. */
+  readonly tasksWithDirectory = new Set<Task>();
   private readonly host: LaunchHost;
   private readonly clock: Clock;
   /**
@@ -41,19 +43,20 @@ export class ResourceRequests {
   enqueue(task: Task): void {
     if (task.requestState !== 'unsent') this.unsent.push(task);
     task.requestState = 'unsent';
+    if (getSubmittedTask(task).directoryAgents !== undefined) this.tasksWithDirectory.add(task);
   }
 
   /** Withdraws the task's request, unless it has already been placed. */
   dequeue(task: Task): void {
     // An unsent request may be the replacement of one that the master has.
     if (hasRequest(task)) this.withdrawn.push(task.id);
-    task.requestState = undefined;
+    this.clearRequest(task);
   }
 
   /** Marks the task's request as placed. Returns false if it had been withdrawn. */
   fulfill(task: Task): boolean {
     const wasPending = hasRequest(task);
-    task.requestState = undefined;
+    this.clearRequest(task);
     return wasPending;
   }
 
@@ -67,6 +70,11 @@ export class ResourceRequests {
       sent += requests.length;
       if (sent >= FLUSH_MAX.requests || clock.monotonicMs() > untilMs) break;
     }
+  }
+
+  private clearRequest(task: Task): void {
+    task.requestState = undefined;
+    this.tasksWithDirectory.delete(task);
   }
 
   /** Builds the requests only now, so that they are garbage before the collector has to move them. */
