@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- proxy`: the HTTP proxy of a real cluster beside Traefik, both with default
- * settings and in front of the same instance. wrk keeps 32 connections busy. For each load, both
- * proxies are warmed up for one round, and then take turns.
+ * `npm run bench -- proxy`: the HTTP proxy of a real cluster beside Traefik and that of the previous
+ * release, all with default settings and in front of the same program. wrk keeps 32 connections
+ * busy. For each load, the proxies are warmed up for one round, and then take turns.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import { proxyFiles, readCatalog } from '#runtime/proxy/control.ts';
 import { registerInterruptCleanup } from '#tests/cluster/interrupt-cleanup.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { ensureCondaProgram } from '#tests/support/conda.ts';
 import { reservePort } from '#tests/support/nats-server.ts';
@@ -18,7 +19,7 @@ import { cpuTimeMs } from '../load/cpu-time.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { waitFor } from '../services/contender.ts';
-import { startRelease } from '../services/release-cluster.ts';
+import { type ReleaseCluster, startRelease } from '../services/release-cluster.ts';
 import { runProgram } from '../tasks/contenders/run-command.ts';
 
 interface Contender {
@@ -56,22 +57,31 @@ if (![options.rounds, options.seconds].every((text) => /^[1-9]\d*$/.test(text)))
 
 await requirePrerequisites('load generators');
 const traefikPath = await ensureCondaProgram('traefik');
+const { installation } = await buildEarlierRelease(PREVIOUS_RELEASE);
 const cluster = await startRelease(join(import.meta.dirname, '../..'));
-const proxyDirectory = join(cluster.directory, 'data/proxy');
+const previous = await startRelease(installation);
 let stopTraefik: (() => Promise<void>) | undefined;
 try {
-  const [ours, traefik] = [await deployBackend(), await startTraefik()];
+  const ours = await deployBackend(cluster);
+  const peers = {
+    Traefik: await startTraefik(),
+    [PREVIOUS_RELEASE]: await deployBackend(previous),
+  };
   const figures: Figure[] = [];
-  for (const load of loads) figures.push(...(await compare(load, ours, traefik)));
+  for (const load of loads) figures.push(...(await compare(load, ours, peers)));
   printFigures(figures, options.json);
 } finally {
   await stopTraefik?.();
-  await cluster.stop();
+  await Promise.all([cluster.stop(), previous.stop()]);
 }
 process.exit();
 
+function getProxyDirectory({ directory }: ReleaseCluster): string {
+  return join(directory, 'data/proxy');
+}
+
 /** Returns the cluster's proxy. */
-async function deployBackend(): Promise<Contender> {
+async function deployBackend(cluster: ReleaseCluster): Promise<Contender> {
   const backendPath = join(cluster.directory, 'backend');
   const sourcePath = join(import.meta.dirname, '../services/backend.go');
   await runProgram(['go', 'build', '-o', backendPath, sourcePath], { CGO_ENABLED: '0' });
@@ -84,11 +94,12 @@ async function deployBackend(): Promise<Contender> {
     protocol: 'http',
   });
   const url = await waitForRoute(listen);
-  return { url, pid: Number(readFileSync(join(proxyDirectory, proxyFiles.pid), 'utf8')) };
+  const pidPath = join(getProxyDirectory(cluster), proxyFiles.pid);
+  return { url, pid: Number(readFileSync(pidPath, 'utf8')) };
 }
 
 async function startTraefik(): Promise<Contender> {
-  const readEndpoint = () => readCatalog(proxyDirectory).entries[0]?.endpoints[0];
+  const readEndpoint = () => readCatalog(getProxyDirectory(cluster)).entries[0]?.endpoints[0];
   const { address, ports } = await waitFor('the catalog', readEndpoint);
   const http = {
     routers: { web: { rule: 'PathPrefix(`/`)', service: 'web' } },
@@ -120,18 +131,28 @@ async function waitForRoute(port: number): Promise<string> {
   return url;
 }
 
-async function compare(load: Load, ours: Contender, traefik: Contender): Promise<Figure[]> {
+async function compare(
+  load: Load,
+  ours: Contender,
+  peers: Record<string, Contender>,
+): Promise<Figure[]> {
   console.error(`measuring ${load.name}`);
-  for (const contender of [ours, traefik]) await measure(load, contender); // Warm-up.
-  const rounds: { ours: Sample; traefik: Sample }[] = [];
-  while (rounds.length < Number(options.rounds))
-    rounds.push({ ours: await measure(load, ours), traefik: await measure(load, traefik) });
-  return measures.map(({ key, name, unit }) => ({
-    what: `${load.name}: ${name}`,
-    unit,
-    values: rounds.map((round) => round.ours[key]),
-    peers: { Traefik: rounds.map((round) => round.traefik[key]) },
-  }));
+  const samples = new Map([ours, ...Object.values(peers)].map((each) => [each, [] as Sample[]]));
+  for (const contender of samples.keys()) await measure(load, contender); // Warm-up.
+  for (let round = 0; round < Number(options.rounds); round++)
+    for (const [contender, own] of samples) own.push(await measure(load, contender));
+  return measures.map(({ key, name, unit }) => {
+    const listValues = (contender: Contender) =>
+      samples.get(contender)!.map((sample) => sample[key]);
+    return {
+      what: `${load.name}: ${name}`,
+      unit,
+      values: listValues(ours),
+      peers: Object.fromEntries(
+        Object.entries(peers).map(([peer, each]) => [peer, listValues(each)]),
+      ),
+    };
+  });
 }
 
 /** Throws if a request fails. */

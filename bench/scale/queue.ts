@@ -43,6 +43,15 @@ await compareReleases(options, async (cluster) => {
   const ifFilled: typeof measureWithin = async (...args) =>
     Number.isFinite(filling) ? measureWithin(...args) : Number.NaN;
 
+  const leader = await ifFilled(LIMITS_SECONDS.state, () => cluster.findLeaderPid());
+  const ifLeading: typeof measureWithin = async (...args) =>
+    Number.isFinite(leader) ? measureWithin(...args) : Number.NaN;
+  const standby = cluster.listPids(/^master-/).filter((pid) => pid !== leader);
+  // Otherwise the first commands would share the cpus with the standby's scan of the new tasks.
+  await ifLeading(LIMITS_SECONDS.standby, () =>
+    waitForWarmStandby(standby[0]!, filledAtMs + defaultTiming.standbyScanMs),
+  );
+
   for (const args of [['status'], ['explain', `${queued}`], ['ps', '--last', '10'], ['ps']]) {
     const limit = LIMITS_SECONDS.command;
     const run = async () => (await cluster.release.commandWithin(limit + 1, ...args)).wallMs / 1000;
@@ -52,13 +61,6 @@ await compareReleases(options, async (cluster) => {
     if (values.length > 0) add(`mesozoo ${args.join(' ')}`, 's', values, limit);
   }
 
-  const leader = await ifFilled(LIMITS_SECONDS.state, () => cluster.findLeaderPid());
-  const ifLeading: typeof measureWithin = async (...args) =>
-    Number.isFinite(leader) ? measureWithin(...args) : Number.NaN;
-  const standby = cluster.listPids(/^master-/).filter((pid) => pid !== leader);
-  await ifLeading(LIMITS_SECONDS.standby, () =>
-    waitForWarmStandby(standby[0]!, filledAtMs + defaultTiming.standbyScanMs),
-  );
   const readMemory = (pids: readonly number[]) =>
     pids.map((pid) => (Number.isFinite(leader) && readUsage(pid)?.pssMiB) || Number.NaN);
   add('resident memory of the leading master', 'MiB', readMemory([leader]));
