@@ -13,6 +13,7 @@ import type { TaskField, TaskView, TaskWith } from '#protocol/tasks/task-views.t
 import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { readPagesAhead } from './read-ahead.ts';
 
 /**
  * A number is never treated as an id prefix: `kill 12` must not hit `key-12ab…` when task 12 no
@@ -161,12 +162,11 @@ export async function* listProjectedPages<Field extends TaskField>(
     order: 'newest',
     fields: [...new Set(['number', ...fields])],
   };
-  for (let request: object = first; ; ) {
-    const page = await readTaskPage(connection, request);
+  const read = (fromNumber?: number) =>
+    readTaskPage(connection, fromNumber === undefined ? first : { ...first, fromNumber });
+  for await (const page of readPagesAhead(read)) {
     const tasks = await completeArrays(connection, filter, page.tasks);
     yield { ...page, tasks } as TaskPage<never>;
-    if (!page.more) return;
-    request = { ...first, fromNumber: page.tasks.at(-1)!.number - 1 };
   }
 }
 
