@@ -27,7 +27,9 @@ function readBootId(): string {
 }
 
 export function isAlive(identity: ProcessIdentity): boolean {
-  return readStartTime(identity.pid) === identity.startedAt;
+  const startedAt = readStartTime(identity.pid);
+  // A damaged record may lack its start time.
+  return startedAt !== undefined && startedAt === identity.startedAt;
 }
 
 /** Returns false if the process has exited or its pid has been reused. */
