@@ -20,6 +20,7 @@ export async function* readPagesAhead<Result extends Page>(
 ): AsyncGenerator<Result> {
   const request = (fromNumber: number) => {
     const page = read(fromNumber);
+    // A page that is needed throws where it is awaited. The error of any other does not matter.
     return { fromNumber, page, settled: page.catch(() => undefined) };
   };
   let ahead: ReturnType<typeof request> | undefined;
