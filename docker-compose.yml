@@ -80,9 +80,9 @@ x-agent-environment: &agent-environment
 x-nats: &nats
   image: ${MESOZOO_NATS_IMAGE:-nats:2.10-alpine}
   command: [nats-server, --config, /etc/mesozoo/nats-cluster.conf]
-  # Compose does not notice a change of a mounted file. Raise this with the permissions in infra/nats.conf, so that an
-  # upgrade replaces the containers.
-  labels: { mesozoo.permissions: "1.1" }
+  # Compose does not notice a change of a mounted file. This digest of infra/nats*.conf, which "npm test" checks, makes
+  # an upgrade replace the containers.
+  labels: { mesozoo.config-digest: "039bd8de57b1" }
   cpu_shares: *control-plane-shares
   restart: unless-stopped
   logging: *logging
