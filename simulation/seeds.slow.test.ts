@@ -10,7 +10,7 @@ import { run } from './run.ts';
 
 test.each(profileNames)('the first seeds of %s find nothing', (profile) => {
   // A seed with masters costs several times as much.
-  const seeds = (profiles[profile].masters === 0 ? 4 : 2) * (isLong ? 5 : 1);
+  const seeds = (profiles[profile].masters === 0 ? 2 : 1) * (isLong ? 10 : 1);
   // No campaign, because each of its processes spends seconds on compiling the actors again.
   for (let seed = 1; seed <= seeds; seed++)
     expect(run({ seed, profile }).violations, formatCommand({ seed, profile })).toEqual([]);

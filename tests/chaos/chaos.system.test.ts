@@ -17,6 +17,8 @@ const LONG_FORM_FAULTS = new Set([
   'coord-stopped', // tests/cluster/rolling-restart.system.test.ts
   'coord-paused', // tests/cluster/pauses.system.test.ts
   'coord-cut-off', // coord-disconnected, coord-deaf and coord-mute
+  'master-stopped', // master-killed
+  'master-paused', // tests/cluster/pauses.system.test.ts
   'nats-stopped', // nats-majority-stopped
 ]);
 const selected = faults.filter(({ name }) => isLong || !LONG_FORM_FAULTS.has(name));
