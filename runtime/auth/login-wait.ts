@@ -1,6 +1,6 @@
 /**
  * Decides what a client does while local authentication gives it no login (decision 132). The
- * Python module has the same rules.
+ * Python module has the same rules for a NATS server that a supervisor has started.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
