@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import type { Browser, Page } from 'puppeteer-core';
 import { longMasterSessionEnv, startCluster } from '#tests/cluster/harness.ts';
+import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { launchBrowser } from '#tests/support/browser.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
@@ -22,6 +23,7 @@ if (![rounds - 1, tasks - 1, ended, tasks - ended].every((n) => Number.isInteger
   console.error('usage: npm run bench -- web-ui [--rounds N] [--tasks N] [--ended N] [--json]');
   process.exit(2);
 }
+await requirePrerequisites('Chromium');
 
 /** After opening a window, Chromium keeps both cores busy for a while with starting its own UI processes. */
 const WINDOW_OPENS_MS = 1_500;

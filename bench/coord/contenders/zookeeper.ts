@@ -4,9 +4,10 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { reservePort } from '#tests/support/nats-server.ts';
 import { ZOOKEEPER_JAR } from '../load/java-client.ts';
 import { type Contender, ZOOKEEPER } from './contender.ts';
@@ -15,8 +16,7 @@ import { waitForLeader } from './four-letter-words.ts';
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
 
 export async function startZookeeper(env: Record<string, string> = {}): Promise<Contender> {
-  if (!existsSync(ZOOKEEPER_JAR))
-    throw new Error(`ZooKeeper is not installed (no ${ZOOKEEPER_JAR}): apt-get install zookeeper`);
+  await requirePrerequisites("ZooKeeper's clients");
   const directory = mkdtempSync(join(tmpdir(), 'bench-zookeeper-'));
   const members = [];
   for (const id of [1, 2, 3])

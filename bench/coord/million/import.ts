@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { reservePortOffset } from '#tests/support/nats-server.ts';
 import { startZooKeeper } from '#tests/zookeeper/support/zookeeper-server.ts';
 import { readOptions } from '../../options.ts';
@@ -36,6 +37,7 @@ const START_TIMEOUT_SECONDS = 300;
 const SETTLE_MS = 10_000;
 const MESOZOO = resolve(import.meta.dirname, '../../../cli/mesozoo');
 
+await requirePrerequisites("ZooKeeper's clients");
 const root = mkdtempSync(join(tmpdir(), 'bench-import-'));
 const [source, work] = [join(root, 'source'), join(root, 'work')];
 const portOffset = await reservePortOffset(1, [4222, 5050]);
