@@ -70,7 +70,7 @@ test.each([
   ['after finalization', '1.1', false],
   ['before finalization', '1.0', false],
   ['during finalization', '1.0', true],
-])('%s, no task, rank or series is lost or repeated', { timeout: 900_000 }, (_, ...upgrade) => {
+])('%s, no task, rank or series is lost or repeated', (_, ...upgrade) => {
   const commits = failAtCommit(...upgrade, 0);
   for (let failAt = 1; failAt <= commits; failAt++) failAtCommit(...upgrade, failAt);
 });

@@ -105,5 +105,4 @@ test.each([1, 2])(
     failOver(cluster);
     expect(settings()).toEqual(before);
   },
-  120_000,
 );

@@ -154,4 +154,4 @@ test('no call crashes the master or an agent', () => {
     expect(available).toEqual(total);
   };
   fc.assert(fc.property(fc.nat(), check), { numRuns: 1, endOnFailure: true });
-}, 120_000);
+});

@@ -107,5 +107,4 @@ test.each([0, 40, 80])(
     const outcomes = Array.from({ length: 40 }, (_, at) => runRandomUpdate(first + at));
     expect(new Set(outcomes)).toEqual(new Set(['notStarted', 'refused', 'succeeded']));
   },
-  300_000,
 );
