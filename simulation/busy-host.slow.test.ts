@@ -1,12 +1,16 @@
 /** A cluster on a busy host keeps its leaders, and still replaces those that fail (decision 65). */
 import { describe, expect, test } from 'vitest';
 import { Cluster, type Pending, subjects } from '#actors/coord/testing/cluster.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { startBusyHost } from './faults/kinds/busy-host.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
 import { SYSTEM_DIGEST } from './nodes/node.ts';
 
-const SEEDS = Array.from({ length: Number(process.env.BUSY_SEEDS ?? 2) }, (_, index) => index + 1);
+const SEEDS = Array.from(
+  { length: Number(process.env.BUSY_SEEDS ?? scaleRuns(2)) },
+  (_, index) => index + 1,
+);
 
 function startCluster(seed: number) {
   const cluster = new Cluster({ seed, systemDigest: SYSTEM_DIGEST }).ready();

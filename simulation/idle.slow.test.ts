@@ -10,13 +10,17 @@ import { CLUSTER, Cluster, type Member, subjects } from '#actors/coord/testing/c
 import type { HostedPorts } from '#actors/core/host.ts';
 import type { Actor } from '#actors/ports/actor.ts';
 import { taskBuckets } from '#protocol/znodes/paths.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { SimulatedClock } from './core/clock.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
 import * as nodes from './nodes/node.ts';
 import { SimulatedProcess } from './world/process.ts';
 
-const SEEDS = Array.from({ length: Number(process.env.IDLE_SEEDS ?? 12) }, (_, index) => index + 1);
+const SEEDS = Array.from(
+  { length: Number(process.env.IDLE_SEEDS ?? scaleRuns(12)) },
+  (_, index) => index + 1,
+);
 
 vi.mock(import('./nodes/node.ts'), { spy: true });
 afterEach(() => {

@@ -5,3 +5,8 @@ export const isLong = process.env.MESOZOO_TEST_LONG === '1';
 export function scaleRuns(longRuns: number): number {
   return isLong ? longRuns : Math.ceil(longRuns / 4);
 }
+
+/** Returns the first of a campaign's similar cases, such as seeds, as many as this command runs. */
+export function scaleCases<Case>(longCases: readonly Case[]): readonly Case[] {
+  return longCases.slice(0, scaleRuns(longCases.length));
+}

@@ -15,10 +15,12 @@ import { runRound } from './runner/round.ts';
 /** Only the long form injects these, because `test:system` has a similar fault in the place named. */
 const LONG_FORM_FAULTS = new Set([
   'coord-stopped', // tests/cluster/rolling-restart.system.test.ts
+  'coord-killed', // tests/chaos/ordinary-account.system.test.ts
   'coord-paused', // tests/cluster/pauses.system.test.ts
   'coord-cut-off', // coord-disconnected, coord-deaf and coord-mute
   'master-stopped', // master-killed
   'master-paused', // tests/cluster/pauses.system.test.ts
+  'agent-stopped', // tests/chaos/containers.system.test.ts
   'nats-stopped', // nats-majority-stopped
 ]);
 const selected = faults.filter(({ name }) => isLong || !LONG_FORM_FAULTS.has(name));

@@ -251,7 +251,7 @@ const table = {
     packages: { libfaketime: '/usr/lib/*/faketime/libfaketimeMT.so.1' },
   },
   Kubernetes: {
-    suites: ['tests/workloads/kubernetes/kubernetes.', 'tests/workloads/kubernetes/guide.'],
+    suites: ['tests/workloads/kubernetes/kubernetes.w', 'tests/workloads/kubernetes/guide.'],
     explainMissing: () => explainMissingProgram('kubectl'),
     download: ['Kubernetes from conda-forge', () => ensureCondaProgram('kubectl')],
   },

@@ -24,12 +24,20 @@ const LONG_FILES = [
   'tests/cluster/kills.',
   'tests/cluster/pauses.',
   'tests/cluster/join-leave.',
-  'tests/cluster/slurm/tools.',
   'tests/cluster/frameworks.',
   'tests/cluster/linearizability.',
   'tests/zookeeper/ours.',
   'tests/zookeeper/recorded.',
   'tests/zookeeper/observers.',
+  'tests/services/stack/stack.',
+  'tests/services/stack/stop.',
+  'tests/services/images/',
+  'tests/workloads/hadoop/word-count.',
+  'tests/client/package.',
+  'tests/operations/releases/releases.',
+  'tests/operations/upgrade/logins.',
+  'tests/operations/upgrade/by-hand.',
+  'tests/existing-nats/orders.',
 ];
 
 export class LongestFirstSequencer extends BaseSequencer {

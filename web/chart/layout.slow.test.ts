@@ -15,6 +15,7 @@ import { deploymentMachine } from '../../machines/services/deployment.ts';
 import { instanceMachine } from '../../machines/services/instance.ts';
 import { serviceMachine } from '../../machines/services/service.ts';
 import { serializeDefinition } from '../../runtime/inspection/events.ts';
+import { scaleCases } from '../../tests/long-form.ts';
 import { findOverlaps } from '../testing/overlaps.ts';
 import { everythingMachine } from '../testing/scenarios.ts';
 import type { Box, Geometry } from './geometry.ts';
@@ -59,8 +60,10 @@ const machines: readonly (readonly [string, AnyStateMachine])[] = [
   ['everything', everythingMachine],
 ];
 
+const CHARACTER_WIDTHS = scaleCases([0.6, 0.5, 0.7]);
+
 describe.each(machines)('%s', (_name, machine) => {
-  test.each([0.5, 0.6, 0.7])('has no overlaps with a character width of %f', async (width) => {
+  test.each(CHARACTER_WIDTHS)('has no overlaps with a character width of %f', async (width) => {
     const { full, brief } = await layOutAll(machine, elk, measureWith(width));
     const geometries = [...full, ...brief];
     expect(geometries.map(({ direction, isFull }) => [direction, isFull])).toEqual([

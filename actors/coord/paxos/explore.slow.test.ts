@@ -1,9 +1,11 @@
 /**
- * Exhaustive model checking of small clusters; prints the number of states. `EXPLORE=long` adds
- * larger ones (minutes, and more than a gigabyte of memory).
+ * Exhaustive model checking of small clusters; prints the number of states. Only `test:long` searches
+ * `largeWorlds` to their end. `EXPLORE=long` adds still larger ones (minutes, and more than a
+ * gigabyte of memory).
  */
 import { describe, expect, test } from 'vitest';
 import { callWithMutant } from '#simulation/mutants/call.ts';
+import { isLong } from '#tests/long-form.ts';
 import { explore } from './testing/explore.ts';
 import type { World } from './testing/explore-state.ts';
 
@@ -21,7 +23,6 @@ const small: World = {
 
 const worlds: readonly (readonly [string, Partial<World>])[] = [
   ['two slots, two candidates', {}],
-  ['one slot, two candidates, a heartbeat', { proposalsMax: 1, beatsMax: 1 }],
   ['one slot, three campaigns, fetches', { campaignsMax: 3, proposalsMax: 1, fetches: true }],
   [
     'one slot, saves that take time, a crash at any moment',
@@ -31,6 +32,9 @@ const worlds: readonly (readonly [string, Partial<World>])[] = [
     'two slots of two members and an observer, a crash at any moment',
     { members: 2, observers: 1, crashesMax: 1 },
   ],
+];
+const largeWorlds: typeof worlds = [
+  ['one slot, two candidates, a heartbeat', { proposalsMax: 1, beatsMax: 1 }],
   // With two members both are needed, so counting an observer would change no majority. With three
   // it would.
   ['two slots of three members and an observer', { observers: 1 }],
@@ -46,20 +50,25 @@ const longWorlds: typeof worlds = [
 ];
 
 describe('every order of messages, losses and crashes decides one value per slot', () => {
-  test.each([...worlds, ...(process.env.EXPLORE === 'long' ? longWorlds : [])])(
-    '%s',
-    (name, world) => {
-      const result = explore({ ...small, ...world });
-      console.log(`${name}: ${result.states} states, ${result.steps} steps`);
-      expect(result.violation).toBeUndefined();
-      expect(result.isComplete).toBe(true);
-      expect(result.decidedWorlds).toBeGreaterThan(0);
-    },
-  );
+  test.each([
+    ...worlds,
+    ...(isLong ? largeWorlds : []),
+    ...(process.env.EXPLORE === 'long' ? longWorlds : []),
+  ])('%s', (name, world) => {
+    const result = explore({ ...small, ...world });
+    console.log(`${name}: ${result.states} states, ${result.steps} steps`);
+    expect(result.violation).toBeUndefined();
+    expect(result.isComplete).toBe(true);
+    expect(result.decidedWorlds).toBeGreaterThan(0);
+  });
 
-  test('three slots, within the first 40,000 states', () => {
-    const result = explore({ ...small, proposalsMax: 3, statesMax: 40_000 });
-    console.log(`three slots, bounded: ${result.states} states, ${result.steps} steps`);
+  const boundedWorlds: typeof worlds = [
+    ['three slots', { proposalsMax: 3 }],
+    ...(isLong ? [] : largeWorlds),
+  ];
+  test.each(boundedWorlds)('%s, within the first 40,000 states', (name, world) => {
+    const result = explore({ ...small, ...world, statesMax: 40_000 });
+    console.log(`${name}, bounded: ${result.states} states, ${result.steps} steps`);
     expect(result.violation).toBeUndefined();
     expect(result.decidedWorlds).toBeGreaterThan(0);
   });

@@ -6,6 +6,7 @@
  */
 import { describe, expect, test } from 'vitest';
 import { callWithMutant } from '#simulation/mutants/call.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { isMember } from './model/quorum.ts';
 import { Cluster, firstSeedThatFails, NO_FAULTS } from './testing/random-cluster.ts';
 
@@ -17,7 +18,7 @@ describe.each([
 ])('$count members and $spare spare ones', ({ count, spare }) => {
   test.each(
     Array.from(
-      { length: Number(process.env.PAXOS_SEEDS ?? 10) },
+      { length: Number(process.env.PAXOS_SEEDS ?? scaleRuns(10)) },
       (_, index) => count * 1000 + spare * 100 + index,
     ),
   )('agree under faults and make progress afterwards, seed %i', (seed) => {
@@ -77,7 +78,7 @@ describe('a mutant appears under random faults', () => {
   const module = new URL('./testing/random-cluster.ts', import.meta.url);
 
   test.each([0, 1])('and nothing fails without one, with %i observers', (observers) => {
-    expect(firstSeedThatFails(observers, 1, 250)).toBeUndefined();
+    expect(firstSeedThatFails(observers, 1, scaleRuns(250))).toBeUndefined();
   });
 
   test.each<[mutant: string, observers: number]>([

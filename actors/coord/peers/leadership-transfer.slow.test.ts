@@ -3,6 +3,7 @@
  * are uniformly slow.
  */
 import { describe, expect, it } from 'vitest';
+import { scaleCases } from '#tests/long-form.ts';
 import { type Body, type Client, Cluster, type Member, subjects } from '../testing/cluster.ts';
 
 /** Alternately pauses and resumes the member. */
@@ -79,7 +80,7 @@ function setUp(seed: number, members = 3) {
   return { cluster, client, leader, session, goodMs: writeMs(cluster, client, session) };
 }
 
-describe.each([1, 2, 3])('seed %i', (seed) => {
+describe.each(scaleCases([1, 2, 3]))('seed %i', (seed) => {
   it.each<[string, (cluster: Cluster, leader: Member) => void]>([
     ['runs for a millisecond in a hundred', (c, leader) => stallPeriodically(c, leader, 1, 99)],
     ['stalls for a third of a second', (c, leader) => stallPeriodically(c, leader, 10, 300)],

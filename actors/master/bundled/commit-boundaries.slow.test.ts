@@ -1,8 +1,12 @@
 /** A leader fails at each of its commits in turn, while a commit holds only one record. */
 import { expect, test } from 'vitest';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { isLong } from '#tests/long-form.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
+
+/** The short form tries only every third commit. */
+const STRIDE = isLong ? 1 : 3;
 
 /** Finishes each attempt after 2 ms, except the first of a task named `lost`. */
 function runAttempts({ world }: SmallCluster, agent: FakeAgent): void {
@@ -72,5 +76,5 @@ test.each([
   ['during finalization', '1.0', true],
 ])('%s, no task, rank or series is lost or repeated', (_, ...upgrade) => {
   const commits = failAtCommit(...upgrade, 0);
-  for (let failAt = 1; failAt <= commits; failAt++) failAtCommit(...upgrade, failAt);
+  for (let failAt = 1; failAt <= commits; failAt += STRIDE) failAtCommit(...upgrade, failAt);
 });

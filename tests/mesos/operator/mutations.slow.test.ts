@@ -5,6 +5,7 @@
 import { expect, test } from 'vitest';
 import { fromJson } from '#protocol/mesos/codec/json-reader.ts';
 import { SeededRandom } from '#simulation/core/random.ts';
+import { scaleCases } from '../../long-form.ts';
 import type { Json, Request } from '../http-response.ts';
 import { mutate, type Pick } from '../mutation.ts';
 import { failOver, HttpFramework, launch, scalars, task } from '../scheduler/frameworks.ts';
@@ -66,7 +67,7 @@ function buildRequests(type: string, payload: Json): Request[] {
   return [{ path, body: { type, [type.toLowerCase()]: payload } }, legacy[type] ?? []].flat();
 }
 
-test.each([1, 2])(
+test.each(scaleCases([1, 2]))(
   'seed %i: no call crashes the master, and the settings survive a failover',
   (seed) => {
     const random = new SeededRandom(seed);

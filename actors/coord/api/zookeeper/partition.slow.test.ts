@@ -2,6 +2,7 @@
  * A client that holds a lock over TCP loses its connection before any leader expires its session.
  */
 import { describe, expect, it } from 'vitest';
+import { scaleCases } from '#tests/long-form.ts';
 import { Cluster, type Member } from '../../testing/cluster.ts';
 import { LockHolder, type LockHolderOptions } from './testing/lock-holder.ts';
 
@@ -81,7 +82,7 @@ describe('a lock holder gives up in time', () => {
     }
   });
 
-  it.each([0, 70, 140])(
+  it.each(scaleCases([0, 70, 140]))(
     'when its connection to a partitioned coord also fails, offset by %i ms',
     (shiftMs) => {
       for (const options of holders) {

@@ -5,6 +5,7 @@
 import { expect, test } from 'vitest';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { SeededRandom } from '#simulation/core/random.ts';
+import { scaleCases } from '#tests/long-form.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 /** The deadline is 300 s, and the fallback for batch work begins at half of that. */
@@ -101,7 +102,7 @@ function runRandomUpdate(seed: number): Outcome {
   return 'succeeded';
 }
 
-test.each([0, 40, 80])(
+test.each(scaleCases([0, 40, 80]))(
   'no accepted update waits for its own instances: seeds from %i',
   (first) => {
     const outcomes = Array.from({ length: 40 }, (_, at) => runRandomUpdate(first + at));
