@@ -1,5 +1,5 @@
 /**
- * Injects each fault once into a container cluster under load. Downtimes are printed, not asserted.
+ * Injects faults, each once, into a container cluster under load. Downtimes are printed, not asserted.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -20,7 +20,7 @@ const LONG_FORM_FAULTS = new Set([
   'coord-cut-off', // coord-disconnected, coord-deaf and coord-mute
   'master-stopped', // master-killed
   'master-paused', // tests/cluster/pauses.system.test.ts
-  'agent-stopped', // tests/chaos/containers.system.test.ts
+  'agent-stopped', // agent-killed
   'nats-stopped', // nats-majority-stopped
 ]);
 const selected = faults.filter(({ name }) => isLong || !LONG_FORM_FAULTS.has(name));

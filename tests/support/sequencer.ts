@@ -32,7 +32,6 @@ const LONG_FILES = [
   'tests/services/stack/stack.',
   'tests/services/stack/stop.',
   'tests/services/images/',
-  'tests/workloads/hadoop/word-count.',
   'tests/client/package.',
   'tests/operations/releases/releases.',
   'tests/operations/upgrade/logins.',

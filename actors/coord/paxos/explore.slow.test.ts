@@ -23,6 +23,7 @@ const small: World = {
 
 const worlds: readonly (readonly [string, Partial<World>])[] = [
   ['two slots, two candidates', {}],
+  ['one slot, two candidates, a heartbeat', { proposalsMax: 1, beatsMax: 1 }],
   ['one slot, three campaigns, fetches', { campaignsMax: 3, proposalsMax: 1, fetches: true }],
   [
     'one slot, saves that take time, a crash at any moment',
@@ -34,7 +35,6 @@ const worlds: readonly (readonly [string, Partial<World>])[] = [
   ],
 ];
 const largeWorlds: typeof worlds = [
-  ['one slot, two candidates, a heartbeat', { proposalsMax: 1, beatsMax: 1 }],
   // With two members both are needed, so counting an observer would change no majority. With three
   // it would.
   ['two slots of three members and an observer', { observers: 1 }],

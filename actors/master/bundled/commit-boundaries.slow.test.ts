@@ -1,11 +1,11 @@
-/** A leader fails at each of its commits in turn, while a commit holds only one record. */
+/** A leader fails at one of its commits after another, while a commit holds only one record. */
 import { expect, test } from 'vitest';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { isLong } from '#tests/long-form.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
-/** The short form tries only every third commit. */
+/** The short form tries only every third commit, which includes the one that finalizes. */
 const STRIDE = isLong ? 1 : 3;
 
 /** Finishes each attempt after 2 ms, except the first of a task named `lost`. */
@@ -76,5 +76,5 @@ test.each([
   ['during finalization', '1.0', true],
 ])('%s, no task, rank or series is lost or repeated', (_, ...upgrade) => {
   const commits = failAtCommit(...upgrade, 0);
-  for (let failAt = 1; failAt <= commits; failAt += STRIDE) failAtCommit(...upgrade, failAt);
+  for (let failAt = STRIDE; failAt <= commits; failAt += STRIDE) failAtCommit(...upgrade, failAt);
 });
