@@ -1,7 +1,4 @@
-/**
- * The short form of the Hadoop tests; `npm run test:workloads` has the rest. The tests build on
- * each other.
- */
+/** Hadoop's word count on one host. The tests build on each other. */
 import { expect, test } from 'vitest';
 import { createHadoopHosts } from './hosts.ts';
 
