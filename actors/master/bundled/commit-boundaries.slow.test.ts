@@ -1,4 +1,4 @@
-/** A leader fails at one of its commits after another, while a commit holds only one record. */
+/** Each run fails a leader at a later commit, while a commit holds only one record. */
 import { expect, test } from 'vitest';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { isLong } from '#tests/long-form.ts';
