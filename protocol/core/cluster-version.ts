@@ -6,7 +6,7 @@
 import { MesozooError } from './errors.ts';
 
 /** The cluster version that this release gives a new cluster, and a finalized one. */
-export const LATEST_CLUSTER_VERSION = '1.2';
+export const LATEST_CLUSTER_VERSION = '1.3';
 /** That of data without a cluster version, which release 1.0 wrote. */
 export const FIRST_CLUSTER_VERSION = '1.0';
 
