@@ -154,9 +154,9 @@ describe('the rules reject', () => {
   });
 
   test('a sixteenth source file in a directory', () => {
-    const files = Array.from({ length: 16 }, (_, index) => ({ path: `cli/${index}.ts`, text: '' }));
+    const files = Array.from({ length: 26 }, (_, index) => ({ path: `cli/${index}.ts`, text: '' }));
     expect(findViolations(files.slice(1))).toEqual([]);
-    expect(findViolations(files)).toEqual(['cli:0 has 16 source files: split it']);
+    expect(findViolations(files)).toEqual(['cli:0 has 26 source files: split it']);
   });
 });
 

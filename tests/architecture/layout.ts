@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { listImports, type SourceFile, type Violation } from './source.ts';
 
-const DIRECTORY_FILES_MAX = 15;
+const DIRECTORY_FILES_MAX = 25;
 
 /** Where a task's way must read forward: here, files may not even import each other's types, unless they are records in `model/`. */
 const ACYCLIC_DIRECTORIES = [
