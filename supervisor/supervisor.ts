@@ -51,6 +51,7 @@ import { LoginManager, openEarlySocket, writeHttpLoginFiles } from './logins/log
 import { closeSession } from './nats/close-session.ts';
 import { connectSupervisor } from './nats/connect.ts';
 import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
+import { awaitSoleCluster } from './nats/other-clusters.ts';
 import { buildServersSection, openServerLogins, type ServerLogins } from './nats/server-logins.ts';
 import { openTreeSession, type TreeSession } from './nats/tree-session.ts';
 import { onStopSignal, onUncaught } from './stop-signals.ts';
@@ -340,6 +341,21 @@ export class Supervisor {
         : this.host.waitUntilReady();
     await Promise.race([ready, failed]);
     this.failStartup = undefined;
+    await this.checkForOtherCluster();
+  }
+
+  /** `up` has checked before the start, but another cluster may have started at the same moment. */
+  private async checkForOtherCluster(): Promise<void> {
+    const { data, options } = this;
+    const external = readExternalNats(data, options.nats);
+    if (external === undefined) return;
+    try {
+      await awaitSoleCluster(data, external);
+    } catch (error) {
+      // Tasks from before this start may be running.
+      this.taskPolicy = 'keepTasks';
+      throw error;
+    }
   }
 
   private onChildExit(exit: ChildExit): void {

@@ -52,6 +52,7 @@ import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { makeTraversable } from '#runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
+import { ClusterFilter } from '../shared/cluster-filter.ts';
 import { isLoopback } from '../shared/http/server.ts';
 import { AgentActor } from './agent.ts';
 import { relayThroughLeader } from './master/presence.ts';
@@ -148,13 +149,15 @@ void runProcess({
     const ip = config.ip ?? (await findLocalIp(config.httpHost, advertisedName));
     const bindAddress = isLocalIp(ip) ? ip : await findLocalIp(config.httpHost, advertisedName);
     const nodeName = await chooseNodeName({ ...config, ip });
+    const identity = { name: config.name ?? config.hostname, clusterId: config.clusterId, digest };
     const common = {
       clock: systemClock,
       random: systemRandom,
       log,
+      // The key of a joined host opens only its own cluster's NATS, also after a recovery.
       transport:
         joinedHost === undefined
-          ? connected.transport
+          ? new ClusterFilter({ clock: systemClock, log }, identity).wrap(connected.transport)
           : relayThroughLeader(connected.transport, config.cluster, joinedHost),
     };
     const files = new LocalTaskFiles(common, {

@@ -33,6 +33,7 @@ import { openFileStorage } from '#runtime/storage/files.ts';
 import { SqliteHistory } from '#runtime/storage/history/store.ts';
 import { withWebUi } from '#web/server/middleware.ts';
 import { bundledTasks } from '../framework/tasks/bundled-tasks.ts';
+import { ClusterFilter } from '../shared/cluster-filter.ts';
 import { MasterActor } from './master.ts';
 
 reduceMajorGcFrequency();
@@ -55,6 +56,10 @@ void runProcess({
       directory === undefined ? undefined : openFileStorage(join(directory, 'secrets'));
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
+    const digest = toSystemDigest(secret);
+    const identity = { name: config.id, clusterId: config.clusterId, digest };
+    const filter = new ClusterFilter({ clock: systemClock, log }, identity);
+    const transport = filter.wrap(connected.transport);
     const anonymousProbe = new AnonymousProbe(config.nats, log, connected.transport);
     const guarded = await followNatsAnonymousAccess(settings, anonymousProbe);
     // With the shared secret of docker-compose.yml, all clients are the user `local` and read their
@@ -62,7 +67,7 @@ void runProcess({
     const isSingleUser = config.httpSecret !== undefined;
     if (!isSingleUser) await anonymousProbe.start();
     const http = withWebUi(openHttp(httpTls), {
-      transport: connected.transport,
+      transport,
       clock: systemClock,
       random: systemRandom,
       log,
@@ -77,7 +82,7 @@ void runProcess({
         clock: systemClock,
         random: systemRandom,
         log,
-        transport: connected.transport,
+        transport,
         http,
         ...(history && { history }),
         ...(storage && { storage }),
@@ -101,7 +106,8 @@ void runProcess({
             }),
           http: guarded,
           requiresCredentials: () => !isSingleUser && !anonymousProbe.isAllowed(),
-          digest: toSystemDigest(secret),
+          digest,
+          describeOtherClusters: () => filter.warnings(),
           executor: config.executor,
           policy: config.policy,
           electionDelayMs: (config.electionDelaySeconds ?? 0) * 1000,

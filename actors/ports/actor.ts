@@ -89,6 +89,8 @@ export interface Delivery {
   readonly messageId?: string;
   /** The headers `traceparent` and `tracestate`, if they are valid. */
   readonly trace?: TraceContext | undefined;
+  /** The header `Mesozoo-Sender`, in which a server names its cluster (shared/cluster-filter.ts). */
+  readonly sender?: string | undefined;
   /** The NATS status of a reply without payload. 503 means "no responders". */
   readonly status?: number;
 }
@@ -171,6 +173,8 @@ export interface PublishOptions {
   readonly error?: ErrorBody;
   /** Sets the headers `traceparent` and `tracestate`, which must be valid. */
   readonly trace?: TraceContext | undefined;
+  /** Sets the header `Mesozoo-Sender` to this line of ASCII, which counts toward the size limit. */
+  readonly sender?: string | undefined;
 }
 
 // ── Storage: files of one actor ─────────────────────────────────────────────────────────────────────────────

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { SENDER_HEADER_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Transport } from '../ports/actor.ts';
 import { FragmentAssembler, publishInFragments } from './fragments.ts';
 
@@ -15,7 +16,7 @@ function assemble(payloads: readonly Uint8Array[]): string[] {
 }
 
 test('a message that fits is sent as it is', () => {
-  const message = Buffer.alloc(100_000, 'a');
+  const message = Buffer.alloc(100_000 - SENDER_HEADER_BYTES, 'a');
   expect(split(message)[0]).toBe(message);
   expect(new FragmentAssembler().receive(message)).toBe(message);
 });

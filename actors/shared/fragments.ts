@@ -5,7 +5,9 @@
  * A fragment consists of a marker byte, its index, the number of fragments, the SHA-256 of the whole
  * message, and data. Release 1.1 drops it as unreadable.
  */
+
 import { createHash } from 'node:crypto';
+import { SENDER_HEADER_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Transport } from '../ports/actor.ts';
 
 /** No MessagePack value, JSON text or message of the coords begins with this byte. */
@@ -21,7 +23,7 @@ export function publishInFragments(
   subject: string,
   payload: Uint8Array,
 ): void {
-  if (payload.length <= transport.maxPayloadBytes) {
+  if (payload.length + SENDER_HEADER_BYTES <= transport.maxPayloadBytes) {
     transport.publish(subject, payload);
     return;
   }

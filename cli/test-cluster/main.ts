@@ -117,7 +117,12 @@ async function startSupervisor(
     {
       execArgv: [],
       stdio: ['ignore', process.stderr, process.stderr, 'ipc'],
-      env: { MESOZOO_ISOLATION: 'none', MESOZOO_TASK_PORTS: taskPorts.join(), ...process.env },
+      env: {
+        MESOZOO_ISOLATION: 'none',
+        MESOZOO_TASK_PORTS: taskPorts.join(),
+        ...process.env,
+        MESOZOO_CLUSTER: DEFAULT_CLUSTER,
+      },
     },
   );
 }

@@ -21,6 +21,7 @@ import { type CommandLocation, linkCommand } from './command-link.ts';
 import { isDetached, notifyParentReady, startDetached, writeDetached } from './detach.ts';
 import { showExample } from './example.ts';
 import {
+  assertDefaultClusterName,
   prepareExternalNats,
   replaceAddressArguments,
   resolveExternalAddress,
@@ -76,6 +77,7 @@ export function addUp(program: Command): void {
       '\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
     )
     .action(async ({ context: _context, config: _config, ...others }) => {
+      assertDefaultClusterName(program.opts().cluster);
       const rawOptions = { ...others, ...(handover && AFTER_HANDOVER) };
       const external = await resolveExternalAddress({ ...program.opts(), ...up.opts() });
       if (external === undefined) return runUp(rawOptions);

@@ -2,6 +2,7 @@
  * `mesozoo up --nats` and `--context`: tests the login, and saves it in the data directory. A
  * detached supervisor or a systemd unit then gets only the address, which has no secret.
  */
+
 import { MesozooError } from '#protocol/core/errors.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import {
@@ -23,6 +24,8 @@ import {
   inspectNats,
   type NatsReport,
 } from '#supervisor/nats/external-check.ts';
+import { assertNoOtherCluster } from '#supervisor/nats/other-clusters.ts';
+import { handover } from '#supervisor/upgrade/handover.ts';
 import { type AddressOptions, resolveAddress } from '../core/config/address.ts';
 
 const ROLE_VARIABLES = ['MESOZOO_COORD_SECRET', 'MESOZOO_MASTER_SECRET', 'MESOZOO_AGENT_SECRET'];
@@ -31,6 +34,17 @@ const hasRoleVariables = () => ROLE_VARIABLES.some((name) => process.env[name]);
 export interface WrittenAddress extends NatsAddress {
   /** A context has the whole login, so nothing is added from the saved one. */
   readonly isComplete: boolean;
+}
+
+/** Throws BAD_ARGUMENT if `--cluster` or the environment names a cluster that no supervisor runs. */
+export function assertDefaultClusterName(option: string | undefined): void {
+  const names = { '--cluster': option, MESOZOO_CLUSTER: process.env.MESOZOO_CLUSTER };
+  for (const [source, name] of Object.entries(names))
+    if (name && name !== DEFAULT_CLUSTER)
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        `${source} is ${JSON.stringify(name)}, but "up" and "join" run only a cluster named "${DEFAULT_CLUSTER}": remove that setting. A second cluster needs its own --data and --port-offset, and with --nats its own NATS account`,
+      );
 }
 
 /** Returns undefined if the options name no server. Rejects with BAD_ARGUMENT. */
@@ -50,8 +64,8 @@ export async function resolveExternalAddress(
 }
 
 /**
- * Removes the login from the environment once it is saved. Rejects with UNAVAILABLE, AUTH_FAILED or
- * NOT_ALLOWED, and then keeps the login that was saved before.
+ * Removes the login from the environment once it is saved. Rejects with UNAVAILABLE, AUTH_FAILED,
+ * NOT_ALLOWED or WRONG_DATA_DIRECTORY, and then keeps the login that was saved before.
  */
 export async function prepareExternalNats(
   data: DataDirectory,
@@ -60,7 +74,6 @@ export async function prepareExternalNats(
 ): Promise<void> {
   // Refuses the directory of a newer release.
   data.readCluster();
-  makeTraversable(data.path);
   const { url } = written;
   const saved = written.isComplete ? undefined : readExternalNats(data, url);
   const savedCredentials = hasRoleVariables() ? undefined : saved?.servers?.credentials;
@@ -74,6 +87,9 @@ export async function prepareExternalNats(
       'NOT_ALLOWED',
       `${url} does not allow ${formatIdentity(servers)} to ${report.deniedToServers[0]}, as the servers must: grant the permissions in ${EXTERNAL_NATS_GUIDE}`,
     );
+  // An upgrade replaces the supervisor of a cluster that is running already.
+  if (handover === undefined) await assertNoOtherCluster(data, { servers, client });
+  saveSecrets(data);
   const { isOptional: _, ...settings } = client.tls ?? {};
   const tls = client.tls && report.isEncrypted ? settings : undefined;
   saveExternalNats(data, { servers: servers && { ...servers, tls }, client: { ...client, tls } });
@@ -93,7 +109,7 @@ async function chooseLogins(
     return { servers: address, client: address, report };
   };
   if (address.credentials !== undefined) return useForAll();
-  const secrets = applySecretOverrides(data.loadSecrets());
+  const secrets = applySecretOverrides(data.peekSecrets());
   const asRole = (user: 'master' | 'client'): NatsAddress => ({
     ...address,
     credentials: { kind: 'user', user, password: secrets[user] },
@@ -101,12 +117,15 @@ async function chooseLogins(
   const masterReport = await inspectIfAccepted(asRole('master'));
   // A server that maps certificates to users rejects any password.
   if (masterReport === undefined && address.tls?.cert && !hasRoleVariables()) return useForAll();
-  if (masterReport === undefined)
+  if (masterReport === undefined) {
+    // The operator may want to configure the server with them.
+    saveSecrets(data);
     throw new MesozooError(
       'AUTH_FAILED',
       `the NATS server at ${address.url} rejected the cluster's credentials: give a login in the address, in MESOZOO_CREDS or with --context NAME, ` +
         `or set the passwords of the roles (${ROLE_VARIABLES.join(', ')}, or those in ${data.secretsPath}); see ${EXTERNAL_NATS_GUIDE}`,
     );
+  }
   const anonymous = await inspectIfAccepted(address);
   const client = await inspectIfAccepted(asRole('client'));
   const warning = anonymous?.warning ?? client?.warning;
@@ -117,6 +136,11 @@ async function chooseLogins(
     client: client === undefined || isOpen ? address : asRole('client'),
     report: { ...masterReport, warning },
   };
+}
+
+function saveSecrets(data: DataDirectory): void {
+  makeTraversable(data.path);
+  data.loadSecrets();
 }
 
 async function inspectIfAccepted(address: NatsAddress): Promise<NatsReport | undefined> {

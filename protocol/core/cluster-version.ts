@@ -31,6 +31,7 @@ const features = {
   autoValues: { since: '1.2', name: 'a record of a service version that contains "auto"' },
   entryBallots: { since: '1.2', name: 'a log entry that carries its ballot' },
   applications: { since: '1.2', name: 'this setting' },
+  namedSenders: { since: '1.3', name: 'ignoring a coord that does not name its cluster' },
 } as const satisfies Record<string, { since: string; name: string }>;
 export type Feature = keyof typeof features;
 

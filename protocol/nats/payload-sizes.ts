@@ -13,6 +13,8 @@ export const PAYLOAD_BYTES_MIN = 1_000_000;
 export const OWN_PAYLOAD_BYTES = 2 * 1024 * 1024;
 /** Space reserved in a message for its headers, and for the fields around its data. */
 export const HEADROOM_BYTES = 4096;
+/** Space reserved for the header in which a server names its cluster. */
+export const SENDER_HEADER_BYTES = 256;
 /** Overhead of a log entry around its operations. */
 export const ENTRY_HEADROOM_BYTES = 64;
 /** A multi of this size is accepted by every coord. */

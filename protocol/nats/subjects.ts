@@ -96,6 +96,21 @@ export function isInbox(subject: string, added?: readonly string[]): boolean {
   return isReplySubject(subject, added) && !hasPrefix(subject, IMPORT_REPLY_PREFIX);
 }
 
+/** Whether only servers publish and subscribe to this subject. */
+export function isPeerSubject(subject: string): boolean {
+  return /^[^._][^.]*\.(quorum\.(?!state)|(agent|master|history|secrets|submissions)\.)/.test(
+    subject,
+  );
+}
+
+/**
+ * Whether a request on this subject can reach every cluster of that name in the account. An inbox
+ * and the owner of a session are unique.
+ */
+export function isSharedRequestSubject(subject: string): boolean {
+  return !/^(_|[^.]+\.session\.at\.)/.test(subject);
+}
+
 function hasPrefix(subject: string, prefix: string): boolean {
   return subject[prefix.length] === '.' && subject.startsWith(prefix);
 }

@@ -11,12 +11,14 @@
  * `NatsConnectionImpl` connects without resetting the factory, as the public `connect` would, and
  * exposes the server pool.
  */
+
 import { X509Certificate } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
 import { createConnection, isIP, type Socket } from 'node:net';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
-import type { ConnectionOptions, NatsConnection } from 'nats';
+import type { ConnectionOptions, Msg, MsgHdrs, MsgHdrsImpl, NatsConnection } from 'nats';
 import { NatsConnectionImpl, setTransportFactory } from 'nats/lib/nats-base-client/internal_mod.js';
+import type { MsgImpl } from 'nats/lib/nats-base-client/msg.js';
 import { ServerImpl } from 'nats/lib/nats-base-client/servers.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
 
@@ -177,6 +179,19 @@ export async function connectWithSocketTransport(options: SocketOptions): Promis
   protocol.options.ignoreClusterUpdates = false;
   protocol.servers.update(protocol.info!, protocol.transport.isEncrypted());
   return connection;
+}
+
+/** Returns headers that the package need not encode again for each message. They must not change. */
+export function encodeHeadersOnce(headers: MsgHdrs): MsgHdrs {
+  const encoded = (headers as MsgHdrsImpl).encode();
+  return Object.assign(headers, { encode: () => encoded });
+}
+
+/** Returns a message's unparsed headers; empty if it has none, or is of another package's class. */
+export function readHeaderText(message: Msg): string {
+  const { _msg: frame, _rdata: bytes } = message as Partial<MsgImpl>;
+  if (frame === undefined || bytes === undefined || frame.hdr <= 0) return '';
+  return Buffer.from(bytes.buffer, bytes.byteOffset, frame.hdr).toString('latin1');
 }
 
 /** Returns `host:port` of the configured and the advertised servers, except the current one. */

@@ -14,18 +14,16 @@ import type {
 } from '#actors/ports/actor.ts';
 import { originToken } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { HEADROOM_BYTES, PAYLOAD_BYTES_MIN, refuseMessage } from '#protocol/nats/payload-sizes.ts';
-import { parseTraceContext, type TraceContext } from '#protocol/tasks/trace-context.ts';
+import { PAYLOAD_BYTES_MIN, refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { type ConnectOptions, chooseInboxPrefix } from './connect-options.ts';
-import { createHeaders, ErrorCode, Events, NatsError } from './internals.ts';
+import { reserveHeaderBytes, toDelivery, toHeaders } from './headers.ts';
+import { ErrorCode, Events, NatsError } from './internals.ts';
 import { formatIdentity } from './login/address.ts';
 import { PermissionViolations } from './permission-violations.ts';
 import { createServerPool } from './server-pool.ts';
-import { formatServiceError, toServiceErrorCode } from './service-error.ts';
 import { ServiceRegistry } from './services.ts';
 
-const NO_RESPONDERS = 503;
 /** Such as `{"stream":"A","seq":1}`. A stream's error has a numeric code, unlike mesozoo's. */
 const STREAM_ACKNOWLEDGEMENT =
   /^\{("error":\{"code":\d|"stream":"[^"]*", ?("domain":"[^"]*", ?)?"seq":\d)/;
@@ -107,8 +105,7 @@ export class NatsTransport implements Transport {
   }
 
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): void {
-    // Headers count toward the limit.
-    const bytes = payload.length + (options?.error || options?.trace ? HEADROOM_BYTES : 0);
+    const bytes = payload.length + reserveHeaderBytes(options);
     if (bytes > this.maxPayloadBytes)
       throw refuseMessage(`the message for ${subject}`, bytes, this.maxPayloadBytes);
     if (this.held !== undefined) {
@@ -125,7 +122,11 @@ export class NatsTransport implements Transport {
     if (!this.connected || this.connection.isClosed() || this.connection.isDraining()) return;
     if (options?.reply !== undefined) this.violations?.recordRequest(subject, options.reply);
     if (options === undefined) this.connection.publish(subject, payload);
-    else this.publishWith(subject, payload, options);
+    else
+      this.connection.publish(subject, payload, {
+        reply: options.reply,
+        headers: toHeaders(options),
+      });
   }
 
   subscribe(
@@ -218,22 +219,6 @@ export class NatsTransport implements Transport {
     for (const send of held?.sends ?? []) send();
   }
 
-  private publishWith(subject: string, payload: Uint8Array, options: PublishOptions): void {
-    const { reply, error, trace } = options;
-    if (error === undefined && trace === undefined) {
-      this.connection.publish(subject, payload, { ...(reply !== undefined && { reply }) });
-      return;
-    }
-    const headers = createHeaders();
-    if (error !== undefined) {
-      headers.set('Nats-Service-Error', formatServiceError(error));
-      headers.set('Nats-Service-Error-Code', String(toServiceErrorCode(error.code)));
-    }
-    if (trace !== undefined) headers.set('traceparent', trace.traceparent);
-    if (trace?.tracestate !== undefined) headers.set('tracestate', trace.tracestate);
-    this.connection.publish(subject, payload, { headers, ...(reply !== undefined && { reply }) });
-  }
-
   private async watchStatus(): Promise<void> {
     for await (const status of this.connection.status()) {
       if (status.type === Events.Disconnect) this.setConnected(false);
@@ -298,33 +283,8 @@ function isStreamAcknowledgement(payload: Uint8Array): boolean {
   return STREAM_ACKNOWLEDGEMENT.test(Buffer.from(payload).toString());
 }
 
-/** The server passes on any bytes as headers, and the package throws when it parses invalid ones. */
-function readHeaders(message: Msg): Msg['headers'] {
-  try {
-    return message.headers;
-  } catch {
-    return undefined;
-  }
-}
-
-/** NATS keeps the letter case of names, and Go's propagator writes `Traceparent`. */
-function readTraceContext(headers: NonNullable<Msg['headers']>): TraceContext | undefined {
-  const read = (wanted: string) =>
-    [...headers].flatMap(([name, values]) => (name.toLowerCase() === wanted ? values : [])).join();
-  return parseTraceContext(read('traceparent'), read('tracestate'));
-}
-
 function deliver(message: Msg, handler: (delivery: Delivery) => void): void {
-  const payload = message.data;
-  const { subject, reply } = message;
-  const delivery: Delivery = reply ? { subject, payload, reply } : { subject, payload };
-  const headers = readHeaders(message);
-  if (payload.length === 0 && headers?.code === NO_RESPONDERS)
-    Object.assign(delivery, { status: NO_RESPONDERS });
-  const messageId = headers?.get('Nats-Msg-Id');
-  if (messageId) Object.assign(delivery, { messageId });
-  const trace = headers && readTraceContext(headers);
-  if (trace) Object.assign(delivery, { trace });
+  const delivery = toDelivery(message);
   try {
     handler(delivery);
   } catch (error) {

@@ -123,6 +123,8 @@ function requireAgentSecrets(
 
 const common = {
   cluster: token.default('mz'),
+  /** The process ignores the servers of any other cluster, and a coord refuses its data. */
+  clusterId: token.optional(),
   nats: z.string().min(1).default('nats://127.0.0.1:4222'),
   /** Further prefixes of reply subjects, separated by commas (reply-prefixes.ts). */
   replyPrefixes: z.string().optional(),
@@ -189,8 +191,6 @@ const schemas = {
       zookeeperAdminPort: port.optional(),
       zookeeperMetricsPort: port.optional(),
       zooCfg: z.string().min(1).optional(),
-      /** The coord refuses the data of any other cluster. */
-      clusterId: token.optional(),
       /** These two options bootstrap a new cluster. Use them only for its first start. */
       bootstrapCluster: token.optional(),
       bootstrapMembers: z

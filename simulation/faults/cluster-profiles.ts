@@ -67,6 +67,7 @@ export const clusterProfiles = {
       crashMachine: 6000,
       failDisk: 5000,
       stopAgent: 6000,
+      secondCluster: 10_000,
     },
     kindChance: 0.7,
     network: roughNetwork,

@@ -2,6 +2,7 @@
  * Injects faults at random times, each kind with its own mean interval, and after protocol events
  * (triggers.ts). Each fault is repaired after a while; `heal` repairs all at once.
  */
+
 import type { NetworkSettings } from '../network/settings.ts';
 import type { ClusterNode } from '../nodes/node.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
@@ -11,6 +12,7 @@ import { createMessageTypeFaults } from './kinds/message-types.ts';
 import { createNetworkFaults } from './kinds/network.ts';
 import { createProcessFaults } from './kinds/processes.ts';
 import { disturbRareMessages } from './kinds/rare-messages.ts';
+import { createSecondClusterFault } from './kinds/second-cluster.ts';
 import type { LoadCycle } from './load-cycle.ts';
 import { type FaultKind, faultKinds, type Profile, toleratesDelays } from './profile.ts';
 import { Triggers } from './triggers.ts';
@@ -63,6 +65,7 @@ export class FaultInjector {
       ...createNetworkFaults(context, this.network, profile.locks?.timeoutsMs ?? []),
       ...createMessageTypeFaults(context),
       ...createDiskFaults(context, logOracle),
+      secondCluster: createSecondClusterFault(context),
     };
   }
 

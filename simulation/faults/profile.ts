@@ -49,6 +49,7 @@ export const faultKinds = [
   'crashLoop',
   'slowLinks',
   'stopMaster',
+  'secondCluster',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 

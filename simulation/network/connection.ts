@@ -19,7 +19,7 @@ import {
   type ServerSubscription,
   type SimulatedServer,
 } from './server.ts';
-import { networkLimits } from './settings.ts';
+import { isForeign, networkLimits } from './settings.ts';
 
 /** `behind`: delivered after earlier messages, but later messages do not wait for it. */
 export type Order = 'in order' | 'behind' | 'any';
@@ -125,8 +125,9 @@ export class SimulatedConnection implements Transport {
       error: options.error,
       messageId: options.messageId,
       trace: options.trace,
+      sender: options.sender,
     };
-    this.server.onSent?.(this.node, message);
+    if (!isForeign(this.node)) this.server.onSent?.(this.node, message);
     if (this.clientConnected) this.send({ kind: 'publish', message });
     else if (
       this.offline.length < networkLimits.offlineMessages &&

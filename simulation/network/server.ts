@@ -15,7 +15,13 @@ import type { Trace } from '../core/trace.ts';
 import type { Order, SimulatedConnection } from './connection.ts';
 import { Routes } from './routes.ts';
 import { buildServiceReplies } from './service-discovery.ts';
-import { GOOD_NETWORK, type NetworkSettings, networkLimits } from './settings.ts';
+import {
+  GOOD_NETWORK,
+  isForeign,
+  mayMeet,
+  type NetworkSettings,
+  networkLimits,
+} from './settings.ts';
 import { hasWildcard, isPublishable, matchesSubject } from './subjects.ts';
 
 export interface ServerSubscription {
@@ -40,6 +46,7 @@ export interface Message {
   readonly error: ErrorBody | undefined;
   readonly messageId?: string | undefined;
   readonly trace?: TraceContext | undefined;
+  readonly sender?: string | undefined;
 }
 
 export type Fate =
@@ -274,13 +281,15 @@ export class SimulatedServer {
           message.payload,
           () => `from ${from.node} ${this.describe(message)}`,
         );
-        this.onDelivered?.(subscription.connection.node, message, subscription.queue);
+        if (!isForeign(from.node) && !isForeign(node))
+          this.onDelivered?.(node, message, subscription.queue);
         subscription.handler({
           subject: message.subject,
           payload: message.payload,
           ...(message.reply !== undefined && { reply: message.reply }),
           ...(message.messageId !== undefined && { messageId: message.messageId }),
           ...(message.trace !== undefined && { trace: message.trace }),
+          ...(message.sender !== undefined && { sender: message.sender }),
         });
       });
     const extraUs = late ? random.between(settings.disorderUs[0], settings.disorderUs[1]) : 0;
@@ -305,6 +314,7 @@ export class SimulatedServer {
     const groups = new Map<string, Receiver[]>();
     const add = (subscription: ServerSubscription, host: number) => {
       if (noEcho && subscription.connection === from) return;
+      if (!mayMeet(from.node, subscription.connection.node)) return;
       if (subscription.queue === undefined) {
         chosen.push([subscription, host]);
         return;

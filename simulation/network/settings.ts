@@ -80,3 +80,16 @@ export const networkLimits = {
    */
   serverStaleMs: 360_000,
 } as const;
+
+/** Begins the names of a second cluster's nodes, whose traffic no checker sees. */
+export const FOREIGN_PREFIX = 'foreign-';
+
+export function isForeign(node: string): boolean {
+  return node.startsWith(FOREIGN_PREFIX);
+}
+
+/** A client cannot tell two clusters apart, so only servers meet the second one. */
+export function mayMeet(one: string, other: string): boolean {
+  if (isForeign(one) === isForeign(other)) return true;
+  return /^(coord|master|agent)\d+$/.test(isForeign(one) ? other : one);
+}

@@ -4,6 +4,7 @@
  */
 
 import { AgentActor } from '#actors/agent/agent.ts';
+import type { AgentPorts } from '#actors/agent/model/ports.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { HostUsage } from '#actors/ports/host-usage.ts';
 import { REVOCABLE_ATTRIBUTE } from '#protocol/agents/revocation.ts';
@@ -16,7 +17,14 @@ import { SimulatedVolumes } from '../processes/volumes.ts';
 import { SimulatedDisk } from '../world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
+import {
+  CLUSTER,
+  type ClusterNode,
+  drawClockError,
+  drawClusterId,
+  SYSTEM_DIGEST,
+  withClusterFilter,
+} from './node.ts';
 
 /** Short enough for a revocable attempt to starve within a run. */
 const STARVATION_MS = 3_000;
@@ -61,6 +69,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
     docker: 'yes',
     [REVOCABLE_ATTRIBUTE]: 'yes',
   };
+  const identity = { name, clusterId: drawClusterId(world), digest: SYSTEM_DIGEST };
   return {
     kind: 'agent',
     name,
@@ -83,7 +92,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
       clockError: drawClockError(world, name),
       isExpectedFailure: isDiskFailure,
       create: (ports) =>
-        new AgentActor(ports as ConstructorParameters<typeof AgentActor>[0], {
+        new AgentActor(withClusterFilter(ports as AgentPorts, identity), {
           cluster: CLUSTER,
           hostname: name,
           name,

@@ -9,9 +9,14 @@ import type { LogOracle } from '../oracles/log-oracle.ts';
 import { SimulatedDisk } from '../world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
-
-export const CLUSTER_ID = 'simulated';
+import {
+  CLUSTER,
+  CLUSTER_ID,
+  type ClusterNode,
+  drawClockError,
+  drawClusterId,
+  SYSTEM_DIGEST,
+} from './node.ts';
 
 export interface CoordNode extends ClusterNode<CoordActor> {
   readonly kind: 'coord';
@@ -85,6 +90,7 @@ export function makeCoordNode(options: CoordNodeOptions): CoordNode {
         new CoordActor(ports as ConstructorParameters<typeof CoordActor>[0], {
           cluster: CLUSTER,
           member,
+          clusterId: drawClusterId(world),
           initialClusterVersion: options.clusterVersion,
           systemDigest: SYSTEM_DIGEST,
           limits: { ...world.tuning.coordLimits, ...options.limits },

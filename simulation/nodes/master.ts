@@ -13,7 +13,14 @@ import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import { CLUSTER, type ClusterNode, drawClockError, SYSTEM_DIGEST } from './node.ts';
+import {
+  CLUSTER,
+  type ClusterNode,
+  drawClockError,
+  drawClusterId,
+  SYSTEM_DIGEST,
+  withClusterFilter,
+} from './node.ts';
 
 export function isLeadingMaster({ process }: ClusterNode): boolean {
   const { actor, isRunning } = process;
@@ -39,6 +46,7 @@ export function makeMasterNode(
   // The history stands for a database on the master's disk, so it outlives the process.
   let clock: Clock;
   const history = new MemoryHistory((run) => clock.after(1, run));
+  const identity = { name, clusterId: drawClusterId(world), digest: SYSTEM_DIGEST };
   return {
     kind: 'master',
     name,
@@ -47,7 +55,8 @@ export function makeMasterNode(
       name,
       inboxPrefix: inboxPrefixes.master,
       clockError: drawClockError(world, name),
-      create: (ports, run) => {
+      create: (unfiltered, run) => {
+        const ports = withClusterFilter(unfiltered, identity);
         clock = ports.clock;
         return new MasterActor(ports, {
           cluster: CLUSTER,

@@ -1,5 +1,7 @@
 /** Types and constants shared by all nodes of a simulated cluster. */
+
 import type { Actor, Ports } from '#actors/ports/actor.ts';
+import { ClusterFilter, type ServerIdentity } from '#actors/shared/cluster-filter.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { ClockError } from '../core/clock.ts';
 import type { Lifetime } from '../core/lifetime.ts';
@@ -8,6 +10,7 @@ import { SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
 
 export const CLUSTER = 'mz';
+export const CLUSTER_ID = 'simulated';
 export const SYSTEM_DIGEST = 'system:simulated_secret';
 
 export type NodeKind = 'coord' | 'master' | 'agent' | 'client';
@@ -29,6 +32,16 @@ export function drawClockError(world: World, name: string): ClockError {
     rate: 1 + random.between(-0.0005, 0.0005),
     wallOffsetMs: Math.round(random.between(-3000, 3000)),
   };
+}
+
+/** Returns the id that a run's servers are given, as by a supervisor; in half the runs, none. */
+export function drawClusterId(world: World): string | undefined {
+  return world.random.fork('cluster id').chance(0.5) ? CLUSTER_ID : undefined;
+}
+
+/** Does for a master or agent what its `main.ts` does. */
+export function withClusterFilter<P extends Ports>(ports: P, identity: ServerIdentity): P {
+  return { ...ports, transport: new ClusterFilter(ports, identity).wrap(ports.transport) };
 }
 
 /** Creates the node of a workload client. */

@@ -298,7 +298,7 @@ export class Cluster {
       ...['--member', String(member), '--data', this.options.data.resolve(`coord-${member}`)],
       ...buildPortArguments(this.getZooKeeperPorts(member)),
       ...(this.options.zooCfg === undefined ? [] : ['--zoo-cfg', this.options.zooCfg.path]),
-      ...(this.shouldBootstrap(member) ? bootstrap : ['--cluster-id', this.record.clusterId]),
+      ...(this.shouldBootstrap(member) ? bootstrap : []),
     ]);
   }
 
@@ -360,7 +360,8 @@ export class Cluster {
     const logLevel = this.options.logLevel ?? 'info';
     // An external server's address is in the environment, because it may contain a secret.
     const address = this.options.external ? [] : ['--nats', natsUrl];
-    return [...buildServerCommand(kind), ...address, '--log-level', logLevel, ...args];
+    const common = ['--cluster-id', this.record.clusterId, '--log-level', logLevel];
+    return [...buildServerCommand(kind), ...address, ...common, ...args];
   }
 
   private buildEnv(role: 'coord' | 'master' | 'agent'): Readonly<Record<string, string>> {

@@ -141,6 +141,7 @@ export function generateSecret(): string {
 export class DataDirectory {
   readonly path: string;
   readonly secretsPath: string;
+  private generatedSecrets: Secrets | undefined;
 
   constructor(path: string) {
     this.path = resolve(path);
@@ -252,20 +253,26 @@ export class DataDirectory {
    * lost.
    */
   loadSecrets(): Secrets {
+    const secrets = this.peekSecrets();
+    if (!existsSync(this.secretsPath)) this.write('secrets.json', secrets);
+    return secrets;
+  }
+
+  /** Returns what `loadSecrets` would, and writes nothing. */
+  peekSecrets(): Secrets {
     const path = this.secretsPath;
     if (existsSync(path)) return parseSecrets(readFileSync(path, 'utf8'), path);
     const hasData = (name: string) =>
       /^(coord|master)-\d+$/.test(name) && !isEmptyDirectory(this.resolve(name));
-    if (readdirSync(this.path).some(hasData))
+    if (existsSync(this.path) && readdirSync(this.path).some(hasData))
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
         `${path} is missing, and the cluster cannot use its data without it: ${SECRETS_REMEDY}`,
       );
-    const generated = secretsFile.parse(
+    this.generatedSecrets ??= secretsFile.parse(
       Object.fromEntries(secretNames.map((name) => [name, generateSecret()])),
     );
-    this.write('secrets.json', generated);
-    return generated;
+    return this.generatedSecrets;
   }
 
   readProcesses(): ProcessesRecord {

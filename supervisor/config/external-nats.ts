@@ -5,6 +5,7 @@
 
 import { rmSync } from 'node:fs';
 import { z } from 'zod';
+import type { Login } from '#protocol/auth/logins.ts';
 import { type NatsAddress, readAddress, toLogin } from '#runtime/nats/login/address.ts';
 import { EXTERNAL_NATS_FILE } from '../core/paths.ts';
 import type { Reporter } from '../core/reporter.ts';
@@ -12,7 +13,7 @@ import type { DataDirectory } from './data-directory.ts';
 
 export interface ExternalNats {
   /** The one login of all servers. Undefined if each has the password of its role. */
-  readonly servers: NatsAddress | undefined;
+  readonly servers?: NatsAddress | undefined;
   /** The login of commands. Its address and TLS settings apply to the roles too. */
   readonly client: NatsAddress;
 }
@@ -43,6 +44,11 @@ export function readSavedNats(data: DataDirectory): ExternalNats | undefined {
   const read = ({ nats, ...login }: z.output<typeof context>) =>
     readAddress(nats, EXTERNAL_NATS_FILE, login);
   return client && { servers: servers && read(servers), client: read(client) };
+}
+
+/** Returns the address with the login of all servers, or else with `master`, that role's own. */
+export function chooseMasterAddress({ servers, client }: ExternalNats, master: Login): NatsAddress {
+  return servers ?? { ...client, credentials: { kind: 'user', ...master } };
 }
 
 /** Returns the address and login with which a command reaches the cluster that runs at `url`. */

@@ -1,5 +1,6 @@
 /** The supervisor's own NATS connection. */
 
+import { ClusterFilter } from '#actors/shared/cluster-filter.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
@@ -10,7 +11,7 @@ import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { readAddress } from '#runtime/nats/login/address.ts';
 import { type ConnectedTransport, connectTransport } from '#runtime/nats/nats.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
-import { readExternalNats } from '../config/external-nats.ts';
+import { chooseMasterAddress, readExternalNats } from '../config/external-nats.ts';
 
 const CONNECT_MS = 5_000;
 /**
@@ -30,26 +31,30 @@ export async function connectSupervisor(
   onClosed: (error: MesozooError) => void,
 ): Promise<ConnectedTransport> {
   const external = readExternalNats(data, url);
-  const asRole = {
-    ...(external?.client ?? readAddress(url, 'MESOZOO_NATS')),
-    credentials: { kind: 'user' as const, ...getLogin() },
-    getLogin,
-  };
+  const address = chooseMasterAddress(
+    external ?? { client: readAddress(url, 'MESOZOO_NATS') },
+    getLogin(),
+  );
+  const log = createLogger({ level: 'silent', fields: {} });
+  const identity = { name: 'supervisor', clusterId: data.readCluster()?.clusterId };
   try {
-    return await connectTransport({
-      ...(external?.servers ?? asRole),
+    const connected = await connectTransport({
+      ...address,
+      ...(!external?.servers && { getLogin }),
       role: 'master',
       name: 'supervisor',
-      log: createLogger({ level: 'silent', fields: {} }),
+      log,
       firstConnectTimeoutMs: CONNECT_MS,
       keepaliveIdleMs: QUIET_MS,
-      onClosed: onClosed,
+      onClosed,
     });
+    const filter = new ClusterFilter({ clock: systemClock, log }, identity);
+    return { ...connected, transport: filter.wrap(connected.transport) };
   } catch (error) {
     if (error instanceof MesozooError && error.code === 'AUTH_FAILED' && !external?.servers)
       throw new MesozooError(
         'AUTH_FAILED',
-        `the NATS server at ${asRole.url} rejected the cluster's credentials: start it with infra/nats.conf and the secrets in ` +
+        `the NATS server at ${address.url} rejected the cluster's credentials: start it with infra/nats.conf and the secrets in ` +
           `${data.secretsPath}, or set MESOZOO_COORD_SECRET, MESOZOO_MASTER_SECRET and MESOZOO_AGENT_SECRET`,
       );
     throw error;

@@ -3,11 +3,13 @@
  * 97). A new leader announces itself, and an unregistered agent polls for it. The leader maintains
  * the agent's znode, and relays the permitted events of a joined host (actors/master/relay/).
  */
+
 import { readLeaderAnnouncement } from '#protocol/agents/messages.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { createSubjects, isReplySubject } from '#protocol/nats/subjects.ts';
 import { ServerSelector } from '../../client/server-selector.ts';
 import type { Delivery, Ports, Subscription, Timer, Transport } from '../../ports/actor.ts';
+import { overrideTransport } from '../../shared/transport-override.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import type { AgentOptions, AgentTiming } from '../model/options.ts';
 import type { Registration } from './registration.ts';
@@ -121,13 +123,7 @@ export class AgentPresence {
 export function relayThroughLeader(transport: Transport, cluster: string, host: string): Transport {
   const subjects = createSubjects(cluster);
   const own = `${subjects.fromHost(host)}.`;
-  return {
-    inbox: transport.inbox,
-    replyPrefixes: transport.replyPrefixes,
-    servers: transport.servers,
-    get maxPayloadBytes() {
-      return transport.maxPayloadBytes;
-    },
+  return overrideTransport(transport, {
     publish: (subject, payload, options) => {
       const isEvent =
         options?.reply === undefined &&
@@ -139,9 +135,5 @@ export function relayThroughLeader(transport: Transport, cluster: string, host: 
         options,
       );
     },
-    subscribe: (subject, handler, options) => transport.subscribe(subject, handler, options),
-    serve: (endpoint, handler) => transport.serve(endpoint, handler),
-    isConnected: () => transport.isConnected(),
-    onConnection: (handler) => transport.onConnection(handler),
-  };
+  });
 }

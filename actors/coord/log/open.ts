@@ -136,7 +136,7 @@ function findIdentity(options: OpenOptions): FoundIdentity {
       (hasBootstrapFile ? decodeBootstrap(storage.read(BOOTSTRAP_FILE)) : undefined);
     const identity =
       bootstrap === undefined
-        ? joiningIdentity('', member, newDisk(member, random.bytes(8)))
+        ? joiningIdentity(options.clusterId ?? '', member, newDisk(member, random.bytes(8)))
         : bootstrapIdentity(bootstrap, member);
     return { identity, isNew: true, hasBootstrapFile };
   }

@@ -13,6 +13,7 @@ import type { MemberId } from '#protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
 import type { Actor, Delivery, Subscription } from '../../ports/actor.ts';
+import { ClusterFilter } from '../../shared/cluster-filter.ts';
 import { setLatestProtocol } from '../codec/message-table.ts';
 import { type CoordLimits, defaultLimits } from '../config/limits.ts';
 import { type CoordTiming, defaultTiming } from '../config/timing.ts';
@@ -49,6 +50,7 @@ export class CoordActor implements Actor {
   private readonly initialClusterVersion: string;
   private readonly member: MemberId;
   private readonly subjects: Subjects;
+  private readonly filter: ClusterFilter;
   private readonly peers: PeerTransport;
   private state: ZnodeState | undefined;
   /** Undefined before the start and after the stop. */
@@ -58,14 +60,20 @@ export class CoordActor implements Actor {
   private shutdown: { readonly done: () => void; readonly untilMs: number } | undefined;
 
   constructor(ports: CoordPorts, options: CoordOptions) {
-    this.ports = ports;
+    const name = `coord-${options.member}`;
+    this.filter = new ClusterFilter(ports, { name, digest: options.systemDigest });
+    this.ports = {
+      ...ports,
+      transport: this.filter.wrap(ports.transport),
+      bulk: this.filter.wrap(ports.bulk),
+    };
     this.options = options;
     this.timing = { ...defaultTiming, ...options.timing };
     this.limits = { ...defaultLimits, ...options.limits };
     this.initialClusterVersion = options.initialClusterVersion ?? LATEST_CLUSTER_VERSION;
     this.member = options.member;
     this.subjects = createSubjects(options.cluster);
-    this.peers = new PeerTransport(ports, this.subjects);
+    this.peers = new PeerTransport(this.ports, this.subjects);
   }
 
   // ── Start and stop ─────────────────────────────────────────────────────────────────────────────────────────────
@@ -75,7 +83,7 @@ export class CoordActor implements Actor {
     const { transport, bulk } = this.ports;
     const components = this.connect(this.open());
     this.running = components;
-    const receive = (delivery: Delivery) => this.running?.dispatcher.receive(delivery.payload);
+    const receive = (delivery: Delivery) => this.running?.dispatcher.receive(delivery);
     this.subscriptions = [
       transport.subscribe(this.subjects.quorumAll(), receive),
       transport.subscribe(this.subjects.quorumMember(this.member), receive),
@@ -101,6 +109,7 @@ export class CoordActor implements Actor {
       ...(bootstrap !== undefined && { bootstrap }),
     });
     this.state = data.state;
+    this.filter.setClusterId(data.identity.clusterId || (clusterId ?? ''));
     return wireComponents(data, {
       ports: this.ports,
       options: this.options,
@@ -149,6 +158,7 @@ export class CoordActor implements Actor {
       ports,
       member,
       peers,
+      filter: this.filter,
       leaderTracker,
       tree,
     });

@@ -1,6 +1,10 @@
 /** Decodes messages from peers and dispatches each to the component that handles it. */
+
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
+import type { Delivery } from '../../ports/actor.ts';
+import type { ClusterFilter } from '../../shared/cluster-filter.ts';
 import { FragmentAssembler } from '../../shared/fragments.ts';
 import { decodeQuorumMessage, type QuorumMessage } from '../paxos/model/messages.ts';
 import {
@@ -27,6 +31,7 @@ export interface PeerDispatcherDeps {
   readonly ports: Pick<CoordPorts, 'clock' | 'log'>;
   readonly member: MemberId;
   readonly peers: PeerTransport;
+  readonly filter: ClusterFilter;
   readonly leaderTracker: LeaderTracker;
   readonly tree: () => ZnodeState;
 }
@@ -36,18 +41,21 @@ export class PeerDispatcher {
   private readonly ports: PeerDispatcherDeps['ports'];
   private readonly member: MemberId;
   private readonly peers: PeerTransport;
+  private readonly filter: ClusterFilter;
   private readonly leaderTracker: LeaderTracker;
   private readonly tree: PeerDispatcherDeps['tree'];
   private readonly fragments = new FragmentAssembler();
+  private hasIgnoredUnnamedPeer = false;
 
   constructor(
     components: Components,
-    { ports, member, peers, leaderTracker, tree }: PeerDispatcherDeps,
+    { ports, member, peers, filter, leaderTracker, tree }: PeerDispatcherDeps,
   ) {
     this.components = components;
     this.ports = ports;
     this.member = member;
     this.peers = peers;
+    this.filter = filter;
     this.leaderTracker = leaderTracker;
     this.tree = tree;
   }
@@ -77,8 +85,9 @@ export class PeerDispatcher {
   }
 
   /** A malformed message, or one of another protocol version, is logged and dropped. */
-  receive(received: Uint8Array): void {
-    const payload = this.fragments.receive(received);
+  receive(delivery: Delivery): void {
+    if (delivery.sender === undefined && !this.admitUnnamedPeer()) return;
+    const payload = this.fragments.receive(delivery.payload);
     if (payload === undefined) return;
     try {
       if (isPeerMessage(payload)) this.receivePeerMessage(decodePeerMessage(payload));
@@ -88,6 +97,17 @@ export class PeerDispatcher {
       if (error.code !== 'BAD_REQUEST' && error.code !== 'UNSUPPORTED_FORMAT') throw error;
       this.ports.log.warn('dropped unreadable peer message', { reason: error.message });
     }
+  }
+
+  /** A coord that names no cluster is of release 1.2, so it is no member after the upgrade. */
+  private admitUnnamedPeer(): boolean {
+    const { clusterVersion } = this.components.log.identity;
+    if (clusterVersion === undefined || !isFeatureEnabled('namedSenders', clusterVersion))
+      return true;
+    if (!this.hasIgnoredUnnamedPeer)
+      this.ports.log.warn('ignoring a coord of an earlier release', { clusterVersion });
+    this.hasIgnoredUnnamedPeer = true;
+    return false;
   }
 
   private receiveQuorumMessage(message: QuorumMessage): void {
@@ -161,8 +181,9 @@ export class PeerDispatcher {
         components.digestCheck.onReport(message);
         return;
       case 'clusterIdReply':
-        if (components.log.identity.clusterId === '')
-          components.log.setClusterId(message.clusterId);
+        if (components.log.identity.clusterId !== '') return;
+        components.log.setClusterId(message.clusterId);
+        this.filter.setClusterId(message.clusterId);
         return;
       case 'announcement':
         components.membership.onAnnouncement(message, components.quiescence.housekeepingDelayMs);

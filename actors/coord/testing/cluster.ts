@@ -3,7 +3,7 @@
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
-import { createSubjects, inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { createSubjects, inboxPrefixes, isPeerSubject } from '#protocol/nats/subjects.ts';
 import { Lifetime } from '#simulation/core/lifetime.ts';
 import { SimulatedConnection } from '#simulation/network/connection.ts';
 import { PLAIN_NETWORK } from '#simulation/network/settings.ts';
@@ -228,7 +228,9 @@ export class Client {
       pending.reply = value;
     });
     const payload = body instanceof Uint8Array ? body : encode(body, format);
-    this.connection.publish(subject, payload, { reply });
+    // On the coords' own subjects, a test poses as a member.
+    const sender = isPeerSubject(subject) ? 'test//client' : undefined;
+    this.connection.publish(subject, payload, { reply, sender });
     return pending;
   }
 

@@ -52,6 +52,8 @@ export interface MasterOptions {
    * reach the znodes.
    */
   readonly requiresCredentials?: (() => boolean) | undefined;
+  /** Returns a warning for each other cluster in the NATS account. */
+  readonly describeOtherClusters?: () => readonly string[];
   /** Process metrics for Prometheus. */
   readonly processMetrics?: () => readonly SingleMetric[];
   readonly offers?: Partial<OfferSettings>;

@@ -279,6 +279,7 @@ export class Leadership implements ServingLeadership {
       ...this.kernel.skipped.warnings(),
       ...this.bundled.warnings(),
       ...this.missingRoutes.warnings(),
+      ...(this.kernel.options.describeOtherClusters?.() ?? []),
     ];
   }
 

@@ -11,6 +11,7 @@ import { enroll } from '#supervisor/hosts/join/enroll.ts';
 import { resolveConfigPath } from '../../core/config/config-file.ts';
 import { clientContexts } from '../../up/client-contexts.ts';
 import { addHostOptions, createStdoutTerminal, runUp } from '../../up/commands.ts';
+import { assertDefaultClusterName } from '../../up/external-nats.ts';
 
 export function addJoin(program: Command): void {
   const join = program
@@ -41,7 +42,9 @@ Examples:
 async function joinCluster(
   text: string | undefined,
   options: Record<string, unknown>,
+  command: Command,
 ): Promise<void> {
+  assertDefaultClusterName(command.optsWithGlobals().cluster);
   const token = parseJoinToken(text ?? process.env.MESOZOO_INVITATION ?? '');
   // Child processes must not inherit the token.
   delete process.env.MESOZOO_INVITATION;

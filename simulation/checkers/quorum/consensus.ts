@@ -2,12 +2,14 @@
  * Checks the rules of Paxos on each message. A broken rule leads to two values in a slot only after
  * several more faults. Majorities are counted here, so that a bug in the product's count shows.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { bootstrapIdentity } from '#actors/coord/log/identity.ts';
 import type { Accept, Promised } from '#actors/coord/paxos/model/messages.ts';
 import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Violations } from '../../core/violations.ts';
-import { CLUSTER_ID, type CoordNode } from '../../nodes/coord.ts';
+import type { CoordNode } from '../../nodes/coord.ts';
+import { CLUSTER_ID } from '../../nodes/node.ts';
 import type { CoordMessage, TrafficListener } from './traffic.ts';
 
 export class ConsensusChecker implements TrafficListener {

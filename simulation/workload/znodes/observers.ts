@@ -8,7 +8,7 @@ import { createSubjects } from '#protocol/nats/subjects.ts';
 import { Lifetime } from '../../core/lifetime.ts';
 import { SimulatedConnection } from '../../network/connection.ts';
 import { type CoordNode, getCoordStatus } from '../../nodes/coord.ts';
-import { CLUSTER } from '../../nodes/node.ts';
+import { CLUSTER, CLUSTER_ID } from '../../nodes/node.ts';
 import type { World } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
 
@@ -89,6 +89,6 @@ export class ObserversWorkload implements Workload {
       identities: [{ scheme: 'super', id: '' }],
     });
     const subject = createSubjects(CLUSTER).quorumMember((leader + 1) as MemberId);
-    this.connection.publish(subject, message);
+    this.connection.publish(subject, message, { sender: `${CLUSTER_ID}//operator` });
   }
 }

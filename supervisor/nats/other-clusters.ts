@@ -1,0 +1,87 @@
+/** Keeps `mesozoo up` from starting in a NATS account that another cluster uses (decision 133). */
+import { setTimeout as pause } from 'node:timers/promises';
+import { decode, encode } from '#protocol/core/codec.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { createLogger } from '#runtime/basics/log.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import { connectTransport } from '#runtime/nats/nats.ts';
+import { applySecretOverrides, type DataDirectory } from '../config/data-directory.ts';
+import { chooseMasterAddress, type ExternalNats } from '../config/external-nats.ts';
+import { EXTERNAL_NATS_GUIDE } from './external-check.ts';
+
+const CONNECT_MS = 5_000;
+const GATHER_MS = 1_000;
+/** The time for the other of two simultaneous starts to become ready, notice this one, and stop. */
+const CONTEST_MS = 30_000;
+
+/** Rejects with WRONG_DATA_DIRECTORY if a coord answers whose cluster is not that of `data`. */
+export async function assertNoOtherCluster(data: DataDirectory, nats: ExternalNats): Promise<void> {
+  const otherId = await findOtherCluster(data, nats);
+  if (otherId !== undefined) throw refuseStart(nats.client.url, otherId);
+}
+
+/**
+ * Like `assertNoOtherCluster`, for a cluster whose coords have just started. Of two that start
+ * together, the one with the lower id waits for the other to stop.
+ */
+export async function awaitSoleCluster(data: DataDirectory, nats: ExternalNats): Promise<void> {
+  const ownId = data.readCluster()!.clusterId;
+  const untilMs = performance.now() + CONTEST_MS;
+  for (;;) {
+    const otherId = await findOtherCluster(data, nats);
+    if (otherId === undefined) return;
+    if (otherId < ownId || performance.now() > untilMs) throw refuseStart(nats.client.url, otherId);
+    await pause(GATHER_MS);
+  }
+}
+
+/** Asks on a connection of its own, because other clusters ignore the supervisor's. */
+async function findOtherCluster(
+  data: DataDirectory,
+  nats: ExternalNats,
+): Promise<string | undefined> {
+  const ownId = data.readCluster()?.clusterId;
+  const password = applySecretOverrides(data.peekSecrets()).master;
+  const { transport, close } = await connectTransport({
+    ...chooseMasterAddress(nats, { user: 'master', password }),
+    role: 'master',
+    name: 'supervisor-check',
+    log: createLogger({ level: 'silent', fields: {} }),
+    firstConnectTimeoutMs: CONNECT_MS,
+    onClosed: () => undefined,
+  });
+  const { promise, resolve } = Promise.withResolvers<string | undefined>();
+  const timer = setTimeout(resolve, GATHER_MS, undefined);
+  transport.subscribe(transport.inbox, ({ payload, status }) => {
+    if (status !== undefined) return resolve(undefined);
+    const clusterId = readClusterId(payload);
+    if (clusterId !== undefined && clusterId !== ownId) resolve(clusterId);
+  });
+  const subject = createSubjects(DEFAULT_CLUSTER).quorumState();
+  transport.publish(subject, encode({}, 'json'), { reply: transport.inbox });
+  const otherId = await promise;
+  clearTimeout(timer);
+  await close();
+  return otherId;
+}
+
+/** Returns undefined for a coord with an empty disk, and for a reply of any other subscriber. */
+function readClusterId(payload: Uint8Array): string | undefined {
+  try {
+    const { clusterId } = decode(payload).value;
+    return typeof clusterId === 'string' && /^[\w-]+$/.test(clusterId) ? clusterId : undefined;
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    return undefined;
+  }
+}
+
+function refuseStart(url: string, otherId: string): MesozooError {
+  return new MesozooError(
+    'WRONG_DATA_DIRECTORY',
+    `another cluster (${otherId}) answers at ${url}, and a NATS account holds only one. ` +
+      'For a second cluster, use another account, or omit --nats and --context to get a NATS server of its own. ' +
+      `To add this host to that cluster, see "Agents on further hosts" in ${EXTERNAL_NATS_GUIDE}`,
+  );
+}
