@@ -200,7 +200,7 @@ export class Client {
   readonly received: Body[] = [];
   onPayload: ((payload: Uint8Array) => void) | undefined;
   private readonly cluster: Cluster;
-  private readonly connection: SimulatedConnection;
+  readonly connection: SimulatedConnection;
   private readonly replies = new Map<string, (body: Body) => void>();
   private count = 0;
 

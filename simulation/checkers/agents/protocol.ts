@@ -1,8 +1,10 @@
 /** Shows the messages between masters and agents to the checkers of each agent and master. */
+
 import { splitAgentMessage, splitMasterMessage } from '#protocol/agents/batches.ts';
 import type { AgentMessage, MasterMessage } from '#protocol/agents/messages.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
+import { isForeign } from '../../network/settings.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import { CLUSTER, type ClusterNode } from '../../nodes/node.ts';
 import type { World } from '../../world/world.ts';
@@ -44,6 +46,8 @@ export function checkAgentProtocol(world: World, nodes: readonly ClusterNode[]):
           decode(sent.payload).value as unknown as MasterMessage,
         );
     if (!sent.subject.startsWith(TO_MASTERS)) return;
+    if (isForeign(sent.subject.slice(TO_MASTERS.length)))
+      world.violations.report('epoch-fencing', `${from} follows the master of another cluster`);
     for (const message of splitAgentMessage(decode(sent.payload).value as unknown as AgentMessage))
       for (const checker of checkers.get(from) ?? []) checker.onSent(message);
   };
