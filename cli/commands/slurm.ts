@@ -110,9 +110,17 @@ async function requireOwnCluster(call: SlurmContext, names: string[] | undefined
     failUsage(`No cluster '${names.join()}' known: this is ${cluster}; see mesozoo context`);
 }
 
-/** Slurm's wording for a refused priority or release, which goes before our reason. */
+const submissionFailures: Readonly<Record<string, string>> = {
+  sbatch: 'Batch job submission failed: ',
+  srun: 'Unable to allocate resources: ',
+  salloc: 'Job submit/allocate failed: ',
+};
+
+/** Slurm's wording for a refused partition, priority or release, which goes before our reason. */
 function describeDenial(name: string, error: unknown): string {
   if (!(error instanceof MesozooError) || error.code !== 'NOT_ALLOWED') return '';
+  if (error.field === 'queue')
+    return `${submissionFailures[name] ?? ''}Invalid partition name specified: `;
   if (name === 'scontrol') return 'Access/permission denied: ';
   return error.field === 'priority' ? 'Invalid --nice value: ' : '';
 }

@@ -1,7 +1,7 @@
 /** Presents agents as Slurm nodes and queues as partitions. Every partition contains all nodes. */
 
 import { type AgentEntry, formatAgentReason } from '#protocol/cluster/agent-api.ts';
-import { resolveTimeLimits, type TimeLimits } from '#protocol/cluster/role-api.ts';
+import { resolveTimeLimits, setsLimit, type TimeLimits } from '#protocol/cluster/role-api.ts';
 import {
   countGpusOfModels,
   GPU_MODELS_ATTRIBUTE,
@@ -32,11 +32,13 @@ export async function listNodes(call: SlurmContext): Promise<Node[]> {
     .sort((a, b) => compareHosts(a.hostname, b.hostname));
 }
 
-export async function listPartitions(call: SlurmContext): Promise<string[]> {
+/** Lists the partitions, or the valid ones of `names`. In a cluster without limits, any name is valid. */
+export async function listPartitions(call: SlurmContext, names?: string[]): Promise<string[]> {
   const roles = await listRoles(await call.connect());
-  return [...new Set([DEFAULT_PARTITION, ...roles.map(({ role }) => role)])].filter(
-    (name) => name !== '*',
-  );
+  const hasLimits = roles.some(({ settings }) => setsLimit(settings));
+  const usable = roles.filter(({ isSet }) => isSet || !hasLimits).map(({ role }) => role);
+  const partitions = new Set([DEFAULT_PARTITION, ...usable]);
+  return names?.filter((name) => !hasLimits || partitions.has(name)) ?? [...partitions];
 }
 
 /** Returns a lookup for any partition, since one that is not listed may inherit limits. */

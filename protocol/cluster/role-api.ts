@@ -8,6 +8,8 @@ import {
   replyType,
   requestSchemas,
 } from '../core/endpoint.ts';
+import { MesozooError } from '../core/errors.ts';
+import { formatDuration } from '../core/format.ts';
 import { limits } from '../core/limits.ts';
 import { canonicalRoleName } from '../resources/mesos-resources.ts';
 import { parseQuota, QUOTA_EXAMPLES } from '../resources/role-quota.ts';
@@ -317,6 +319,20 @@ export interface PolicySetting {
   readonly halfLifeSeconds?: number | undefined;
 }
 
+/** A default time limit is none of these, because a task may ask for more. */
+const limitSettings = [
+  'maximum',
+  'maximumPerUser',
+  'tasksMax',
+  'tasksPerUserMax',
+  'timeoutSecondsMax',
+] as const;
+
+/** Once this holds for any role, users may use only the configured roles and the default one. */
+export function setsLimit(settings: Partial<Record<keyof RoleSettingsView, unknown>>): boolean {
+  return limitSettings.some((name) => settings[name] !== undefined);
+}
+
 /** The time limits that apply in a role, including those that it inherits. */
 export interface TimeLimits {
   /** Set whenever `longest` is, and never above it. */
@@ -343,4 +359,18 @@ export function resolveTimeLimits(
   }
   if (longest !== undefined) defaultSeconds = Math.min(defaultSeconds ?? Infinity, longest.seconds);
   return { defaultSeconds, longest };
+}
+
+/** Throws BAD_REQUEST. */
+export function requireWithinLongest(
+  { longest }: TimeLimits,
+  seconds: number | undefined,
+  field: string,
+): void {
+  if (longest !== undefined && (seconds ?? 0) > longest.seconds)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `${field}: the longest time limit in the role "${longest.role}" is ${formatDuration(longest.seconds * 1000)}: ask for at most ${longest.seconds} s, or ask an operator to raise it`,
+      { field },
+    );
 }

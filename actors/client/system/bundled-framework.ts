@@ -132,6 +132,8 @@ export interface BundledDeps {
   /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */
   readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
   readonly getTimeLimits: (role: string) => TimeLimits;
+  /** Throws NOT_ALLOWED if the role must be configured before the caller may add work to it. */
+  readonly requireUsableRole: (caller: Caller, role: string) => void;
   /** Returns undefined if the owner has no volume of this name. */
   readonly getVolumeId: (name: string, owner: string) => string | undefined;
   /** Returns the wall time at which a pending request is expected to be placed, if that is known. */

@@ -165,6 +165,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       ...readerDeps,
       taskStore,
       submit: authorizeAndSubmit,
+      requireUsableRole: deps.requireUsableRole,
       kill: (task) => this.lifecycle.kill(task, undefined),
     });
     this.notifications = new NotificationController(taskStore, submit);

@@ -10,7 +10,10 @@ import type { FrameworkId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
 import type { FrameworkEvent, MasterInfo } from '#protocol/frameworks/framework-events.ts';
-import type { FrameworkDescription } from '#protocol/frameworks/framework-info.ts';
+import {
+  type FrameworkDescription,
+  getFrameworkRoles,
+} from '#protocol/frameworks/framework-info.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
@@ -166,7 +169,8 @@ export class FrameworkManager implements PermissionListener {
     onSubscribed: (framework: Framework) => void,
     onSuperseded: (error: MesozooError) => void,
   ): void {
-    checkRoles(caller, info);
+    const known = info.id && this.store.get(info.id.value as FrameworkId);
+    checkRoles(this.deps.ledger.roles, caller, getFrameworkRoles(info), known);
     const framework =
       info.id === undefined
         ? this.createWithNewId(caller.name, info)
@@ -223,7 +227,8 @@ export class FrameworkManager implements PermissionListener {
   update(framework: Framework, description: FrameworkDescription): void {
     const { framework_info: info, suppressed_roles = [], offer_constraints } = description;
     validateInfoUpdate(framework, info);
-    checkRoles(this.deps.users.onBehalfOf(framework.owner), info);
+    const owner = this.deps.users.onBehalfOf(framework.owner);
+    checkRoles(this.deps.ledger.roles, owner, getFrameworkRoles(info), framework);
     framework.info = { ...info, id: { value: framework.id } };
     const failoverTimeoutMs = info.failover_timeout * 1000;
     framework.lifecycle.send({ type: 'UPDATED', failoverTimeoutMs });

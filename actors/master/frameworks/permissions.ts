@@ -1,13 +1,14 @@
 /** Authorization of frameworks (docs/decisions/0046). */
 import { MesozooError } from '#protocol/core/errors.ts';
-import { type FrameworkInfo, getFrameworkRoles } from '#protocol/frameworks/framework-info.ts';
 import type { Reservation } from '#protocol/resources/mesos-resources.ts';
 import {
   type Caller,
   requireManagePermission,
   requirePermission,
 } from '../../shared/auth/caller.ts';
+import { requireUsableRole } from '../auth/role-admission.ts';
 import type { Framework } from '../model/framework.ts';
+import type { Roles } from '../scheduling/roles/roles.ts';
 
 /**
  * Not even an operator may act as another user's framework, since its tasks run under that user's
@@ -21,9 +22,18 @@ export function checkOwner(caller: Caller, { id, owner }: Framework): void {
   );
 }
 
-/** Throws NOT_ALLOWED. */
-export function checkRoles(caller: Caller, info: FrameworkInfo): void {
-  for (const role of getFrameworkRoles(info)) requirePermission(caller, 'submit', role);
+/** A known framework keeps its roles, even if they are not configured. Throws NOT_ALLOWED. */
+export function checkRoles(
+  roles: Roles,
+  caller: Caller,
+  names: readonly string[],
+  known: Framework | undefined,
+): void {
+  const kept = new Set(known?.roles);
+  for (const role of names) {
+    requirePermission(caller, 'submit', role);
+    if (!kept.has(role)) requireUsableRole(roles, caller, role, 'role');
+  }
 }
 
 /**

@@ -23,6 +23,7 @@ import type { Subscription, Timer } from '../../ports/actor.ts';
 import { NatsDispatcher } from '../api/nats/dispatcher.ts';
 import { createHandlers } from '../api/nats/handlers.ts';
 import { AclMigration } from '../auth/acl-migration.ts';
+import { requireUsableRole } from '../auth/role-admission.ts';
 import { BundledOwner } from '../bundled/bundled-owner.ts';
 import { createQueryLink } from '../bundled/query-link.ts';
 import { IDLE_TICKS } from '../config/options.ts';
@@ -111,6 +112,8 @@ export class Leadership implements ServingLeadership {
       secrets: this.kernel.secrets,
       checkVolumes: (named, owner) => volumes.check(named, owner),
       getTimeLimits: (role) => this.kernel.ledger.roles.getTimeLimits(role),
+      requireUsableRole: (caller, role) =>
+        requireUsableRole(this.kernel.roles, caller, role, 'queue'),
       getVolumeId: (name, owner) => volumes.findNamed(name, owner)?.id,
       getExpectedStartMs: (requestId) =>
         this.kernel.forecast.getExpectedStartMs(requestId as RequestId),

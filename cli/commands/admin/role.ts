@@ -32,6 +32,7 @@ export function addRole(program: Command, deps: CommandDeps): void {
       'after',
       `
 A role exists as soon as it is used, as in: submit --queue team/a. Roles with settings are stored permanently.
+Once any role has a limit, users may use only "default" and the roles that "role set" has configured.
 
 Examples:
   mesozoo role ls

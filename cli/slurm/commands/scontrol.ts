@@ -191,7 +191,7 @@ async function describePartitions(
   name: string | undefined,
 ): Promise<Description[]> {
   const nodes = await listNodes(call);
-  const partitions = name === undefined ? await listPartitions(call) : [name];
+  const partitions = await listPartitions(call, name === undefined ? undefined : [name]);
   const getTimeLimits = await readTimeLimits(call);
   return partitions.map((partition) =>
     describePartition(partition, nodes, getTimeLimits(partition)),

@@ -50,7 +50,7 @@ async function list(call: SlurmContext, options: Options): Promise<string[]> {
   // `#P` is the order in which the partitions are listed.
   const keys = options.list('sort') ?? (isByNode ? [] : ['#P', '-t']);
   const nodes = (await listNodes(call)).filter(createNodeFilter(options));
-  const partitions = options.list('partition') ?? (await listPartitions(call));
+  const partitions = await listPartitions(call, options.list('partition'));
   if (wantsDocument(options))
     return formatDocument(options, 'controller', {
       nodes: nodes.map((node) => describeNode(node, partitions)),

@@ -92,3 +92,35 @@ it("users take turns, cannot outrank each other, and yield to a role's guarantee
   );
   expect(reclaimed).toMatch(/^capacity, half-life 7d\n.*^ran$/ms);
 }, 240_000);
+
+it('once a role has a limit, a user cannot choose a partition that is not configured', async () => {
+  const job = await runAs('ada', 'sbatch --parsable -H -p old -o old.out --wrap "echo kept"');
+  await runAs('oli', 'mesozoo role set default --timeout-max 1h; mesozoo role set hi');
+  const refusals = await runAs(
+    'ada',
+    `sbatch -p gpu -t 7-0 --wrap true || srun -p gpu true || salloc -p gpu true ||
+    scontrol update JobId=${job} Partition=gpu || sinfo -h -o %R; sinfo -h -p gpu,old`,
+  );
+  const reason =
+    'Invalid partition name specified: the role "gpu" is not configured, and this cluster has limits: use a role that exists (default, hi), or ask an operator to add it with "mesozoo role set gpu"';
+  expect(refusals.split('\n')).toEqual([
+    `sbatch: error: Batch job submission failed: ${reason}`,
+    `srun: error: Unable to allocate resources: ${reason}`,
+    `salloc: error: Job submit/allocate failed: ${reason}`,
+    `scontrol: error: ${reason}`,
+    'default',
+    'hi',
+  ]);
+  expect(
+    await runAs('ada', `scontrol release ${job}; until grep -s kept old.out; do sleep 0.1; done`),
+  ).toBe('kept');
+
+  // A step stays within its job's limit, whatever it asks for.
+  await runAs('oli', 'mesozoo role set gpu --timeout-max 5s');
+  const state = await runAs(
+    'ada',
+    `id=$(sbatch --parsable -W -p gpu --wrap 'srun -p other -t 7-0 sleep 600')
+    sacct -nXP -j $id -o Partition,State`,
+  );
+  expect(state).toBe('gpu|TIMEOUT');
+}, 240_000);

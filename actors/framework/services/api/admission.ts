@@ -1,6 +1,7 @@
 /** The checks that a request to change a service must pass before anything is changed. */
 
 import { type Caller, requireManagePermission } from '#actors/shared/auth/caller.ts';
+import { requireWithinLongest } from '#protocol/cluster/role-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
@@ -79,6 +80,7 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
       `${privileged.field}: only operators may use a port up to ${PRIVILEGED_PORT_MAX}: choose a higher one`,
     );
   deps.tasks.authorize(task, owner);
+  checkRole(deps, caller, task.queue, settings);
   checkRelativeMounts({ request: task, settings }, service);
   const definition: Definition = {
     ...digestPrivateFields(task, deps.seal, current?.digests),
@@ -90,6 +92,21 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
   };
   const count = spec.count ?? service?.count ?? 1;
   return { service, owner, task, definition: markUnresolved(deps, service, definition), count };
+}
+
+/** Instances are exempt from the role's time limit, but `beforeDeploy` is not. */
+function checkRole(
+  deps: RolloutDeps,
+  caller: Caller,
+  role: string,
+  { beforeDeploy }: Definition['settings'],
+): void {
+  deps.requireUsableRole(caller, role);
+  requireWithinLongest(
+    deps.getTimeLimits(role),
+    beforeDeploy?.timeoutSeconds,
+    'beforeDeploy.timeoutSeconds',
+  );
 }
 
 export interface AdmissionOptions {

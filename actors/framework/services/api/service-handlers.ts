@@ -9,7 +9,11 @@ import type {
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
 import { formatParts } from '#protocol/services/interpolation/syntax.ts';
-import type { InstanceCount, ServiceSpec } from '#protocol/services/service-spec.ts';
+import {
+  type InstanceCount,
+  PER_AGENT,
+  type ServiceSpec,
+} from '#protocol/services/service-spec.ts';
 import type { InstanceOutput, ServiceChangeReply } from '#protocol/services/service-views.ts';
 import { explainBrokenLink } from '../application/links.ts';
 import { submitCommand } from '../application/preparation.ts';
@@ -189,6 +193,11 @@ function isApplied(service: Service, definition: Definition): boolean {
 function scale(deps: HandlerDeps, service: Service, count: InstanceCount, caller: Caller) {
   checkName(deps, service.name);
   const definition = getTargetVersion(service);
+  const mayGrow =
+    count === PER_AGENT || service.count === PER_AGENT
+      ? count !== service.count
+      : count > service.count;
+  if (mayGrow) deps.requireUsableRole(caller, definition.request.queue);
   checkCount(definition, count);
   checkVolumeOwnership(deps, { definition, owner: service.owner, count });
   checkVolumeAgents(deps, { definition, owner: service.owner, count });
@@ -223,6 +232,9 @@ function deployOnce(
   const earlier = key && service.deployments.find(({ idempotencyKey }) => idempotencyKey === key);
   if (earlier) return toReply(deps, service, true, caller, earlier);
   const definition = getDefinition(service);
+  const { queue } = definition.request;
+  if (!listLiveVersions(service).some((one) => one.request.queue === queue))
+    deps.requireUsableRole(caller, queue);
   deps.tasks.authorize(definition.request, service.owner);
   requireDeployable(deps, definition, service.owner, service.count, { cause: request.cause });
   deps.deployments.start(service, definition, { ...request, author: caller.name });
@@ -273,6 +285,7 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   const service = deps.store.get(name);
   requireOwner(service, caller, 'ask');
   const version = listLiveVersions(service)[0]!;
+  deps.requireUsableRole(caller, version.request.queue);
   const obstacle = version.isUnresolved
     ? 'its image has not been fetched: wait for its deployment, or apply it again'
     : (explainBrokenLink(deps.store, version) ??
@@ -281,7 +294,9 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   if (obstacle !== undefined)
     throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);
   const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;
-  return { taskId: submitCommand(deps, service, version, 'run', { argv: words }) };
+  // The request cannot ask for a time, so it gets the longest and not the default.
+  const timeoutSeconds = deps.getTimeLimits(version.request.queue).longest?.seconds;
+  return { taskId: submitCommand(deps, service, version, 'run', { argv: words, timeoutSeconds }) };
 }
 
 function stop(

@@ -1,5 +1,6 @@
 /** Changes the request of a waiting task, or the name, labels and times of a running one. */
 
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -25,7 +26,7 @@ import { validateAcyclic, validateDependencies } from '../store/dependencies.ts'
 import type { TaskStore } from '../store/task-store.ts';
 import { resolveTimeLimit, type TimeLimitDeps } from '../submit/time-limits.ts';
 
-export interface ChangeDeps extends TimeLimitDeps {
+export interface ChangeDeps extends TimeLimitDeps, Pick<BundledDeps, 'requireUsableRole'> {
   readonly clock: Clock;
   readonly lifecycle: TaskLifecycle;
   readonly taskStore: TaskStore;
@@ -59,10 +60,19 @@ export function changeTask(deps: ChangeDeps, task: Task, requested: TaskChanges)
         array!.elements.at(element.element!.position),
       );
       apply(element, { ...common, ...(changes.dependsOn && { dependsOn }) });
-    } else if (raisesLimit(request, changes) && !caller.may('manage', request.queue))
-      // The old limit is recorded, because a new leader derives the request from the array's.
-      apply(element, { ...running, timeoutSeconds: request.timeoutSeconds });
-    else if (Object.keys(running).length > 0) apply(element, running);
+      return;
+    }
+    // What it keeps is recorded, because a new leader derives the request from the array's.
+    const { queue, timeoutSeconds } = request;
+    const staysBehind = (changes.queue ?? queue) !== queue;
+    const keepsLimit =
+      raisesLimit(request, changes) && (staysBehind || !caller.may('manage', queue));
+    const own = {
+      ...running,
+      ...(staysBehind && { queue }),
+      ...(keepsLimit && { timeoutSeconds }),
+    };
+    if (Object.keys(own).length > 0) apply(element, own);
   };
   // Elements that the change itself creates have the new request already.
   const before = new Set(array?.live.values());
@@ -76,7 +86,7 @@ export function changeTask(deps: ChangeDeps, task: Task, requested: TaskChanges)
 }
 
 function validate(
-  { clock, taskStore, caller }: ChangeDeps,
+  { clock, taskStore, caller, requireUsableRole }: ChangeDeps,
   task: Task,
   changes: TaskChanges,
 ): void {
@@ -94,6 +104,9 @@ function validate(
     // Backfill has started the task on the strength of its limit.
     if (raisesLimit(request, changes)) requirePermission(caller, 'manage', request.queue);
   }
+  // A task stays in a role that is not configured, but it must not grow there.
+  if ((changes.resources ?? changes.atOnce) !== undefined || raisesLimit(request, changes))
+    requireUsableRole(caller, next.queue);
   validateTimes(next, clock.wallMs());
   if (
     Buffer.byteLength(JSON.stringify({ ...task.changed?.changes.labels, ...changes.labels })) >

@@ -24,6 +24,7 @@ export function createCronHandlers({
         const job = listJobTasks(request);
         for (const { task } of job) {
           authorizeSubmission(deps, taskStore, { request: task, owner });
+          deps.requireUsableRole(caller, task.queue);
           resolveTimeLimit(deps, task);
         }
         const prepared: ScheduledTask[] = [];

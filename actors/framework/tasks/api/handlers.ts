@@ -68,7 +68,8 @@ export function createTaskHandlers(
   } = framework;
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
-  const actionDeps = { clock, lifecycle, taskStore, getTimeLimits: deps.getTimeLimits };
+  const { getTimeLimits, requireUsableRole } = deps;
+  const actionDeps = { clock, lifecycle, taskStore, getTimeLimits, requireUsableRole };
   /** A gang is refused for its directory only if every agent has just answered the probe. */
   const submit = (submission: Submission, isProbeComplete = false) => {
     const { owner, request } = submission;
@@ -104,6 +105,7 @@ export function createTaskHandlers(
     refuse,
     submit: (submission) => {
       authorizeSubmission(deps, taskStore, submission);
+      requireUsableRole(caller, submission.request.queue);
       return submit(submission);
     },
   });
@@ -148,7 +150,8 @@ export function createTaskHandlers(
   });
   return {
     'task.submit': {
-      handle: (body, { caller: { name: owner }, trace, respond, refuse }) => {
+      handle: (body, { caller, trace, respond, refuse }) => {
+        const owner = caller.name;
         const request = body as TaskRequest;
         authorizeSubmission(deps, taskStore, { request, owner });
         rejectIfOverloaded();
@@ -167,13 +170,14 @@ export function createTaskHandlers(
           sealRequest(deps, { request, owner }, onSealed, refuse);
         };
         const { idempotencyKey: key } = request;
-        // A repeated submission skips the directory probe, because the marker file may be gone.
+        // A repeated submission gets its task even if the role's settings or the marker file are gone.
         if (
           key !== undefined &&
           (taskStore.get(deriveTaskId(key, owner)) ?? health.findKeyRecord(key, owner))
         )
-          sealAndSubmit();
-        else directories.findAgents({ request, owner }, sealAndSubmit, refuse);
+          return sealAndSubmit();
+        requireUsableRole(caller, request.queue);
+        directories.findAgents({ request, owner }, sealAndSubmit, refuse);
       },
       onRefused: (...refusal) => publishRejection(framework, ...refusal),
     },
@@ -273,6 +277,7 @@ export function createTaskHandlers(
           );
         if (evenIfEnded && task.chart.isFinal) {
           authorizeSubmission(deps, taskStore, task);
+          requireUsableRole(caller, task.request.queue);
           const reopenDeps = { ...actionDeps, archiver, leases, client: deps.client, refuse };
           reopenTask(reopenDeps, task, holdAndRespond);
         } else {
@@ -313,7 +318,9 @@ export function createTaskHandlers(
       onDrained: () => framework.endRequests.failAll(),
     },
     'task.plan': {
-      handle: (body, { caller: { name: owner }, respond, refuse }) => {
+      handle: (body, { caller, respond, refuse }) => {
+        const owner = caller.name;
+        requireUsableRole(caller, body.queue);
         const timeoutSeconds = resolveTimeLimit(deps, body);
         const submission = { request: { ...body, timeoutSeconds } as TaskRequest, owner };
         authorizeSubmission(deps, taskStore, submission);

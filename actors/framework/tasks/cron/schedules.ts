@@ -32,6 +32,7 @@ export interface CronSchedulerDeps extends TreeReaderDeps {
   readonly taskStore: TaskStore;
   /** Throws MesozooError. */
   readonly submit: (submission: Submission) => Task;
+  readonly requireUsableRole: (caller: Caller, role: string) => void;
   /** Ignores a task that has ended. */
   readonly kill: (task: Task) => void;
 }
@@ -137,6 +138,8 @@ export class CronScheduler {
   /** Throws BAD_REQUEST if the previous run prevents it, or the error of a rejected task. */
   runNow(id: string, caller: Caller): CronReplies['run'] {
     const schedule = this.findControllable(id, caller);
+    for (const { request } of listScheduledTasks(schedule.definition))
+      this.deps.requireUsableRole(caller, request.queue);
     const blocking = this.findBlockingTask(schedule);
     if (blocking !== undefined)
       throw new MesozooError(

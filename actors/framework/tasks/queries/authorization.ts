@@ -89,14 +89,15 @@ export function authorizeSubmission(
  * NOT_ALLOWED or NOT_FINALIZED.
  */
 export function authorizeChanges(
-  { serviceHost }: BundledDeps,
+  { serviceHost, requireUsableRole }: BundledDeps,
   caller: Caller,
   changes: TaskChanges = {},
 ): void {
   const { queue } = changes;
   requireSupportedTaskFields(changes, serviceHost.clusterVersion());
-  if (queue !== undefined && !caller.may('manage', queue))
-    requirePermission(caller, 'submit', queue);
+  if (queue === undefined) return;
+  if (!caller.may('manage', queue)) requirePermission(caller, 'submit', queue);
+  requireUsableRole(caller, queue);
 }
 
 /**

@@ -1,8 +1,7 @@
 /** Applies the default and the longest time limit of a role to the tasks that enter it (decision 123). */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
-import { formatDuration } from '#protocol/core/format.ts';
+import { requireWithinLongest } from '#protocol/cluster/role-api.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { recordChanges } from '../model/request.ts';
 import type { Task } from '../model/task.ts';
@@ -14,14 +13,9 @@ export function resolveTimeLimit(
   { getTimeLimits }: TimeLimitDeps,
   { queue, timeoutSeconds }: Pick<TaskRequest, 'queue' | 'timeoutSeconds'>,
 ): number | undefined {
-  const { defaultSeconds, longest } = getTimeLimits(queue);
-  if (longest !== undefined && (timeoutSeconds ?? 0) > longest.seconds)
-    throw new MesozooError(
-      'BAD_REQUEST',
-      `timeoutSeconds: the longest time limit in the role "${longest.role}" is ${formatDuration(longest.seconds * 1000)}: ask for at most ${longest.seconds} s, or use another role`,
-      { field: 'timeoutSeconds' },
-    );
-  return timeoutSeconds ?? defaultSeconds;
+  const timeLimits = getTimeLimits(queue);
+  requireWithinLongest(timeLimits, timeoutSeconds, 'timeoutSeconds');
+  return timeoutSeconds ?? timeLimits.defaultSeconds;
 }
 
 /** Stores the limit as a change, so that a repeated submission still equals the first. */

@@ -1,7 +1,7 @@
 /** Dispatches the calls of subscribed frameworks. */
 
 import type { LendingFields, PlacementRequest } from '#actors/client/system/launch-host.ts';
-import { requirePermission, requirePriority } from '#actors/shared/auth/caller.ts';
+import { requirePriority } from '#actors/shared/auth/caller.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -25,11 +25,13 @@ import type { OfferTimeouts } from '../../offers/offer-timeouts.ts';
 import type { AgentRelay } from '../../relay/relay.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
 import { type PendingRequest, toKind } from '../../scheduling/placement/request.ts';
+import type { Roles } from '../../scheduling/roles/roles.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
 import type { LeaderStatus } from '../../state/leader-status.ts';
 import type { VolumeManager } from '../../volumes/volume-manager.ts';
 import type { FrameworkManager } from '../framework-manager.ts';
 import type { OperationStatusSender } from '../operation-statuses.ts';
+import { checkRoles } from '../permissions.ts';
 import type { AcceptHandler } from './accept.ts';
 import type { Explainer } from './explain.ts';
 import type { RateLimiter } from './rate-limiter.ts';
@@ -54,6 +56,7 @@ export interface CallHandlerDeps {
   readonly rateLimiter: RateLimiter;
   readonly agents: AgentRegistry;
   readonly leader: LeaderStatus;
+  readonly roles: Roles;
   readonly users: UserStore;
 }
 
@@ -216,7 +219,7 @@ export class CallHandler {
     const owner = this.deps.users.onBehalfOf(framework.owner);
     for (const requested of requests) {
       if (requested.id === undefined) continue;
-      requirePermission(owner, 'submit', getRequestRole(requested));
+      checkRoles(this.deps.roles, owner, [getRequestRole(requested)], framework);
       requirePriority(owner, getRequestRole(requested), requested.priority ?? 0);
     }
     const newRequests = requests.filter(

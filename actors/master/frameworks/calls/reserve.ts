@@ -17,6 +17,7 @@ import {
   splitByReservation,
   toMesos,
 } from '#protocol/resources/mesos-resources.ts';
+import { change, findExceeded, tally, toQuantities } from '#protocol/resources/quantities.ts';
 import {
   addResources,
   contains,
@@ -27,6 +28,7 @@ import {
 } from '#protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import { taskInfo } from '#protocol/tasks/spec/task-info.ts';
+import { findRoleRefusal } from '../../auth/role-admission.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { MalformedOperation, ReservationOperation } from '../../model/calls.ts';
 import type { Cause } from '../../model/causes.ts';
@@ -82,10 +84,13 @@ export function validateOperations(
     const name = type === 'DESTROY' && reservation.volume?.persistence.id;
     const volume = name ? volumes.find(agentId, reservation.role, name) : undefined;
     const owner = users.onBehalfOf(framework.owner);
-    return authorizeReservation(owner, reservation, type === 'UNRESERVE', volume?.owner);
+    // A reservation would outlast the framework that has kept the role.
+    const refusal = type === 'RESERVE' && findRoleRefusal(ledger.roles, owner, reservation.role);
+    return refusal || authorizeReservation(owner, reservation, type === 'UNRESERVE', volume?.owner);
   };
+  const checkMaximum = createMaximumCheck(ledger);
   const check: Check = (...one) =>
-    checkPermission(...one) ?? checkVolume(...one) ?? checkLimits(...one);
+    checkPermission(...one) ?? checkVolume(...one) ?? checkLimits(...one) ?? checkMaximum(...one);
   for (const { allocations } of offers)
     for (const { pool, resources } of allocations) add(available, getPoolKey(pool), resources);
   for (const [index, operation] of operations.entries()) {
@@ -102,6 +107,34 @@ export function validateOperations(
     }
   }
   return undefined;
+}
+
+/**
+ * Offers are capped only by what a role has been allocated. A framework that declined its
+ * reservations could otherwise reserve the role's maximum again and again.
+ */
+function createMaximumCheck({ roles, reservations }: Ledger): Check {
+  const earlier: { readonly reserved: Reserved; readonly sign: 1 | -1 }[] = [];
+  return (type, reserved) => {
+    if (type === 'UNRESERVE') earlier.push({ reserved, sign: -1 });
+    if (type !== 'RESERVE') return undefined;
+    for (const role of roles.find(reserved.reservation.role)?.path ?? []) {
+      const maximum = roles.getMaximum(role);
+      if (maximum === undefined) continue;
+      const held = tally();
+      const count = ({ reservation, resources }: Reserved, sign: 1 | -1) => {
+        if (`${reservation.role}/`.startsWith(`${role.name}/`))
+          change(held, toQuantities(resources), sign);
+      };
+      for (const one of reservations.all()) count(one, 1);
+      for (const one of earlier) count(one.reserved, one.sign);
+      const name = findExceeded(held, toQuantities(reserved.resources), maximum);
+      if (name !== undefined)
+        return `the reservations of the role "${role.name}" would exceed its maximum of ${name}: unreserve some first`;
+    }
+    earlier.push({ reserved, sign: 1 });
+    return undefined;
+  };
 }
 
 function findVolumeCause(

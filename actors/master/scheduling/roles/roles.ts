@@ -1,6 +1,6 @@
 /** The role tree, and the effective guarantees and maxima of its roles. */
 
-import { resolveTimeLimits, type TimeLimits } from '#protocol/cluster/role-api.ts';
+import { resolveTimeLimits, setsLimit, type TimeLimits } from '#protocol/cluster/role-api.ts';
 import {
   add,
   dominantShare,
@@ -30,6 +30,8 @@ export class Roles {
   smallest: Quantities = {};
   /** Roles whose effective quota depends on the cluster's size. */
   readonly relative = new Set<Role>();
+  /** Roles whose own settings limit resources, tasks or time. */
+  readonly limited = new Set<Role>();
   /** Roles whose own settings opt in to lending. */
   readonly revocable = new Set<Role>();
   /**
@@ -100,6 +102,8 @@ export class Roles {
     )
       this.relative.add(role);
     else this.relative.delete(role);
+    if (setsLimit(settings)) this.limited.add(role);
+    else this.limited.delete(role);
     if (settings.revocable) this.revocable.add(role);
     else this.revocable.delete(role);
     this.invalidate();
@@ -112,6 +116,7 @@ export class Roles {
     if (role === undefined) return;
     role.settings = DEFAULT_SETTINGS;
     role.isConfigured = false;
+    this.limited.delete(role);
     this.revocable.delete(role);
     this.relative.delete(role);
     this.invalidate();
