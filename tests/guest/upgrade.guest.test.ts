@@ -1,4 +1,4 @@
-/** Upgrades the real release 1.1.0 while it runs in the unit that it has written. */
+/** Upgrades the real previous release while it runs in the unit that it has written. */
 import { expect, onTestFailed, test } from 'vitest';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { releaseVersion } from '#runtime/process/version.ts';
@@ -14,7 +14,7 @@ const SERVER = `perl -MIO::Socket::INET -e '
   $server = IO::Socket::INET->new(LocalPort => $ENV{PORT0}, Listen => 9, ReuseAddr => 1);
   while ($client = $server->accept) { 1 while <$client> =~ /\\S/; print $client "HTTP/1.0 200 OK\\r\\n\\r\\n$$"; close $client }'`;
 
-/** As for a user, the command stays that of 1.1.0. */
+/** As for a user, the command stays the previous one. */
 const run = (script: string) => guest.run('root', `PATH=/opt/previous/cli:$PATH; ${script}`);
 
 /** Returns the releases of all servers, the pid of the service, and the task's starts and limit. */
@@ -27,7 +27,7 @@ async function observe() {
   return { releases, service: Number(service), starts: Number(starts), limit: Number(limit) };
 }
 
-test('1.1.0 is upgraded, rolled back and finalized in its unit, and the new release boots', async () => {
+test('the previous release is upgraded, rolled back and finalized in its unit, and the new release boots', async () => {
   onTestFailed(async () =>
     console.log(await run('journalctl -u mesozoo -n 60; tail -n 10 .mesozoo/logs/*')),
   );
@@ -74,10 +74,7 @@ test('1.1.0 is upgraded, rolled back and finalized in its unit, and the new rele
   expect(booted).toEqual({ ...upgraded, starts: 2, service: booted.service });
 
   // The upgrade leaves the unit as it is, so that a rollback finds its own. This rewrites it.
-  const readLockLimit = () => run('systemctl show --property=LimitMEMLOCK --value mesozoo');
-  expect(await readLockLimit()).toMatch(/^\d+$/);
   await run(AT_BOOT);
   await guest.waitUntil('root', 'mesozoo agent ls | grep active');
-  expect(await readLockLimit()).toBe('infinity');
   expect(await observe()).toEqual(booted);
 }, 3_600_000);

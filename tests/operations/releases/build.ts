@@ -20,10 +20,11 @@ import { findAddonDirectories, packInstallation } from '#supervisor/install/arch
 const COMMITS = {
   '1.0.0': 'f6744b8a7908c18c8222beb7bc757e9e0b561d20',
   '1.1.0': '7dc58e4b279f2efba8d500109f4aa4a2d3a99830',
+  '1.2.0': 'a7c812a9c11b1d310d01c214b39867e3253ccb40',
 };
 type EarlierRelease = keyof typeof COMMITS;
 /** The release from which this checkout can be upgraded without a stop. */
-export const PREVIOUS_RELEASE = '1.1.0';
+export const PREVIOUS_RELEASE = '1.2.0';
 
 const root = resolve(import.meta.dirname, '../../..');
 const run = promisify(execFile);

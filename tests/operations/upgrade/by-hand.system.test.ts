@@ -1,4 +1,4 @@
-/** Upgrades from the real release 1.1.0 by a restart, where no supervisor takes orders. */
+/** Upgrades from the real previous release by a restart, where no supervisor takes orders. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
@@ -13,7 +13,7 @@ test.each([
   // Compose's `maintenance` service has only the variables and the volumes.
   ['Docker Compose', 'export MESOZOO_COMPOSE_VOLUMES=$PWD/volumes;'],
 ])(
-  'a cluster with %s is finalized once release 1.1.0 has gone, which then refuses its data',
+  'a cluster with %s is finalized once the previous release has gone, which then refuses its data',
   async (_, maintenance) => {
     const { installation } = await buildEarlierRelease(PREVIOUS_RELEASE);
     const nats = await startNatsServer();
@@ -27,10 +27,12 @@ test.each([
     const finalize = `${maintenance} mesozoo upgrade finalize`;
 
     await run(`mkdir -p volumes/coord-1; ${old} ${up}`);
-    expect(await fail(finalize)).toContain('coord 1 runs 1.1.0');
+    expect(await fail(finalize)).toContain(`coord 1 runs ${PREVIOUS_RELEASE}`);
     await run(`mesozoo down && ${up}`);
     expect(await run('mesozoo status')).toContain('the upgrade is not finalized');
-    expect(await run(`${maintenance} mesozoo upgrade status`)).toContain('version is 1.1.0');
+    expect(await run(`${maintenance} mesozoo upgrade status`)).toContain(
+      `version is ${PREVIOUS_RELEASE}`,
+    );
     expect(await fail(`${maintenance} mesozoo upgrade rollback`)).toContain('by hand');
     await run(finalize);
     await expect.poll(() => run('mesozoo status'), PATIENT).not.toContain('not finalized');

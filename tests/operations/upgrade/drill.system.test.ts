@@ -1,4 +1,4 @@
-/** Upgrades the real release 1.1.0 to this checkout under load, with the guide's commands. */
+/** Upgrades the real previous release to this checkout under load, with the guide's commands. */
 
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,8 +6,6 @@ import { expect, test } from 'vitest';
 import { releaseVersion } from '#runtime/process/version.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { findLocalCluster } from '#supervisor/coords/local.ts';
-import { ZooKeeperClient } from '../../cluster/zookeeper-client.ts';
-import { create } from '../../zookeeper/wire/requests.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '../releases/build.ts';
 import { openShell } from '../shell.ts';
 import { type Shell, startLoad } from './load.ts';
@@ -19,22 +17,7 @@ const GUIDE = 'upgrading.md';
 const PATIENT = { timeout: 120_000, interval: 500 };
 /** The command of this checkout. */
 const NEXT = 'INSTALLATION= mesozoo';
-/** Use the feature `lending`. */
-const LENDING_COMMANDS = [
-  `${NEXT} submit --revocable --cpus 0.01 --mem 32 -- true`,
-  `${NEXT} role set borrowers --revocable`,
-];
-
-/** Uses the feature `largeRequests`. Resolves with ZooKeeper's error code. */
-async function createLargeZnode(port: number): Promise<number> {
-  const client = new ZooKeeperClient([{ host: '127.0.0.1', port }], 0, 30_000);
-  try {
-    const sequential = { data: 'x'.repeat(2_000_000), flags: 2 };
-    return (await client.request(create('/large-', sequential))).error;
-  } finally {
-    client.disconnect();
-  }
-}
+const toClusterVersion = (release: string) => release.split('.', 2).join('.');
 
 /**
  * Submits a task, a gang, an array and three tasks that compete for two slots, which all block.
@@ -67,14 +50,14 @@ async function submitBlockingTasks({ run, directory }: Shell, batch: string) {
   };
 }
 
-test('release 1.1.0 is upgraded, rolled back, upgraded and finalized, and loses nothing', async () => {
+test('the previous release is upgraded, rolled back, upgraded and finalized, and loses nothing', async () => {
   const [{ installation }, next] = await Promise.all([
     buildEarlierRelease(PREVIOUS_RELEASE),
     packCheckout(),
   ]);
   const shell = await openShell();
   const { run, fail, runGuide, directory, env } = shell;
-  // As for a user, the command on the PATH stays that of 1.1.0. Its login must work throughout.
+  // As for a user, the command on the PATH stays the previous one. Its login must work throughout.
   env.INSTALLATION = installation;
   env.MESOZOO_ANONYMOUS = 'off';
   copyFileSync(next, join(directory, 'mesozoo-next.tgz'));
@@ -84,9 +67,8 @@ test('release 1.1.0 is upgraded, rolled back, upgraded and finalized, and loses 
   const readClusterVersion = async () =>
     JSON.parse(await run('mesozoo status --json 2>/dev/null')).state.clusterVersion;
 
-  await run('echo jute.maxbuffer=4194304 > zoo.cfg');
   await run(
-    'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1;series:1" --zoo-cfg zoo.cfg',
+    'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1;series:1"',
   );
   const data = new DataDirectory(join(directory, '.mesozoo'));
   const clientPorts = [1, 2, 3].map(findLocalCluster(data)!.clientPort);
@@ -102,20 +84,15 @@ test('release 1.1.0 is upgraded, rolled back, upgraded and finalized, and loses 
   await runGuide(GUIDE, 'Upgrade');
   await finishEarlierSeries();
   expect(await listReleases()).toEqual([releaseVersion]);
-  expect(await readClusterVersion()).toBe('1.1');
-  expect(await fail(`${NEXT} events --after now`)).toContain('mesozoo upgrade finalize');
-  expect(await createLargeZnode(clientPorts[0]!)).toBe(0);
+  expect(await readClusterVersion()).toBe(toClusterVersion(PREVIOUS_RELEASE));
   for (const command of ['mesozoo', NEXT])
     for (const name of ['web', 'db'])
       expect(await run(`${command} service plan ${name}.json --json`)).toMatch(/"action": ?"none"/);
   await db.check(8);
   writeApplication(shell);
   await run(`${NEXT} service apply app.json`);
-  for (const command of LENDING_COMMANDS) await run(command);
-  const submitWithBackoff = `${NEXT} submit -d --no-cwd --cpus 0.01 --retry 2 --retry-backoff 2 -- true`;
-  expect(await fail(submitWithBackoff)).toContain('needs the cluster version 1.2');
   await unchanged.check(NEXT);
-  // Release 1.1.0 must take over what the new one has written and started.
+  // The previous release must take over what the new one has written and started.
   await db.deploy('during', 16, NEXT);
   await unchanged.deploy('during', NEXT);
   const finishLaterTasks = await submitBlockingTasks(shell, 'during');
@@ -134,25 +111,23 @@ test('release 1.1.0 is upgraded, rolled back, upgraded and finalized, and loses 
   await run('mesozoo upgrade mesozoo-next.tgz');
   await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
   await runGuide(GUIDE, 'Finalize');
-  await expect.poll(readClusterVersion, PATIENT).toBe(releaseVersion.split('.', 2).join('.'));
+  await expect.poll(readClusterVersion, PATIENT).toBe(toClusterVersion(releaseVersion));
   await unchanged.check(NEXT);
   expect(await run('ls .mesozoo/releases | grep -vc current')).toBe('1\n');
   expect(await fail('mesozoo upgrade rollback')).toContain('no upgrade is in progress');
   await finishEarlierTasks();
   await checkLoad();
-  await run(submitWithBackoff);
   await db.check(16);
 
   await run(`${NEXT} service apply app.json`);
   expect(await run('cat migrated')).toMatch(/^\d+\n$/);
   await unchanged.check('mesozoo');
-  const getWebStatus = () => run('mesozoo service status web');
-  const [, remedy] = /proxy on .* release 1\.1.* run "(.*)"/.exec(await getWebStatus())!;
-  await run(`cd .mesozoo && ${remedy}`);
-  await expect.poll(getWebStatus, PATIENT).not.toContain('warning');
 
   await run('mesozoo down && rm .mesozoo/releases/current');
   expect(await run('mesozoo up --detach || echo status $?')).toMatch(
-    /has the cluster version .* but this is mesozoo 1\.1\.0.*status 65/s,
+    new RegExp(
+      `has the cluster version .* but this is mesozoo ${PREVIOUS_RELEASE}.*status 65`,
+      's',
+    ),
   );
 }, 1_200_000);

@@ -13,16 +13,10 @@ export type Shell = Awaited<ReturnType<typeof openShell>>;
 const NODE_EXISTS = -110;
 /** Among a thousand connections on a busy host, one may need more than a command's two seconds. */
 const CONNECT_MS = 240_000;
-/**
- * The guide's advice for the commands of 1.1.0, which wait only four seconds for a supervisor.
- * `startLoad` saves the login.
- */
-export const WITH_SAVED_LOGIN = '. ./login.env &&';
 
 /** Resolves with the function that stops the load and checks it. */
 export async function startLoad(shell: Shell, clientPorts: number[]) {
   const { run, directory, portOffset, natsUrl } = shell;
-  await run('mesozoo whoami --env > login.env');
   const listen = 5254 + portOffset;
   const service = {
     name: 'web',
@@ -75,9 +69,7 @@ export async function startLoad(shell: Shell, clientPorts: number[]) {
       expect([0, NODE_EXISTS]).toContain((await send(create(`/load/${name}`))).error),
     ),
     repeat(500, (name) =>
-      run(
-        `${WITH_SAVED_LOGIN} mesozoo submit --cpus 0.1 -- 'echo ${name} >> ${directory}/runs; sleep 1'`,
-      ),
+      run(`mesozoo submit --cpus 0.1 -- 'echo ${name} >> ${directory}/runs; sleep 1'`),
     ),
     repeat(30, async () => expect(await getPid()).toBe(pid)),
     repeat(200, logIn),

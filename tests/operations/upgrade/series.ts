@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { type Shell, WITH_SAVED_LOGIN } from './load.ts';
+import type { Shell } from './load.ts';
 
 const ELEMENTS = 200;
 const PATIENT = { timeout: 180_000, interval: 100 };
@@ -31,7 +31,7 @@ export async function startSeries(shell: Shell, batch: string) {
       const indices = `${submitted}-${submitted + ELEMENTS - 1}`;
       submitted += ELEMENTS;
       await run(
-        `${WITH_SAVED_LOGIN} mesozoo submit -d --cpus 0.01 --mem 32 --resource series=1 --name ${name}-${submitted} --array ${indices} -- ` +
+        `mesozoo submit -d --cpus 0.01 --mem 32 --resource series=1 --name ${name}-${submitted} --array ${indices} -- ` +
           `'echo $MESOZOO_INDEX >> ${name}.starts; case $MESOZOO_ATTEMPT_ID in *p) ${block} ;; esac; true'`,
       );
       await expect

@@ -51,7 +51,6 @@ export class StatefulService {
 }
 
 const CHECK = { command: 'true' };
-/** Release 1.1.0 stores the same numbers for all of these, except for `killGraceSeconds`. */
 const VALUES: Record<string, Partial<ServiceInput>> = {
   omitted: { healthCheck: CHECK },
   delays: {
