@@ -11,7 +11,7 @@ export interface Mount {
   readonly source: string;
   readonly target: string;
   readonly readOnly: boolean;
-  /** The agent chose the source, not the task, so the mount needs no permission check. */
+  /** The agent chose the source, not the task, so the task's account need not reach it. */
   readonly isAgentManaged?: boolean;
   /** Set if the source is this volume, and the target is the path that the task gave it. */
   readonly volumeName?: string | undefined;

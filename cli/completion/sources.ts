@@ -53,7 +53,7 @@ export const sources: Readonly<Record<string, Source>> = {
   queue: completeQueues,
   role: completeRoles,
   user: completeUsers,
-  permission: () => toCandidates(['submit', 'manage', 'image-user', 'operate']),
+  permission: () => toCandidates(['submit', 'manage', 'docker', 'operate']),
   volume: completeVolumes,
   schedule: completeSchedules,
   service: completeServices,

@@ -97,10 +97,7 @@ export function addHostOptions(command: Command): Command {
       '--docker-socket <path>',
       'socket of the Docker engine, or "off" (default: /var/run/docker.sock)',
     )
-    .option(
-      '--container-mounts <directories>',
-      'host directories that any user may mount, such as /scratch,/data:ro',
-    )
+    .addOption(new Option('--container-mounts <directories>', 'has no effect').hideHelp())
     .option(
       '--resources <amounts>',
       'custom resources of each agent on this host, such as licence:3;token:1',

@@ -136,6 +136,8 @@ const launchFields = {
    */
   ownerAccount: optional(longText),
   frameworkAccount: optional(longText),
+  /** With an image: whether `owner` has the permission `docker`. A master of release 1.2 never sets it. */
+  mayUseDocker: optional(flag),
   executor: oneOf<ExecutorName>(['process', 'noop']),
   /**
    * The attempt borrows its cpus, and runs at idle priority. The agent rejects it with

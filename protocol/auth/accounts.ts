@@ -15,9 +15,9 @@ export function isRoot(account: string): boolean {
  */
 export function canRunAs(agentAccount: Account | undefined, required: string | undefined): boolean {
   if (agentAccount === undefined || required === undefined) return true;
-  return (
-    agentAccount.uid === 0 ||
-    required === agentAccount.name ||
-    required === String(agentAccount.uid)
-  );
+  return agentAccount.uid === 0 || isAccount(agentAccount, required);
+}
+
+export function isAccount(account: Account | undefined, nameOrUid: string): boolean {
+  return account !== undefined && (nameOrUid === account.name || nameOrUid === String(account.uid));
 }

@@ -17,10 +17,11 @@ import { LOCAL_USER, USER_NAME } from './owners.ts';
 
 /**
  * `submit`: create tasks, schedules and frameworks in a role. `manage`: inspect and control those
- * of other users in a role. `image-user`: run services as their images' users.
+ * of other users in a role. `docker`: run images, which amounts to root on the agents.
  * `operate`: everything. A grant for a role also covers its descendants.
+ * `image-user`, of release 1.2, allows nothing, and can only be revoked.
  */
-export const permissions = ['submit', 'manage', 'image-user', 'operate'] as const;
+export const permissions = ['submit', 'manage', 'docker', 'operate', 'image-user'] as const;
 export type Permission = (typeof permissions)[number];
 
 /** The group that contains every user. */
@@ -50,6 +51,10 @@ const grant = z
   .refine(({ right, role }) => right !== 'operate' || role === undefined, {
     path: ['role'],
     message: '"operate" applies to the whole cluster and takes no role; use "manage" for one role',
+  })
+  .refine(({ right, role }) => right !== 'docker' || role === undefined, {
+    path: ['role'],
+    message: '"docker" amounts to root on the agents, which no role can limit: omit the role',
   });
 export type Grant = z.output<typeof grant>;
 

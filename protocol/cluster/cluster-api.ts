@@ -74,6 +74,11 @@ export interface ClusterState {
   readonly volumeWarnings?: readonly string[];
   /** The same warnings, with their volumes. Since 1.2. */
   readonly volumeAlerts?: readonly VolumeAlert[];
+  /**
+   * The work that lacks the permission `docker`. Unlike `warnings`, it does not degrade the cluster's
+   * health, which would halt an upgrade.
+   */
+  readonly imageWarnings?: readonly string[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

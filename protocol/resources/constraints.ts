@@ -41,8 +41,11 @@ const constraint = z.strictObject({
  */
 export const EVERYWHERE = '*';
 
-/** What a task needs of an agent without a written constraint: its directory, or a container runtime. */
-export type Requirement = 'directory' | 'runtime';
+/**
+ * What a task needs of an agent without a written constraint: its directory, a container runtime, or
+ * the permission to run its image there. The last has the owner's account in `equals`.
+ */
+export type Requirement = 'directory' | 'runtime' | 'permission';
 
 /** Only the constraints that the master adds to a task have `requirement`. */
 export type Constraint = z.output<typeof constraint> & { readonly requirement?: Requirement };

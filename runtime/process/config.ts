@@ -342,16 +342,8 @@ const schemas = {
         .default(
           /^unix:\/\/(.+)/.exec(process.env.DOCKER_HOST ?? '')?.[1] ?? '/var/run/docker.sock',
         ),
-      /** Directories that any account may mount into a container, in addition to its own. */
-      containerMounts: z
-        .string()
-        .regex(/^\/[^,:]*(:ro)?(,\/[^,:]*(:ro)?)*$/, 'directories such as /scratch,/data:ro')
-        .transform((text) =>
-          text
-            .split(',')
-            .map((mount) => ({ path: mount.split(':')[0]!, readOnly: mount.endsWith(':ro') })),
-        )
-        .optional(),
+      /** Has no effect. Accepted so that a command line of release 1.2 still works. */
+      containerMounts: z.string().optional(),
       /**
        * `auto` enforces the limits that the host supports, `required` refuses to start unless it
        * supports all, and `none` enforces none.

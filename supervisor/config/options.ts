@@ -38,6 +38,7 @@ const schema = z.strictObject({
   zooCfg: z.string().min(1).optional(),
   isolation: z.enum(['auto', 'required', 'none']).optional(),
   dockerSocket: z.string().min(1).optional(),
+  /** Has no effect, but is kept for a rollback to release 1.2. */
   containerMounts: z.string().min(1).optional(),
   healthCheck: healthCheck.optional(),
   agentRemoveSeconds: integerOption(1, 31_536_000).optional(),
@@ -110,7 +111,7 @@ function findDefaultDataDirectory(): string {
  * Translates the options for agents and masters into their environment variables (runtime/process/config.ts).
  */
 export function buildChildEnv(options: UpOptions) {
-  const { isolation, dockerSocket, containerMounts, proxyHost, dnsPort } = options;
+  const { isolation, dockerSocket, proxyHost, dnsPort } = options;
   const { agentRemoveSeconds, warningSecondsMax } = options;
   return {
     ...(agentRemoveSeconds !== undefined && {
@@ -126,6 +127,5 @@ export function buildChildEnv(options: UpOptions) {
     ...(dnsPort !== undefined && { MESOZOO_DNS_PORT: String(dnsPort) }),
     ...(isolation !== undefined && { MESOZOO_ISOLATION: isolation }),
     ...(dockerSocket !== undefined && { MESOZOO_DOCKER_SOCKET: dockerSocket }),
-    ...(containerMounts !== undefined && { MESOZOO_CONTAINER_MOUNTS: containerMounts }),
   };
 }

@@ -69,7 +69,7 @@ export function testCommands(at: ExecutorFixture): void {
   });
 
   it('opens no output that the account may not write', async () => {
-    const output = { stdout: { path: join(at.listed, 'out'), append: false } };
+    const output = { stdout: { path: join(at.rootDirectory, 'out'), append: false } };
     const end = await at.run('echo ran >&2', { user: 'nobody', output });
     expect(end).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/with free space\n$/) });
   });
@@ -302,7 +302,7 @@ export function testIsolation(at: ExecutorFixture): void {
       { source: 'kept/here', target: '/out' },
     ];
     const task = at.task(
-      `cat /in/file >/out/copy; touch /in/new && echo wrote; ls -d ${at.listed} /proc/${process.pid}; grep -c eth /proc/net/dev`,
+      `cat /in/file >/out/copy; touch /in/new && echo wrote; ls -d ${at.rootDirectory} /proc/${process.pid}; grep -c eth /proc/net/dev`,
       { container: { mounts, network: 'none' } },
     );
     expect(await at.agent.run(task)).toMatchObject({ stdout: '0\n' });
@@ -310,7 +310,7 @@ export function testIsolation(at: ExecutorFixture): void {
   });
 
   it('rejects a missing or inaccessible mount source, and leaves nothing behind', async () => {
-    const hidden = join(at.listed, 'closed/open');
+    const hidden = join(at.rootDirectory, 'closed/open');
     mkdirSync(hidden, { recursive: true, mode: 0o700 });
     for (const source of [join(at.directory, 'none'), hidden]) {
       const mounts = [{ source, target: '/in', readOnly: true }];
@@ -329,7 +329,7 @@ export function testIsolation(at: ExecutorFixture): void {
       container: { mounts: [{ source: 'link', target: '/in' }] },
     });
     mkdirSync(at.agent.getPath(task, ''), { recursive: true });
-    symlinkSync(at.listed, at.agent.getPath(task, 'link'));
+    symlinkSync(at.rootDirectory, at.agent.getPath(task, 'link'));
     expect(await at.agent.run(task)).toMatchObject({
       exitCode: 1,
       stdout: '',
@@ -338,7 +338,7 @@ export function testIsolation(at: ExecutorFixture): void {
   });
 
   it('shows only the assigned GPUs', async () => {
-    const [own, other] = ['nvidia0', 'nvidia1'].map((name) => join(at.listed, name));
+    const [own, other] = ['nvidia0', 'nvidia1'].map((name) => join(at.rootDirectory, name));
     // The fake GPUs are /dev/zero and /dev/full.
     execFileSync('sh', ['-c', `mknod -m 666 ${own} c 1 5; mknod -m 666 ${other} c 1 7`]);
     const gpus = {

@@ -1,4 +1,5 @@
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { ProcessIdentity } from '#actors/ports/processes.ts';
@@ -9,7 +10,6 @@ import { IMAGE, TestEngine } from './engine.ts';
 import { ExecutorFixture, eventually, findTaskProcesses, WAIT } from './fixture.ts';
 import { testFrameworkContainers } from './framework-containers.ts';
 import { testRevocableContainers } from './revocable.ts';
-import { testStagedMounts } from './staged-mounts.ts';
 
 const TOOL = '127.0.0.1:5000/tool';
 
@@ -45,7 +45,6 @@ describe('the container executor', () => {
   testRecovery(at);
   testRevocableContainers(at);
   testFrameworkContainers(at, () => engine);
-  testStagedMounts(at, () => engine);
 
   it('pulls an image, and uses its entry point, command, directory and variables', async () => {
     const said = async (overrides: TaskOverrides) =>
@@ -59,12 +58,12 @@ describe('the container executor', () => {
 
   it("pulls a private image with the agent's login", async () => {
     const image = '127.0.0.1:5001/tool';
-    vi.stubEnv('DOCKER_CONFIG', at.listed);
+    vi.stubEnv('DOCKER_CONFIG', at.rootDirectory);
     await fails({ image }, 'docker login');
-    writeFileSync(join(at.listed, 'config.json'), '{');
+    writeFileSync(join(at.rootDirectory, 'config.json'), '{');
     await fails({ image }, 'config.json cannot be read');
     const auths = { '127.0.0.1:5001': { auth: btoa('anna:secret') } };
-    writeFileSync(join(at.listed, 'config.json'), JSON.stringify({ auths }));
+    writeFileSync(join(at.rootDirectory, 'config.json'), JSON.stringify({ auths }));
     expect(await at.run('true', { image })).toMatchObject({ exitCode: 0 });
     vi.unstubAllEnvs();
   });
@@ -138,33 +137,40 @@ describe('the container executor', () => {
     await running.ended;
   });
 
-  it('lets another account mount its own and listed paths, without gaining privileges', async () => {
-    const user = 'nobody';
-    const mounting = (source: string, readOnly = true): TaskOverrides => ({
-      user,
-      container: { mounts: [{ source, target: '/in', readOnly }] },
+  it('gives another account any mount and parameter, but no privileges by default', async () => {
+    const { stdout } = await at.run('grep -E "CapEff|NoNewPrivs" /proc/self/status', {
+      user: 'nobody',
+      container: {
+        mounts: [{ source: at.rootDirectory, target: '/in' }],
+        parameters: [{ key: 'tmpfs', value: '/scratch' }],
+      },
     });
-    symlinkSync('/etc', join(at.directory, 'link'));
-    await fails(mounting('/etc'), '--container-mounts');
-    await fails(mounting(join(at.directory, 'link')), '/etc may not');
-    await fails({ user, cwd: '/etc' }, '/etc may not');
-    await fails(mounting(at.listed, false), 'only be mounted read-only');
-    await fails({ user, container: { privileged: true } }, 'for operators');
-    await fails(
-      { user, container: { parameters: [{ key: 'user', value: '0' }] } },
-      'for operators',
-    );
-    const { stdout } = await at.run(
-      'grep -E "CapEff|NoNewPrivs" /proc/self/status',
-      mounting(at.listed),
-    );
     expect(stdout).toMatch(/^CapEff:\s0+\nNoNewPrivs:\s1\n$/);
+  });
+
+  it('unmounts what an agent of release 1.2 has staged for a container', async () => {
+    const running = await at.start(WAIT);
+    at.agent.processes.close();
+    const stagedMounts = join(at.rootDirectory, 'staged');
+    mkdirSync(join(stagedMounts, '0'), { recursive: true });
+    writeFileSync(join(at.directory, 'file'), 'kept');
+    execFileSync('mount', ['--rbind', at.directory, join(stagedMounts, '0')]);
+    const path = at.agent.getPath(running.task, '../container/created');
+    writeFileSync(
+      path,
+      JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), stagedMounts }),
+    );
+    at.agent.open();
+    const { ended } = at.agent.adopt(running);
+    at.release(running);
+    expect(await ended).toMatchObject({ exitCode: 0 });
+    expect([existsSync(stagedMounts), at.read('file')]).toEqual([false, 'kept']);
   });
 
   it("removes its own orphans, and not another agent's containers", async () => {
     const orphan = await at.start(WAIT);
     at.agent.processes.close();
-    const other = new TestAgent({ ...at.agent.settings, data: at.listed });
+    const other = new TestAgent({ ...at.agent.settings, data: at.rootDirectory });
     await other.removeOrphans();
     other.close();
     expect(await engine.containers()).toHaveLength(1);

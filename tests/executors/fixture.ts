@@ -28,8 +28,8 @@ export class ExecutorFixture {
   agent!: TestAgent;
   /** Owned by the account `nobody`. */
   directory!: string;
-  /** Owned by root, and listed as a read-only mount for all accounts. */
-  listed!: string;
+  /** Owned by root. */
+  rootDirectory!: string;
   private readonly common: TaskOverrides;
 
   /** `common` applies to every task. */
@@ -38,8 +38,8 @@ export class ExecutorFixture {
     let root: string;
     beforeEach(() => {
       root = mkdtempSync(join(tmpdir(), 'mesozoo-executor-'));
-      [this.directory, this.listed] = [join(root, 'directory'), join(root, 'listed')];
-      for (const path of [root, this.directory, this.listed]) {
+      [this.directory, this.rootDirectory] = [join(root, 'directory'), join(root, 'of-root')];
+      for (const path of [root, this.directory, this.rootDirectory]) {
         mkdirSync(path, { recursive: true });
         chmodSync(path, 0o755);
       }
@@ -47,7 +47,6 @@ export class ExecutorFixture {
       this.agent = new TestAgent({
         data: root,
         dockerSocket: engine?.().socket ?? 'off',
-        containerMounts: [{ path: this.listed, readOnly: true }],
       });
     });
     afterEach(async () => {

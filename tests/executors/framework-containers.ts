@@ -107,11 +107,11 @@ export function testFrameworkContainers(at: ExecutorFixture, engine: () => TestE
   });
 
   it('keeps a Docker volume for the next task, and accepts a path as its name', async () => {
-    writeFileSync(join(at.listed, 'file'), 'seen\n');
+    writeFileSync(join(at.rootDirectory, 'file'), 'seen\n');
     const first = createTask(
       { shell: 'true', value: 'tee /dags/a /logs/b /mnt/mesos/sandbox/c </file; echo oops >&2' },
       {
-        docker: dockerWith({ volume: `${at.listed}/file:/file:ro` }, { network: 'USER' }),
+        docker: dockerWith({ volume: `${at.rootDirectory}/file:/file:ro` }, { network: 'USER' }),
         volumes: [volume('dags', '/dags'), volume(join(at.directory, 'new'), '/logs')],
       },
     );
@@ -155,21 +155,5 @@ export function testFrameworkContainers(at: ExecutorFixture, engine: () => TestE
     for (const running of both) at.release(running);
     await Promise.all(both.map(({ ended }) => ended));
     expect(found).toEqual([true, false]);
-  });
-
-  it('denies another account Docker volumes and privileged parameters', async () => {
-    for (const [container, words] of [
-      [{ docker: dockerWith({}), volumes: [volume('dags', '/in')] }, 'for operators'],
-      [
-        { docker: dockerWith({}), volumes: [volume(`${at.listed}/new`, '/in')] },
-        'cannot be mounted',
-      ],
-      [{ docker: dockerWith({ volume: '/etc:/in' }) }, '/etc may not'],
-      [{ docker: dockerWith({ 'memory-swap': '-1' }) }, 'for operators'],
-      [{ docker: dockerWith({ 'volume-driver': 'other' }) }, 'for operators'],
-    ] as const)
-      expect(
-        await at.agent.launch(createTask({ value: 'true', user: 'nobody' }, container)),
-      ).toMatchObject({ failure: expect.stringContaining(words) });
   });
 }

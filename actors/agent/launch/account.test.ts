@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { refusalReasons } from '#protocol/tasks/task-states.ts';
 import { AgentWorld, launchMessage } from '../testing/world.ts';
 
 const root = { name: 'root', uid: 0 };
@@ -23,4 +24,21 @@ it.each([
   const ran = world.processes.launches.map((spec) => spec.user ?? 'its own');
   expect(ran).toEqual(typeof expected === 'string' ? [expected] : []);
   if (typeof expected !== 'string') expect(world.updates('a.1')[0]?.message).toMatch(expected);
+});
+
+it.each([
+  [root, { owner: 'anna', mayUseDocker: true }, true],
+  [root, { owner: 'anna', mayUseDocker: false }, false],
+  // As a master of release 1.2 sends it.
+  [root, { owner: 'anna' }, false],
+  [undefined, { owner: 'anna' }, false],
+  [anna, { owner: 'anna' }, true],
+  [root, {}, true],
+])('an agent of %j runs an image of %j: %s', (account, fields, isAllowed) => {
+  const world = AgentWorld.registered({ account });
+  const info = { command: { value: 'id' }, container: { docker: { image: 'app' } } };
+  world.sendFromMaster({ ...launchMessage('a.1', { info }), ownerAccount: 'anna', ...fields });
+  world.run(10);
+  expect(world.processes.launches).toHaveLength(Number(isAllowed));
+  if (!isAllowed) expect(refusalReasons).toContain(world.updates('a.1')[0]!.reason);
 });

@@ -5,6 +5,8 @@
 
 import type { MasterMessages } from '#protocol/agents/messages.ts';
 import { type Account, canRunAs, isRoot } from '#protocol/auth/accounts.ts';
+import { mayRunImage } from '#protocol/auth/image-permission.ts';
+import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 
@@ -14,11 +16,23 @@ import type { AssignedTask } from '../model/task.ts';
  */
 export function withAccount(
   assigned: AssignedTask,
-  { owner, ownerAccount, frameworkAccount }: MasterMessages['launch'],
+  {
+    owner,
+    ownerAccount,
+    frameworkAccount,
+    mayUseDocker = owner === undefined,
+  }: MasterMessages['launch'],
   own: Account | undefined,
 ): AssignedTask | Status {
   const task = owner === undefined ? assigned : { ...assigned, owner };
-  const { command } = task.info;
+  const { command, container } = task.info;
+  if (getImage(container) && !mayRunImage({ mayUseDocker, account: ownerAccount }, own))
+    return {
+      // With this reason, masters of every release queue the task again without counting the attempt.
+      state: 'TASK_LOST',
+      reason: 'REASON_INSUFFICIENT_RESOURCES',
+      message: `It never ran: the master has not confirmed that ${owner} may run images, which needs "mesozoo grant ${owner} docker" and a leading master of release 1.3 or later`,
+    };
   const user = command?.user ?? frameworkAccount ?? ownerAccount;
   if (user === undefined || command === undefined) return task;
   if (!canRunAs(own, user))

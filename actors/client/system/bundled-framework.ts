@@ -205,6 +205,8 @@ export interface BundledFramework {
   pastAllocations(): Iterable<PastAllocation>;
   /** Returns warnings for operators, each with cause and remedy. */
   warnings(): readonly string[];
+  /** See `ClusterState.imageWarnings`. */
+  listImageWarnings(): readonly string[];
   /** Returns the id of a live task that uses this volume of `owner`. */
   taskWithVolume(name: string, owner: string): string | undefined;
   /** Whether any task is pending or running. */

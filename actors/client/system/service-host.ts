@@ -255,6 +255,10 @@ export interface ServiceHost {
   isClusterPort(port: number): boolean;
   /** Whether the user may submit tasks in at least one role. */
   maySubmit(user: string): boolean;
+  /** Whether the owner's images may run on this agent, or without `agentId` on at least one. */
+  isImageAllowed(owner: string, agentId?: string): boolean;
+  /** Returns what limits the owner's images to such agents. The master adds it to their requests. */
+  listPermissionConstraints(owner: string): Constraint[];
   /**
    * Whether a lost attempt is known to have no process, or its agent is marked as gone. If neither,
    * the agent is told to stop the attempt and to confirm its end: ask again later.

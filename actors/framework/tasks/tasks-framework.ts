@@ -41,6 +41,7 @@ import { Archiver } from './history/archiver.ts';
 import { HistoryHealth } from './history/health.ts';
 import type { Retention } from './history/options.ts';
 import type { HistoryReplica } from './history/replica.ts';
+import { ImageTasks } from './image-tasks.ts';
 import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
 import { addLaunchZnodes, type Backlogs, reconcileLaunchZnodes } from './launch-recovery-v1-0.ts';
 import { AttemptController } from './lifecycle/attempts.ts';
@@ -83,6 +84,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly subjects: Subjects;
   readonly events: TaskEventPublisher;
   private readonly requests: ResourceRequests;
+  private readonly imageTasks: ImageTasks;
   private readonly recovery: TaskRecovery;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
@@ -109,6 +111,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.scheduler = new Scheduler(deps.link, {});
     const { scheduler } = this;
     this.requests = new ResourceRequests(deps.launches, clock);
+    this.imageTasks = new ImageTasks(deps.serviceHost);
+    taskStore.changeListeners.push((task) => this.imageTasks.onTaskChanged(task));
     this.ends = new EndSequence(deps, taskStore);
     this.events = new TaskEventPublisher(deps, (number) => this.ends.positions.format(number));
     this.output = new TaskIo(clock, scheduler);
@@ -286,6 +290,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   beforeWrites(): void {
     this.notifications.submitSenders();
     this.services.reconcile();
+    this.imageTasks.updateRequests(this.requests);
     this.requests.flush();
   }
 
@@ -321,6 +326,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   warnings(): readonly string[] {
     return this.health.warnings();
+  }
+
+  listImageWarnings(): readonly string[] {
+    const services = this.services.store.services.values();
+    const schedules = this.schedules.store.byName.values();
+    return this.imageTasks.warnings(services, schedules);
   }
 
   pastAllocations() {

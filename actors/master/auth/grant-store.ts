@@ -8,6 +8,13 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 
+/**
+ * How `docker` is stored. Release 1.2 would drop all grants if it found an unknown permission, but
+ * operators need this one before they finalize an upgrade. That release keeps this form, gives it no
+ * effect in any real role, and removes it with its user.
+ */
+const STORED_DOCKER = { right: 'image-user', role: 'mesozoo-docker-as-root' } as const;
+
 export class GrantStore {
   /** By default every user may submit. */
   private list: readonly Grant[] = [{ to: `@${EVERYBODY}`, right: 'submit' }];
@@ -28,8 +35,13 @@ export class GrantStore {
     return this.list.some((each) => isSame(each, grant));
   }
 
-  /** Throws BAD_REQUEST at the grant limit. */
+  /** Throws BAD_REQUEST for `image-user`, and at the grant limit. */
   add(grant: Grant): void {
+    if (grant.right === 'image-user')
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `"image-user" no longer allows anything: if you trust ${grant.to} with root on the agents, grant "docker"`,
+      );
     if (this.has(grant)) return;
     if (this.list.length >= limits.grants)
       throw new MesozooError(
@@ -56,7 +68,7 @@ export class GrantStore {
       // Fail closed: unparsable data grants nothing.
       this.list = [];
       try {
-        this.list = grantsRecord.parse(JSON.parse(new TextDecoder().decode(data)));
+        this.list = grantsRecord.parse(JSON.parse(new TextDecoder().decode(data))).map(fromStored);
       } catch (error) {
         reader.skip(treePaths.grants, error);
       }
@@ -66,7 +78,7 @@ export class GrantStore {
   takeChanges(acl: AclEntry[]): WriteGroup {
     if (!this.isDirty) return [];
     this.isDirty = false;
-    const node = { path: treePaths.grants, data: JSON.stringify(this.list) };
+    const node = { path: treePaths.grants, data: JSON.stringify(this.list.map(toStored)) };
     if (this.isPersisted) return [{ op: 'set', ...node }];
     this.isPersisted = true;
     return [{ op: 'create', ...node, acl }];
@@ -77,6 +89,15 @@ export class GrantStore {
     this.isDirty ||= retained.length < this.list.length;
     this.list = retained;
   }
+}
+
+function toStored(grant: Grant): Grant {
+  return grant.right === 'docker' ? { to: grant.to, ...STORED_DOCKER } : grant;
+}
+
+function fromStored(grant: Grant): Grant {
+  const docker = { to: grant.to, right: 'docker' } as const;
+  return isSame(grant, toStored(docker)) ? docker : grant;
 }
 
 function isSame(one: Grant, other: Grant): boolean {

@@ -186,7 +186,7 @@ export class UserStore {
     return this.grants.all();
   }
 
-  /** Throws NO_USER, or BAD_REQUEST at the grant limit. */
+  /** Throws NO_USER, or BAD_REQUEST as `GrantStore.add` does. */
   grant(grant: Grant): UserReplies['grant'] {
     const { to } = grant;
     const group = to.startsWith('@') ? to.slice(1) : undefined;

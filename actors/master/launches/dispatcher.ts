@@ -6,6 +6,7 @@ import type { ExecutorName, MasterMessageBody } from '#protocol/agents/messages.
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
+import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { SecretManager } from '../auth/secrets/secret-manager.ts';
 import type { UserStore } from '../auth/user-store.ts';
@@ -122,6 +123,7 @@ export class LaunchDispatcher {
       ...(owner !== LOCAL_USER && { owner }),
       ...(ownerAccount && { ownerAccount }),
       ...(frameworkAccount && { frameworkAccount }),
+      ...(getImage(info.container) && { mayUseDocker: this.deps.users.may(owner, 'docker') }),
       ...this.buildMessageFields(launch),
     });
   }

@@ -27,6 +27,7 @@ import { requireUsableRole } from '../auth/role-admission.ts';
 import { BundledOwner } from '../bundled/bundled-owner.ts';
 import { createQueryLink } from '../bundled/query-link.ts';
 import { IDLE_TICKS } from '../config/options.ts';
+import { listImageWarnings } from '../frameworks/image-permission.ts';
 import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '../kernel/kernel.ts';
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
@@ -250,6 +251,10 @@ export class Leadership implements ServingLeadership {
       warnings: this.warnings(),
       volumeWarnings: volumeAlerts.map(({ message }) => message),
       volumeAlerts,
+      imageWarnings: [
+        ...this.bundled.listImageWarnings(),
+        ...listImageWarnings(this.kernel, this.kernel.frameworks.all()),
+      ],
       tasks: this.bundled.countByState(),
     };
   }

@@ -9,6 +9,7 @@ import type {
   VolumeSize,
 } from '../../client/system/service-host.ts';
 import type { MasterOptions } from '../config/options.ts';
+import { isImageAllowed, listPermissionConstraints } from '../frameworks/image-permission.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import { type Agent, isUnhealthy } from '../model/agent.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
@@ -87,6 +88,8 @@ export function createServiceHost(
       reservedPorts.includes(port) ||
       [...agents.all()].some(({ info }) => info?.port === port),
     maySubmit: (user) => users.maySubmitSomewhere(user),
+    isImageAllowed: (owner, agentId) => isImageAllowed(kernel, owner, agentId),
+    listPermissionConstraints: (owner) => listPermissionConstraints(users, owner),
     confirmEnded: (agentId, attemptId) =>
       confirmEnded(kernel, agentId as AgentId, attemptId as AttemptId),
     fetchImage: (agentId, request) =>

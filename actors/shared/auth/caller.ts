@@ -32,7 +32,7 @@ export function hasGrant(grants: readonly Grant[], right: Permission, role?: str
 
 /** Returns the words that follow "may". */
 export function toAction(right: Permission): string {
-  return right === 'image-user' ? "run a service as its image's user" : right;
+  return right === 'docker' ? 'run images' : right;
 }
 
 /** Throws NOT_ALLOWED with the command that would grant the permission. */

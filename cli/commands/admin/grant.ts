@@ -10,7 +10,7 @@ import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 
 const GRANTEE_HELP = 'a user, @GROUP, or @everybody';
-const PERMISSION_HELP = 'submit, manage, image-user or operate';
+const PERMISSION_HELP = 'submit, manage, docker or operate';
 const ROLE_OPTION = [
   '--role <role>',
   'limit it to this role and its sub-roles (default: all roles)',
@@ -27,10 +27,10 @@ export function addGrant(program: Command, deps: CommandDeps): void {
       'after',
       `
 Permissions:
-  submit      run one's own tasks, schedules and frameworks; initially granted to everybody
-  manage      see and control other users' tasks
-  image-user  run a service as its image's user, which may be root in the container
-  operate     everything, including roles, agents, hosts and users
+  submit   run one's own tasks, schedules and frameworks; initially granted to everybody
+  manage   see and control other users' tasks
+  docker   run images; like the group docker, this amounts to root on the agents
+  operate  everything, including roles, agents, hosts and users
 
 Examples:
   mesozoo grant

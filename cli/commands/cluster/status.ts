@@ -50,7 +50,8 @@ the delay from submission to start. TSR is finished ÷ ended tasks. Cpus that ar
 revocable tasks, which count in RU but not in RAR.
 
 Exits with 0 if the cluster is healthy, 4 if it is degraded, 1 if it is unavailable, and 3 without a connection.
-Services that lack instances, and lost or nearly full volumes, are named, but do not change the exit code.
+Services that lack instances, images that lack a permission, and lost or nearly full volumes are named, but do not
+change the exit code.
 
 Examples:
   mesozoo status
@@ -105,6 +106,7 @@ function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {
       message: formatMessage(message),
       covers: volumeAlerts && isCausedBy('volume', volumeAlerts[at]!.name),
     })),
+    ...(state?.imageWarnings ?? []).map((message) => ({ message })),
   ];
 }
 

@@ -32,7 +32,7 @@ export function addContainerOptions(command: Command): void {
     )
     .option('--entrypoint <program>', "override the image's entrypoint")
     .addOption(new Option('--pull <when>', 'when to pull the image').choices(['missing', 'always']))
-    .option('--privileged', 'run a privileged container (operators only)')
+    .option('--privileged', 'run a privileged container')
     .option(
       '--docker <NAME=VALUE>',
       'pass an option to docker run, such as shm-size=1g',

@@ -147,3 +147,8 @@ export function containerConstraints({ image, sandbox }: ContainerRequest): Cons
       ]
     : [];
 }
+
+/** Whether the constraints include those of `containerConstraints` for an image. */
+export function needsEngine(constraints: readonly Constraint[]): boolean {
+  return constraints.some((one) => one.requirement === 'runtime' && one.attribute === 'docker');
+}

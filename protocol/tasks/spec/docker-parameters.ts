@@ -1,5 +1,5 @@
 /**
- * The `docker run` options that a task may specify. The agent authorizes and applies them in
+ * The `docker run` options that a task may specify. The agent applies them in
  * runtime/agent/containers/docker/.
  */
 import { z } from 'zod';
@@ -87,25 +87,4 @@ export function getParameterValues(
   parameter: ParameterKey,
 ): string[] {
   return parameters?.filter(({ key }) => key === parameter).map(({ value }) => value) ?? [];
-}
-
-/**
- * Parameters that give access neither to unallocated resources nor to other users' data. A `volume`
- * is checked like any mount.
- */
-const UNPRIVILEGED_PARAMETERS: readonly ParameterKey[] = [
-  ...(['entrypoint', 'workdir', 'env', 'label', 'init', 'read-only', 'cap-drop'] as const),
-  ...(['hostname', 'add-host', 'dns', 'dns-search', 'dns-option'] as const),
-  ...(['net-alias', 'network-alias', 'volume', 'shm-size', 'cpus'] as const),
-];
-
-/** Whether only root and the agent's own account may use the parameter. */
-export function isOperatorParameter(
-  { key, value }: DockerParameters[number],
-  runsAsImageUser: boolean,
-): boolean {
-  if (key === 'volume-driver') return !/^(local)?$/.test(value);
-  // Whoever may run as the image's user could build an image with any other.
-  if (key === 'user' || key === 'group-add') return !runsAsImageUser;
-  return !UNPRIVILEGED_PARAMETERS.includes(key);
 }

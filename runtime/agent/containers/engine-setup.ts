@@ -3,7 +3,6 @@ import type { Logger } from '#actors/ports/actor.ts';
 import { anyText, optional, record } from '#protocol/core/checks.ts';
 import { Engine } from './docker/engine.ts';
 import { ContainerInventory } from './docker/inventory.ts';
-import type { ListedMount } from './docker/permissions.ts';
 import { PrivateNetworks } from './docker/private-networks.ts';
 import type { PreparationDeps } from './prepare-image.ts';
 
@@ -14,7 +13,6 @@ const engineInfo = record({ CgroupDriver: optional(anyText) });
 export interface ContainerOptions {
   /** The path of the Docker engine's socket, or `off`. */
   readonly dockerSocket: string;
-  readonly containerMounts?: readonly ListedMount[];
   /** See `ContainerDeps`. */
   readonly engineOutageMs?: number;
 }
@@ -26,11 +24,11 @@ export function createDockerDeps(
   log: Logger,
   closed: AbortSignal,
 ): PreparationDeps {
-  const { dockerSocket, containerMounts: listed = [], engineOutageMs = ENGINE_OUTAGE_MS } = options;
+  const { dockerSocket, engineOutageMs = ENGINE_OUTAGE_MS } = options;
   const engine = new Engine(dockerSocket);
   const inventory = new ContainerInventory(engine, agent, log);
   const networks = new PrivateNetworks(engine, inventory, log);
-  return { engine, inventory, networks, log, listed, engineOutageMs, closed };
+  return { engine, inventory, networks, log, engineOutageMs, closed };
 }
 
 /** Resolves with the reason if the engine cannot put a container into a cgroup with idle priority. */

@@ -12,22 +12,19 @@ import { findProgram } from '../linux/programs.ts';
 import type { ContainerDeps } from './docker/container.ts';
 import { createBody } from './docker/create-body.ts';
 import { ensureImage } from './docker/images.ts';
-import { checkContainerPermissions, isOperator, type ListedMount } from './docker/permissions.ts';
 import type { PrivateNetworks } from './docker/private-networks.ts';
-import { planStagedMounts } from './docker/staged-mounts.ts';
 import { chooseUserMode, shareSandbox } from './launch/image-user.ts';
 import { wrapWithUser } from './launch/mounts.ts';
 import type { LaunchContext, PreparedLaunch } from './launch/prepared.ts';
 import { prepareVolumes } from './ownership/volume-preparation.ts';
 
 export interface PreparationDeps extends ContainerDeps {
-  readonly listed: readonly ListedMount[];
   readonly networks: PrivateNetworks;
 }
 
 /** Rejects with LAUNCH_FAILED. */
 export async function prepareContainer(
-  { engine, inventory, listed, networks }: PreparationDeps,
+  { engine, inventory, networks }: PreparationDeps,
   spec: LaunchSpec,
   container: ImageSpec,
   context: LaunchContext & { readonly cgroupParent?: string },
@@ -38,20 +35,12 @@ export async function prepareContainer(
     gid: process.getgid!(),
     groups: process.getgroups!(),
   };
-  const refusal = checkContainerPermissions(container, mounts, account.uid, listed);
-  if (refusal !== undefined) throw new MesozooError('LAUNCH_FAILED', refusal);
   const userMode = chooseUserMode(container, context);
   const hostContext = userMode === 'account' ? context : shareSandbox(spec, context);
   const relay = [findProgram('perl'), join(import.meta.dirname, 'docker/relay.pl'), engine.socket];
-  const stagedMounts =
-    isOperator(account.uid) || userMode === 'confined'
-      ? undefined
-      : planStagedMounts(engine.socket, mounts, work);
-  const stagingArgs = [String(stagedMounts?.argv.length ?? 0), ...(stagedMounts?.argv ?? [])];
   const rest = [
     context.checkpointDirectory,
     formatInputMode(spec),
-    ...stagingArgs,
     ...buildPreludeArgs(spec, hostContext),
   ];
   const image = await ensureImage(engine, container, signal);
@@ -71,9 +60,7 @@ export async function prepareContainer(
     work,
     labels,
     cgroupParent: context.cgroupParent,
-    staged: stagedMounts?.mounts ?? [],
-    mounts:
-      stagedMounts === undefined ? mounts : mounts.filter(({ isAgentManaged }) => isAgentManaged),
+    mounts,
   });
   const id = await networks.createContainer(spec.sandbox, body, container);
   const { network, published } = container;
@@ -83,11 +70,10 @@ export async function prepareContainer(
       hasInit: body.HostConfig.Init,
       stopSignal: image.Config?.StopSignal || undefined,
       memBytes: body.HostConfig.Memory,
-      stagedMounts: stagedMounts?.directory,
     },
     spec: {
       ...spec,
-      ...(userMode === 'confined' && { user: undefined }),
+      ...(userMode === 'image' && { user: undefined }),
       // These settings apply to the container, not to the relay.
       cgroupLimits: undefined,
       isRevocable: undefined,

@@ -59,10 +59,10 @@ const poll = <Value>(read: () => Promise<Value>) =>
 const find = (pattern: string) => globSync(join(host.directory, '.mesozoo/agent*', pattern));
 
 /** Resolves with the id of the instance's task. */
-async function deploy(name: string, fields: object = {}): Promise<string> {
-  expect(await host.request('service.apply', { name, ...app, ...fields })).not.toHaveProperty(
-    'error',
-  );
+async function deploy(name: string, fields: object = {}, prefix = ''): Promise<string> {
+  expect(
+    await host.request(`${prefix}service.apply`, { name, ...app, ...fields }),
+  ).not.toHaveProperty('error');
   await poll(async () => (await getStatus(name)).deployment).toHaveProperty('endedAtMs');
   const { deployment, instances } = await getStatus(name);
   expect(deployment.state, JSON.stringify(deployment)).toBe('succeeded');
@@ -85,36 +85,50 @@ test("root's service runs as declared, and keeps its data through a crash and an
   await host.request('service.remove', { name: 'app' });
 }, 300_000);
 
-test('without permission, an image runs as the account, on a copy that the account owns', async () => {
+test('with `user`, an image runs as that account, on a copy that the account owns', async () => {
   await deploy('plain', { user: 'nobody' });
   expect(await readLogs('plain')).toMatch(/uid=65534 .*store=65534:700 seeded configured/);
   expect(`${(await getStatus('plain')).notes}`).toContain(
     'run as app, but runs as the account nobody',
   );
-  await host.request('service.apply', { ...app, name: 'plain', user: 'nobody', runAs: 'image' });
-  await poll(async () => `${(await getStatus('plain')).deployment.failure?.message}`).toContain(
-    'plain-data-0 has files that the account can reach',
-  );
   await host.request('service.remove', { name: 'plain' });
 }, 300_000);
 
-test("with permission, the account can copy the files of the image's user, but not reach them", async () => {
-  const taskId = await deploy('confined', { user: 'nobody', runAs: 'image' });
-  expect(await readLogs('confined')).toMatch(/uid=70.*store=70:750 seeded configured/);
-  const directories = [...find('volumes/confined*'), ...find(`sandboxes/${taskId}.*/work`)];
+test("a user's task runs an image only while the user has the grant", async () => {
+  await host.request('user.add', { name: 'ada', account: 'nobody' });
+  const task = { name: 'id', image: 'app', command: 'test $(id -u) = 65534', held: true };
+  const submit = () => host.request('as.ada.task.submit', task);
+  expect(await submit()).toMatchObject({ error: { code: 'NOT_ALLOWED' } });
+  await host.mesozoo('grant', 'ada', 'docker');
+  const { taskId, number } = await submit();
+  await host.request('user.revoke', { to: 'ada', right: 'docker' });
+  await host.request('task.release', { taskId });
+  expect(await host.run(['mesozoo', 'status'])).toMatchObject({
+    code: 0,
+    output: expect.stringMatching(`task ${number} will not start again: .*grant ada docker`),
+  });
+  expect(await host.request('task.get', { taskId })).toHaveProperty('attempts', 0);
+  await host.request('user.grant', { to: 'ada', right: 'docker' });
+  await poll(() => host.request('task.get', { taskId })).toHaveProperty('state', 'TASK_FINISHED');
+}, 300_000);
+
+test("a trusted user's service runs as root's does, also with a file of the host", async () => {
+  const source = join(host.write('trusted', { 'app.conf': 'configured' }), 'app.conf');
+  const container = { mounts: [{ source, target: '/etc/app.conf' }] };
+  const taskId = await deploy('trusted', { container }, 'as.ada.');
+  expect(await readLogs('trusted')).toMatch(/uid=70.*store=70:750 seeded configured/);
+  const directories = [...find('volumes/trusted*'), ...find(`sandboxes/${taskId}.*/work`)];
   expect(directories).toHaveLength(3);
   for (const path of directories)
     expect((await host.run([...NOBODY, 'stat', '-L', path])).output).toContain('denied');
   const inspect = `docker inspect -f '{{.HostConfig.CapDrop}} {{.HostConfig.SecurityOpt}}'`;
-  expect(await host.shell(`${inspect} $(docker ps -qf name=mesozoo-${taskId})`)).toBe(
-    '[MKNOD NET_RAW] [no-new-privileges]\n',
-  );
+  expect(await host.shell(`${inspect} $(docker ps -qf name=mesozoo-${taskId})`)).toBe('[] []\n');
   expect(await host.shell(`mesozoo cp ${taskId}:/store/inner/log copy >&2; cat copy`)).toBe(
     'started\n',
   );
-  await host.shell(`ln -s /usr/bin/env ${find('volumes/confined*data*')[0]}/link`);
+  await host.shell(`ln -s /usr/bin/env ${find('volumes/trusted*data*')[0]}/link`);
   expect((await host.run(['mesozoo', 'ls', `${taskId}:/store/link`])).output).toContain('outside');
-  await host.request('service.remove', { name: 'confined' });
+  await host.request('service.remove', { name: 'trusted' });
 }, 300_000);
 
 test("an agent without root measures, copies and deletes the files of the image's user", async () => {

@@ -40,8 +40,36 @@ test('a running service keeps its user and volume', async () => {
   await previous('up', '--detach', '--no-example', '--no-link');
   await previous('service', 'apply', write({ name: 'old' }));
   const taskId = await getTaskId('old');
+  // In release 1.2, the first runs as the account, and the second confined as the image's user.
+  const ofAda = { plain: '65534\n', confined: '70\n' };
+  const applyAsAda = (name: string) =>
+    host.request('as.ada.service.apply', { ...service, name, container: { network: 'none' } });
+  const awaitDeployment = (name: string) =>
+    expect
+      .poll(() => host.request('service.status', { name }), { timeout: 120_000, interval: 500 })
+      .toHaveProperty('deployment.state', 'succeeded');
+  await host.request('user.add', { name: 'ada', account: 'nobody' });
+  for (const name in ofAda) {
+    if (name === 'confined') await previous('grant', 'ada', 'image-user');
+    await applyAsAda(name);
+    await awaitDeployment(name);
+  }
 
   await previous('upgrade', next);
+  await expect
+    .poll(async () => (await host.run(['mesozoo', 'status'])).output, { timeout: 60_000 })
+    .toMatch(/service \w+, service \w+ will not start again/);
+  await host.mesozoo('grant', 'ada', 'docker');
+  await host.mesozoo('upgrade', 'rollback');
+  expect(await previous('grant')).toMatch(/@everybody +submit/);
+  await previous('upgrade', next);
+  for (const [name, line] of Object.entries(ofAda)) {
+    expect(await applyAsAda(name)).toHaveProperty('changed', false);
+    expect(await readUsers(name)).toBe(line);
+    await host.mesozoo('service', 'restart', name);
+    expect(await readUsers(name)).toBe(line + line);
+  }
+  expect(await host.shell('docker ps -aq | wc -l')).toBe('3\n');
   await host.mesozoo('service', 'apply', write({ name: 'old' }));
   await host.mesozoo('upgrade', 'finalize');
   await expect

@@ -18,7 +18,7 @@ import { checkRelations } from '../application/admission.ts';
 import { lookUpIn } from '../application/links.ts';
 import { checkMembership, listMembers } from '../application/membership.ts';
 import { checkRelativeMounts } from '../declarations/mounts.ts';
-import { checkOperatorOptions, chooseContainerUser } from '../declarations/user.ts';
+import { chooseContainerUser } from '../declarations/user.ts';
 import { markUnresolved } from '../images/admission.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {
@@ -142,7 +142,6 @@ export function listObstacles(
   const checks = [
     () => checkName(deps, name),
     () => checkSize(definition, deps.getRecordBytesMax()),
-    () => cause === 'apply' && checkOperatorOptions(deps, definition, owner),
     () => checkRelations(deps, definition, lookUp),
     () => checkConfigSize(deps, definition),
     ...listHostPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),

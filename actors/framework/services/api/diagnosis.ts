@@ -92,10 +92,11 @@ function findEngine(
   missing: readonly Instance[],
 ): Blocker | undefined {
   const version = getTargetVersion(service);
-  if (version.request.image === undefined) return undefined;
+  if (version.request.image === undefined || !deps.serviceHost.isImageAllowed(service.owner))
+    return undefined;
   if (!awaitsImage(service) && missing.every(({ location }) => location)) return undefined;
   const isPossible = (agentId: string) => agentId === (service.binding?.agentId ?? agentId);
-  if (listEngineAgents(deps, version).some(isPossible)) return undefined;
+  if (listEngineAgents(deps, version, service.owner).some(isPossible)) return undefined;
   const [name] = deps.serviceHost
     .listAgents(version.request.constraints)
     .filter((agent) => isPossible(agent.agentId) && agent.getAttribute('docker') !== 'yes')

@@ -45,7 +45,6 @@ export function buildPayload(
     ...payload,
     variables: variables.map(([name]) => name),
     sealed,
-    ...(containerUser === 'image' && { usesImageUser: true }),
   };
 }
 

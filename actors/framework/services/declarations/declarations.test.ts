@@ -6,7 +6,7 @@ import { ServiceCluster, web } from '../testing/service-cluster.ts';
 
 const app = { image: 'app', count: 1 };
 const uploads = { mounts: [{ source: './uploads', target: '/uploads' }] };
-const grant = { to: 'ada', right: 'image-user' };
+const grant = { to: 'ada', right: 'docker' };
 let world: ServiceCluster;
 
 beforeEach(() => {
@@ -92,7 +92,6 @@ test('a relative mount needs a file that provides it', () => {
 test('a service of release 1.1 runs as before until it sets runAs', () => {
   setClusterVersion('1.1');
   expect(() => world.apply({ ...app, runAs: 'image' })).toThrow('NOT_FINALIZED');
-  expect(() => world.call('user.grant', grant)).toThrow('NOT_FINALIZED');
   world.deploy(app);
   setClusterVersion(LATEST_CLUSTER_VERSION);
   expect(world.apply(app).changed).toBe(false);
@@ -103,56 +102,70 @@ test('a service of release 1.1 runs as before until it sets runAs', () => {
   expect(listPaths()).toEqual(['/var/db']);
 });
 
-test("another account gets the image's user only while it has the grant, and without the host", () => {
-  const container = { network: 'bridge' };
-  const apply = (fields: object = {}) =>
-    world.cluster.ask('as.ada.service.apply', { ...web, ...app, container, ...fields });
-  const refused = { error: { code: 'NOT_ALLOWED' } };
-  expect(apply({ runAs: 'image' })).toMatchObject(refused);
-  apply({ command: 'crash' });
-  expect(world.finish().failure!.message).toMatch(
-    /as app, but runs as the account ada.*grant ada image-user/,
-  );
-  apply();
-  world.finish();
+const askAsAda = (name: string, request: object) => world.cluster.ask(`as.ada.${name}`, request);
+const applyAsAda = (fields: object = {}) =>
+  askAsAda('service.apply', { ...web, ...app, ...fields });
+const refused = { error: { message: expect.stringContaining('"mesozoo grant ada docker"') } };
+
+test("a trusted user's image runs as its own user, with any option", () => {
+  expect(applyAsAda()).toMatchObject(refused);
   world.call('user.grant', grant);
-  expect(apply().changed).toBe(false);
-  const mounts = [{ source: '/home/ada', target: '/in' }];
-  for (const fields of [
-    { container: {} },
-    { container: { ...container, mounts } },
-    { cwd: '/tmp' },
-  ])
-    expect(apply({ runAs: 'image', ...fields })).toMatchObject(refused);
-  apply({ runAs: 'image' });
+  applyAsAda({ container: { privileged: true, mounts: [{ source: '/srv', target: '/in' }] } });
   expect(world.finish().state).toBe('succeeded');
   expect(getNotes()).not.toContain('expects to run as');
-  const { taskId } = world.status.instances[0]!;
-  // An earlier crash would roll back to the account.
-  world.run(120_000);
-  world.call('user.revoke', grant);
-  world.crash(world.running[0]!);
-  world.run(10_000);
-  expect(world.commands).toEqual([]);
-  expect(world.cluster.ask('as.ada.task.retry', { taskId })).toHaveProperty('error');
 });
 
-test('an option that the agents would refuse is refused before anything changes', () => {
-  const apply = (container: object) => {
-    const { error } = world.cluster.ask('as.ada.service.apply', {
-      ...web,
-      ...app,
-      container: { network: 'bridge', ...container },
+test.each([{}, { maxSurge: 1 }])(
+  'after a revocation, an instance with %j runs on, and its successor waits for the grant',
+  (update) => {
+    world.call('user.grant', grant);
+    askAsAda('config.set', { key: 'colour', value: 'blue' });
+    applyAsAda({
+      config: [{ key: 'colour', env: 'COLOUR' }],
+      update: { ...web.update, ...update },
     });
-    return (error as { message: string } | undefined)?.message;
-  };
-  const user = { key: 'user', value: '70' };
-  expect(apply({ privileged: true })).toMatch(/^container.privileged: .* account ada/);
-  expect(apply({ parameters: [user] })).toContain('the parameter user');
+    world.finish();
+    world.call('user.revoke', grant);
+    expect(askAsAda('service.restart', { name: 'web' })).toMatchObject(refused);
+    expect(askAsAda('service.rollback', { name: 'web', version: 1 })).toMatchObject(refused);
+    expect(askAsAda('service.run', { name: 'web', argv: ['id'] })).toMatchObject(refused);
+    askAsAda('config.set', { key: 'colour', value: 'red' });
+    world.failOver();
+    world.run(700_000);
+    expect(world.running).toEqual([world.started[0]]);
+    expect(`${world.call('cluster.state').imageWarnings}`).toMatch(/^service web will not start/);
+    world.crash(world.running[0]!);
+    world.run(10_000);
+    expect(world.started).toHaveLength(1);
+    expect(JSON.stringify(world.status.instances)).toContain('grant ada docker');
+    world.call('user.grant', grant);
+    world.run(10_000);
+    expect(world.running).toHaveLength(1);
+  },
+);
+
+test("without the grant, only the account's own agent pulls and runs its image", () => {
+  const own = world.addAgent({ docker: 'yes' });
+  own.account = { name: 'ada', uid: 1000 };
+  own.register();
+  world.run(500);
+  applyAsAda({ count: 3 });
+  expect(world.finish().state).toBe('succeeded');
+  expect(world.started.map(({ agent }) => agent.agentId)).toEqual(Array(3).fill(own.agentId));
+  expect(world.agents.map(({ engine }) => engine.images.size > 0)).toEqual([false, false, true]);
+  expect(world.call('cluster.state').imageWarnings).toEqual([]);
+});
+
+test('the grant is stored as release 1.2 can read it, whose image-user allows nothing', () => {
+  const earlier = { to: 'ada', right: 'image-user' };
+  const stored = [{ to: 'ada', right: 'submit' }, earlier];
+  world.cluster.coord.write('create', { path: treePaths.grants, data: JSON.stringify(stored) });
+  setClusterVersion('1.2');
+  expect(applyAsAda()).toMatchObject(refused);
+  expect(() => world.call('user.grant', earlier)).toThrow('grant "docker"');
+  expect(() => world.call('user.grant', { ...grant, role: 'lab' })).toThrow('omit the role');
   world.call('user.grant', grant);
-  expect(apply({ parameters: [user, { key: 'cap-add', value: 'ALL' }] })).toMatch(
-    /^container.parameters.1: /,
-  );
-  expect(world.call('service.list').services).toEqual([]);
-  expect(apply({ parameters: [user] })).toBeUndefined();
+  world.call('user.revoke', earlier);
+  setClusterVersion('1.2');
+  expect(world.call('user.grants').grants).toEqual([stored[0], grant]);
 });

@@ -1,5 +1,6 @@
 /** Makes the tasks of a version run its image, on agents that have it or can pull it. */
 
+import { formatImageDenial } from '#protocol/auth/image-permission.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { getImageReference } from '#protocol/services/application/images.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
@@ -47,8 +48,15 @@ export function listImageConstraints({ image, request, isUnresolved }: Definitio
 }
 
 /** Returns the open agents that could run the version if they had its image. */
-export function listEngineAgents({ serviceHost, tasks }: ServiceDeps, { request }: Definition) {
-  const agents = serviceHost.listAgents(tasks.getDemand(request).constraints);
+export function listEngineAgents(
+  { serviceHost, tasks }: ServiceDeps,
+  { request }: Definition,
+  owner: string,
+) {
+  const agents = serviceHost.listAgents([
+    ...tasks.getDemand(request).constraints,
+    ...serviceHost.listPermissionConstraints(owner),
+  ]);
   return agents.map(({ agentId }) => agentId).sort();
 }
 
@@ -62,10 +70,16 @@ export function explainMissingImage({ request, image }: Definition, where: strin
   return `the local image ${request.image} (${image!.id}) is missing on ${where}: copy it there with "docker save" and "docker load", or use a registry`;
 }
 
-export function findImageObstacle(deps: ServiceDeps, version: Version): Obstacle | undefined {
+export function findImageObstacle(
+  deps: ServiceDeps,
+  version: Version,
+  owner: string,
+): Obstacle | undefined {
+  if (version.request.image !== undefined && !deps.serviceHost.isImageAllowed(owner))
+    return { message: formatImageDenial(owner) };
   const holders = listImageConstraints(version)[0]?.in;
   if (holders === undefined) return undefined;
-  const agentIds = listEngineAgents(deps, version);
+  const agentIds = listEngineAgents(deps, version, owner);
   if (agentIds.length === 0 || agentIds.some((id) => holders.includes(id))) return undefined;
   return { message: explainMissingImage(version, 'all available agents with a Docker engine') };
 }
@@ -97,6 +111,8 @@ function provideImage(
 ): { readonly message: string; readonly hasFailed: boolean } | undefined {
   const { image, request } = version;
   if (image === undefined) return undefined;
+  if (!deps.serviceHost.isImageAllowed(service.owner, agentId))
+    return { message: formatImageDenial(service.owner), hasFailed: false };
   const name = getImageReference(image);
   const pull = image.digest === undefined ? 'never' : 'missing';
   const { result } = fetchImage(deps, service, agentId, { name, pull }, ANSWER_AGE_MAX_MS);
@@ -134,7 +150,7 @@ function updateHolders(deps: ImageDeps, service: Service, version: Version): voi
   const ageMaxMs = isSettled ? HEALTHY_ANSWER_AGE_MAX_MS : ANSWER_AGE_MAX_MS;
   const holders = new Set(image.holders);
   const request = { name: image.id, pull: 'never' } as const;
-  for (const agentId of listEngineAgents(deps, version)) {
+  for (const agentId of listEngineAgents(deps, version, service.owner)) {
     const { result } = fetchImage(deps, service, agentId, request, ageMaxMs);
     if (result === undefined || result.error !== undefined) continue;
     if (result.image === undefined) holders.delete(agentId);

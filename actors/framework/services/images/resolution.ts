@@ -1,5 +1,6 @@
 /** Finds the image that a version's tag names now (decision 125). */
 
+import { formatImageDenial } from '#protocol/auth/image-permission.ts';
 import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import type { ImageRequest } from '#protocol/services/application/images.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
@@ -19,7 +20,7 @@ export type Resolution =
 /** Call in each pass while it returns `waitingFor`. `version.image` is what the tag last named. */
 export function resolveImage(deps: ServiceDeps, service: Service, version: Version): Resolution {
   if (!deps.serviceHost.isSettled()) return { waitingFor: 'it waits for the agents to register' };
-  const agentIds = listEngineAgents(deps, version);
+  const agentIds = listEngineAgents(deps, version, service.owner);
   const isAlwaysPulled = version.request.container?.pull === 'always';
   const present = isAlwaysPulled ? undefined : findPresent(deps, service, version, agentIds);
   const found = present ?? pull(deps, service, version, agentIds);
@@ -71,11 +72,12 @@ function pull(
     if (errors.push(`on ${agentId}, ${result.error}`) === PULLS_MAX) break;
   }
   if (errors.length > 0) return { error: errors[0]! };
-  const cause = agentIds.length > 0 ? 'none answers' : explainNoAgent(deps, version);
+  const cause = agentIds.length > 0 ? 'none answers' : explainNoAgent(deps, version, service.owner);
   return { waitingFor: `no agent can fetch the image ${name}: ${cause}`, lacksAgent: true };
 }
 
-function explainNoAgent({ serviceHost }: ServiceDeps, { request }: Version): string {
+function explainNoAgent({ serviceHost }: ServiceDeps, { request }: Version, owner: string): string {
+  if (!serviceHost.isImageAllowed(owner)) return formatImageDenial(owner);
   if (serviceHost.listAgents([]).length === 0) return 'none accepts tasks';
   if (serviceHost.listAgents(request.constraints).length === 0)
     return 'its constraints hold for no agent';

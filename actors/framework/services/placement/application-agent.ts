@@ -154,6 +154,7 @@ function listConstraints(deps: ApplicationDeps, service: Service): Constraint[] 
     ...deps.tasks.getDemand(version.request).constraints,
     ...listLinkConstraints(version),
     ...listImageConstraints(version),
+    ...(version.request.image ? deps.serviceHost.listPermissionConstraints(service.owner) : []),
   ];
 }
 

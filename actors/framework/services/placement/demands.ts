@@ -50,6 +50,7 @@ export function toPlaceDemand(
   const newVolumesMiB = sumNewVolumesMiB(volumes);
   const exclusions = listNewVolumeConstraints(deps, definition, owner);
   const excluded = [...avoided, ...exclusions.map(({ not }) => not)];
+  const limitedTo = request.image && deps.serviceHost.listPermissionConstraints(owner)[0]?.equals;
   const getRequest = () => {
     const because = 'this instance belongs to another agent';
     const constraints: Constraint[] = request.constraints.concat(
@@ -67,7 +68,7 @@ export function toPlaceDemand(
     return tasks.toResourceRequest({ ...request, resources, volumes: named, constraints }, owner);
   };
   return {
-    key: `${taskHash} ${agentId ?? findBoundAgent(deps.store, definition)} ${volumeAgents} ${newVolumesMiB} ${excluded} ${perAgentMax} ${listImageConstraints(definition)[0]?.in}`,
+    key: `${taskHash} ${agentId ?? findBoundAgent(deps.store, definition)} ${volumeAgents} ${newVolumesMiB} ${excluded} ${perAgentMax} ${listImageConstraints(definition)[0]?.in} ${limitedTo}`,
     getRequest,
     newVolumesMiB,
     predecessor: predecessor?.taskId && tasks.get(predecessor.taskId)?.attempt?.attemptId,

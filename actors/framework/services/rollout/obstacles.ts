@@ -24,7 +24,7 @@ export function selectSubmittable(
     instance.volatile.obstacle =
       findSingletonObstacle(service, instance) ??
       findVolumeObstacle(deps, listOwnVolumes(deps, service, instance), service.owner) ??
-      findImageObstacle(deps, getVersion(service, instance.version));
+      findImageObstacle(deps, getVersion(service, instance.version), service.owner);
   const withRoom = pending.filter((one) =>
     deps.serviceHost.places.getKept(getPlaceId(service, one)),
   );

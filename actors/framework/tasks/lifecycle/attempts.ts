@@ -9,6 +9,7 @@ import type {
   LaunchListener,
   TaskPlacement,
 } from '#actors/client/system/launch-host.ts';
+import type { ServiceHost } from '#actors/client/system/service-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Revocation } from '#protocol/agents/revocation.ts';
 import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
@@ -42,6 +43,7 @@ export interface AttemptControllerDeps {
   readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
   readonly observer: TaskObserver;
+  readonly serviceHost: ServiceHost;
 }
 
 export class AttemptController implements LaunchListener {
@@ -57,7 +59,7 @@ export class AttemptController implements LaunchListener {
   }
 
   onPlaced(placements: readonly TaskPlacement[]): void {
-    const { taskStore, requests, lifecycle, observer } = this.deps;
+    const { taskStore, requests, lifecycle, observer, serviceHost } = this.deps;
     const started: Task[] = [];
     const rejections: TaskStatus[] = [];
     for (const [id, ranks] of Map.groupBy(placements, ({ taskId }) => taskId)) {
@@ -65,8 +67,13 @@ export class AttemptController implements LaunchListener {
       for (const taskId of [id, ...ranks[0]!.prefetched]) {
         const task = taskStore.get(taskId);
         if (task === undefined || !requests.fulfill(task)) continue;
+        // The request may be older than a revocation.
+        const isDenied =
+          task.request.image !== undefined &&
+          ranks.some(({ agentId }) => !serviceHost.isImageAllowed(task.owner, agentId));
         // The allocation belongs to the first task, which has been withdrawn.
-        if (taskId !== id && series === undefined) {
+        const lacksAllocation = taskId !== id && series === undefined;
+        if (isDenied || lacksAllocation) {
           requests.enqueue(task);
           continue;
         }

@@ -18,8 +18,6 @@ export interface SealedPayload extends PayloadView {
   readonly notify?: string;
   /** Identifies the task's secret values, which the masters store. */
   readonly secretsId?: string;
-  /** The payload lets a container run as its image's user, so each submission needs that permission. */
-  readonly usesImageUser?: boolean;
 }
 
 /**

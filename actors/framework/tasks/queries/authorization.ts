@@ -12,6 +12,7 @@ import {
   requirePriority,
 } from '#actors/shared/auth/caller.ts';
 import { isRoot } from '#protocol/auth/accounts.ts';
+import { formatImageRefusal } from '#protocol/auth/image-permission.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
@@ -60,13 +61,14 @@ export function requireProcessAccess(caller: Caller, task: Task): Task {
 export function authorizeSubmission(
   { getCaller, getAccount, serviceHost }: BundledDeps,
   taskStore: TaskStore,
-  { owner, request, priorityMax, payload }: Owned & Pick<Task, 'priorityMax' | 'payload'>,
+  { owner, request, priorityMax }: Owned & Pick<Task, 'priorityMax'>,
 ): void {
   requireSupportedTaskFields(request, serviceHost.clusterVersion());
   if (owner === LOCAL_USER) return;
   const caller = getCaller(owner);
   requirePermission(caller, 'submit', request.queue);
-  if (payload?.usesImageUser) requirePermission(caller, 'image-user', request.queue);
+  if (request.image !== undefined && !serviceHost.isImageAllowed(owner))
+    throw new MesozooError('NOT_ALLOWED', formatImageRefusal(owner));
   requirePriority(caller, request.queue, request.priority, priorityMax);
   const account = getAccount(owner)!;
   if ((request.user ?? account) !== account && !isRoot(account))

@@ -41,7 +41,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     ...createRoleHandlers(kernel.operators),
     ...createAgentHandlers(kernel.agentController),
     ...createVolumeHandlers(kernel.volumeController, tasks),
-    ...createUserHandlers(kernel.users, kernel.audit, kernel.clusterVersion),
+    ...createUserHandlers(kernel.users, kernel.audit),
     'framework.call': createFrameworkCallHandler(kernel),
     'task.stats': (request) =>
       listTaskStats(kernel.agents, request, request.taskId && tasks.resolveTaskId(request.taskId)),

@@ -3,7 +3,6 @@
 import type { BundledFramework } from '#actors/client/system/bundled-framework.ts';
 import type { EndpointHandlers, EndpointsIn } from '#actors/shared/scheduler/handlers.ts';
 import { policyNames, type RoleReplies } from '#protocol/cluster/role-api.ts';
-import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { UserShare } from '#protocol/resources/user-share.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
@@ -86,17 +85,11 @@ export function createVolumeHandlers(
 export function createUserHandlers(
   users: UserStore,
   audit: AuditLog,
-  clusterVersion: { readonly current: string },
 ): EndpointHandlers<EndpointsIn<'user'> | 'agent.request.login'> {
   return {
     'user.add': (request) => users.add(request),
     'user.remove': ({ name }) => users.remove(name),
-    'user.grant': (grant) => {
-      const { current } = clusterVersion;
-      if (grant.right === 'image-user' && !isFeatureEnabled('applications', current))
-        throw refuseFeature('applications', current, 'right');
-      return users.grant(grant);
-    },
+    'user.grant': (grant) => users.grant(grant),
     'user.revoke': (grant) => users.revoke(grant),
     'user.list': (request) => users.list(request),
     'user.grants': () => ({ grants: users.allGrants() }),

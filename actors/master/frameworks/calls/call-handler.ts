@@ -10,6 +10,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { FrameworkCall, ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { DEFAULT_ROLE, normalizeRole } from '#protocol/resources/role-names.ts';
+import { needsEngine } from '#protocol/tasks/spec/container-request.ts';
 import { getPolicyGraceMs } from '#protocol/tasks/spec/task-info.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { ExecutorManager } from '../../launches/executors.ts';
@@ -30,6 +31,7 @@ import type { AgentRegistry } from '../../state/agent-registry.ts';
 import type { LeaderStatus } from '../../state/leader-status.ts';
 import type { VolumeManager } from '../../volumes/volume-manager.ts';
 import type { FrameworkManager } from '../framework-manager.ts';
+import { listPermissionConstraints } from '../image-permission.ts';
 import type { OperationStatusSender } from '../operation-statuses.ts';
 import { checkRoles } from '../permissions.ts';
 import type { AcceptHandler } from './accept.ts';
@@ -298,9 +300,10 @@ function toPendingRequest(
   queueing: Partial<PlacementRequest> & { readonly order: number },
 ): PendingRequest {
   const { constraints = [], agent_id: agentId, resources = [], port_count: ports = 0 } = requested;
-  const onAgent = agentId && { attribute: 'agentId', equals: agentId.value };
   const user = getRequestUser(framework, requested);
   const owner = getLaunchOwner({ framework, user });
+  const added = needsEngine(constraints) ? listPermissionConstraints(deps.users, owner) : [];
+  if (agentId !== undefined) added.push({ attribute: 'agentId', equals: agentId.value });
   const { order, revocable, hasImage, mayPrefetch, borrowsAfterMs } = queueing;
   return {
     revocable,
@@ -314,7 +317,7 @@ function toPendingRequest(
     priority: requested.priority ?? 0,
     order,
     resources: { ...fromMesos(resources), ports },
-    constraints: onAgent === undefined ? constraints : [...constraints, onAgent],
+    constraints: added.length === 0 ? constraints : [...constraints, ...added],
     unnamed: requested.unnamed,
     account: resolveAccount(deps, requested.account ?? (framework.info.user || undefined), owner),
     kind: requested.kind && toKind(owner, requested.kind),

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '#actors/ports/actor.ts';
+import { formatImageRefusal } from '#protocol/auth/image-permission.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { type TaskInfo, taskInfo } from '#protocol/frameworks/framework-api.ts';
@@ -24,6 +25,7 @@ import {
   type Ledger,
 } from '../../scheduling/ledger/ledger.ts';
 import type { VolumeManager } from '../../volumes/volume-manager.ts';
+import { type ImagePermissionDeps, isImageAllowed } from '../image-permission.ts';
 import { executorToTaskInfo, type RequestedExecutor, readExecutor } from './executor-info.ts';
 import {
   type Rejection,
@@ -34,7 +36,7 @@ import {
 } from './rejections.ts';
 import { isRevocableSet, lendTo, sumRevocableCpus, validateRevocable } from './revocable.ts';
 
-export interface LaunchHandlerDeps {
+export interface LaunchHandlerDeps extends ImagePermissionDeps {
   readonly clock: Clock;
   readonly ledger: Ledger;
   readonly offers: OfferManager;
@@ -188,6 +190,8 @@ export class LaunchHandler {
         cause,
       );
     }
+    if (getImage(info.container) && !isImageAllowed(this.deps, framework.owner, agentId))
+      return rejectAsInvalid(formatImageRefusal(framework.owner));
     const error =
       validateUnprivileged(info) ??
       validateCommand(plan) ??

@@ -1,4 +1,6 @@
 /** Evaluates a request's placement constraints against an agent, regardless of free resources. */
+
+import { mayRunImage } from '#protocol/auth/image-permission.ts';
 import { type Constraint, compileMatcher, EVERYWHERE } from '#protocol/resources/constraints.ts';
 import {
   countGpusOfModels,
@@ -110,6 +112,8 @@ export function getAttribute(agent: OpenAgent, name: string): string | undefined
 
 function compileConstraint(constraint: Constraint): Rule['holds'] {
   const { equals, not, in: among, like, exists, unique, atMost } = constraint;
+  if (constraint.requirement === 'permission')
+    return (agent) => mayRunImage({ mayUseDocker: false, account: equals }, agent.account);
   const isLike = like === undefined ? undefined : compileMatcher(like);
   const values = among && new Set(among);
   const needsValue = unique === true || atMost !== undefined;

@@ -127,18 +127,20 @@ function getAmountOrPorts(resources: Resources, name: string): number {
   return name === 'ports' ? countPorts(resources.ports) : getAmount(resources, name);
 }
 
-/** For a request whose constraints hold for no agent: names the container runtime if that is why. */
+/** For a request whose constraints hold for no agent: names the container runtime, or the permission for it. */
 export function explainMissingRuntime(
   { constraints }: { readonly constraints: readonly Constraint[] },
   evaluated: readonly { readonly pool: ResourcePool }[],
 ): string | undefined {
-  const runtime = constraints.find(({ requirement }) => requirement === 'runtime');
-  if (runtime === undefined) return undefined;
-  const [needed, others] = [[runtime], constraints.filter((one) => one !== runtime)].map(
-    (rules) => new Constraints(rules),
-  );
-  const found = evaluated.find(
-    ({ pool }) => others!.allow(pool.agent!) && !needed!.allow(pool.agent!),
-  );
-  return found && `the agent ${found.pool.agentId} would run it, but ${runtime.because}`;
+  for (const runtime of constraints) {
+    if (runtime.requirement !== 'runtime' && runtime.requirement !== 'permission') continue;
+    const [needed, others] = [[runtime], constraints.filter((one) => one !== runtime)].map(
+      (rules) => new Constraints(rules),
+    );
+    const found = evaluated.find(
+      ({ pool }) => others!.allow(pool.agent!) && !needed!.allow(pool.agent!),
+    );
+    if (found) return `the agent ${found.pool.agentId} would run it, but ${runtime.because}`;
+  }
+  return undefined;
 }

@@ -23,7 +23,7 @@ import type { ContainerCheckpoint } from './checkpoint.ts';
 import { type Engine, encodeFilters, type Inspected, inspected } from './engine.ts';
 import type { ContainerInventory } from './inventory.ts';
 import { findProcsFile, readMembers } from './members.ts';
-import { releaseStagedMounts } from './staged-mounts.ts';
+import { releaseStagedMounts } from './staged-mounts-v1-2.ts';
 
 const START_POLL_MS = 10;
 const GRACE_POLL_MS = 50;
@@ -159,8 +159,7 @@ export class Container {
     this.firstPid = this.checkpoint.read('started')?.pid ?? 0;
     this.procsFile = findProcsFile(this.id, this.firstPid);
     const directory = this.created?.stagedMounts;
-    const reason =
-      directory && (await releaseStagedMounts(this.deps.engine.socket, directory).catch(String));
+    const reason = directory && (await releaseStagedMounts(directory).catch(String));
     if (reason)
       this.deps.log.warn('failed to unmount the staged mounts of a container', {
         directory,

@@ -20,16 +20,12 @@ const CPU_PERIOD_US = 100_000;
  * container.
  */
 const NVIDIA_HOOK = '/usr/bin/nvidia-container-runtime-hook';
-/** With these defaults of Docker, root could create device nodes and forge packets. */
-const HOST_CAPABILITIES = ['MKNOD', 'NET_RAW'];
 
 export interface ResolvedLaunch {
   readonly image: Image;
   readonly account: User;
   readonly userMode: UserMode;
   readonly mounts: readonly Mount[];
-  /** Additional mounts whose sources are staged (staged-mounts.ts). */
-  readonly staged: readonly Mount[];
   /** The host path of the sandbox's working directory. */
   readonly work: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -40,7 +36,7 @@ export interface ResolvedLaunch {
 export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: ResolvedLaunch) {
   const { image, account, userMode } = resolved;
   const parameters = new RunParameters(container.parameters);
-  const isImageUser = userMode !== 'account' || (container.prefersImageUser && account.uid === 0);
+  const isImageUser = userMode === 'image' || (container.prefersImageUser && account.uid === 0);
   const user = isImageUser ? undefined : account;
   const { entrypoint, privileged, declared } = container;
   const init = parameters.last('init');
@@ -69,10 +65,7 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
       ...parameters.hostConfig(),
       // As PID 1 a command would ignore SIGTERM, and orphaned processes would not be reaped.
       Init: init === undefined ? (declared?.hasInit ?? true) : init === 'true',
-      CapDrop: [
-        ...parameters.all('cap-drop'),
-        ...(userMode === 'confined' ? HOST_CAPABILITIES : []),
-      ],
+      CapDrop: parameters.all('cap-drop'),
       CgroupParent: resolved.cgroupParent,
       NetworkMode: container.network,
       PortBindings: ports,
@@ -128,11 +121,11 @@ function buildPortBindings({ published, direct = [] }: ImageSpec) {
 }
 
 /**
- * Uses `Binds` for sources that may not exist until the start (staged mounts, paths in the
+ * Uses `Binds` for sources that may not exist until the start (paths in the
  * sandbox), and `Mounts` for those that the engine must never create.
  */
 function buildMounts(
-  { mounts, staged, work }: ResolvedLaunch,
+  { mounts, work }: ResolvedLaunch,
   { engineVolumes }: ImageSpec,
   parameters: RunParameters,
 ) {
@@ -162,7 +155,7 @@ function buildMounts(
     },
   }));
   return {
-    Binds: [{ source: '.', target: '.', readOnly: false }, ...inSandbox, ...staged].map(
+    Binds: [{ source: '.', target: '.', readOnly: false }, ...inSandbox].map(
       (one) => `${resolve(work, one.source)}:${toTarget(one).Target}:${one.readOnly ? 'ro' : 'rw'}`,
     ),
     Mounts: [...directories, ...volumes],

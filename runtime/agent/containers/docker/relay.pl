@@ -1,16 +1,14 @@
 # The relay represents a container among the agent's processes: it starts the container, copies its input and output, and
 # exits when the container does. It runs under a wrapper like any command, so it works while the agent is down.
 #
-#   perl relay.pl SOCKET ID CHECKPOINT INPUT COUNT [STAGING...] [PRELUDE...]
+#   perl relay.pl SOCKET ID CHECKPOINT INPUT [PRELUDE...]
 #
 # CHECKPOINT is the directory for the files that checkpoint.ts describes. INPUT is "none", "stream", or a terminal size
 # such as "h=24&w=80". PRELUDE is a program that writes a line to descriptor 5 when the container may start, and then
-# reads the container's stdout on 0 and stderr on 4. STAGING is a command of COUNT words that runs between the prelude
-# and the start (staged-mounts.ts).
+# reads the container's stdout on 0 and stderr on 4.
 use strict;
 
-my ($socket, $id, $checkpoint, $input, $count, @prelude) = @ARGV;
-my @staging = splice @prelude, 0, $count;
+my ($socket, $id, $checkpoint, $input, @prelude) = @ARGV;
 my $has_terminal = $input =~ /=/;
 my @outputs = (undef, \*STDOUT, \*STDERR);
 # Docker's default, Ctrl-P Ctrl-Q, would hold back a key that shells use.
@@ -24,7 +22,6 @@ system qw(stty raw -echo) if $has_terminal;
 my $prelude = @prelude && run_prelude();
 my $sentinel = open_sentinel();
 my $stream = attach() or fail_launch($UNAVAILABLE);
-stage_mounts() if @staging;
 my $pid = start();
 while (1) {
   copy_streams();
@@ -44,12 +41,6 @@ sub start {
   my ($address) = $inspected =~ /"NetworkSettings":\{.*?"IPAddress":"([\d.]+)"/;
   write_checkpoint('started', qq({"pid":$pid,"address":"$address"}));
   return $pid;
-}
-
-sub stage_mounts {
-  open my $output, '-|', @staging or fail_launch("failed to fork a process: $!");
-  my $reason = join '', readline $output;
-  close $output or fail_launch($reason);
 }
 
 sub run_prelude {

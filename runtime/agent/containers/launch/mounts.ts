@@ -10,23 +10,13 @@ import { runProgram } from '../../wrapper/launcher.ts';
 
 /** The lookup runs in a separate process with a timeout, because a remote file system may hang. */
 const RESOLVE_TIMEOUT_SECONDS = 30;
-const RESOLVE_SCRIPT = `printf '\\0'; for path do real=$(realpath -e -- "$path") && stat --printf '%u:%d:%i %n' -- "$real"; printf '\\0'; done 2>/dev/null`;
-
-export interface FoundMount extends Mount {
-  /**
-   * The owner's uid, for a host path that the task specified. `source` is then the real path,
-   * without links.
-   */
-  readonly owner?: number;
-  /** `owner:device:inode` of that path. */
-  readonly fingerprint?: string;
-}
+const RESOLVE_SCRIPT = `printf '\\0'; for path do real=$(realpath -e -- "$path") && printf %s "$real"; printf '\\0'; done 2>/dev/null`;
 
 /** `user` is undefined for the agent's own account. Rejects with LAUNCH_FAILED. */
 export async function findMounts(
   mounts: readonly Mount[],
   user: User | undefined,
-): Promise<FoundMount[]> {
+): Promise<Mount[]> {
   const named = mounts.filter(
     ({ source, isAgentManaged }) => isAbsolute(source) && !isAgentManaged,
   );
@@ -49,8 +39,8 @@ export async function findMounts(
     );
   return mounts.map((mount) => {
     if (!named.includes(mount)) return mount;
-    const [, fingerprint, owner, source] = /^((\d+):\d+:\d+) (.+)$/s.exec(results.shift()!) ?? [];
-    if (source !== undefined) return { ...mount, source, fingerprint, owner: Number(owner) };
+    const source = results.shift();
+    if (source) return { ...mount, source };
     throw new MesozooError(
       'LAUNCH_FAILED',
       `${mount.source} cannot be mounted: it is not on this agent, or the task's account cannot reach it`,

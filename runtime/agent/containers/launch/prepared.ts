@@ -2,10 +2,9 @@
  * The input and output of prepare-image.ts and bubblewrap.ts, which each turn a container launch
  * into the launch of an ordinary process.
  */
-import type { ContainerIdentity } from '#actors/ports/containers.ts';
+import type { ContainerIdentity, Mount } from '#actors/ports/containers.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import type { User } from '../../host/users.ts';
-import type { FoundMount } from './mounts.ts';
 
 export interface LaunchContext {
   /** Undefined for the agent's own account. */
@@ -14,7 +13,7 @@ export interface LaunchContext {
   readonly work: string;
   readonly checkpointDirectory: string;
   /** Includes the task's working directory. */
-  readonly mounts: readonly FoundMount[];
+  readonly mounts: readonly Mount[];
   /** Includes the lines that create mount sources. */
   readonly prelude: readonly string[];
   /** Aborted when the launch is abandoned. */
@@ -26,7 +25,7 @@ export interface CreatedContainer {
   readonly identity: ContainerIdentity;
   /** Docker's init process is the command's parent. */
   readonly hasInit?: boolean;
-  /** The directory of the container's staged mounts (staged-mounts.ts). */
+  /** Only release 1.2 and earlier wrote it (staged-mounts-v1-2.ts). */
   readonly stagedMounts?: string | undefined;
   readonly memBytes?: number | undefined;
   /** The image's STOPSIGNAL, as it was written. */

@@ -29,7 +29,10 @@ export async function prepareVolumes(
   for (const mount of mounts.filter(({ volumeName }) => volumeName !== undefined)) {
     const id = basename(mount.source);
     while (copies.has(id)) await copies.get(id);
-    const closed = userMode === 'account' ? undefined : close(mount, userMode);
+    // Docker's mode for a path that the image lacks. No image can name an owner in the sandbox.
+    const mode = isAbsolute(mount.target) ? 0o755 : 0o777;
+    const closed =
+      userMode === 'image' && closeVolume(mount.source, { mode, mayReplace: user !== undefined });
     if (!isAbsolute(mount.target) || !isKnownEmpty(mount.source)) continue;
     const copy = closed
       ? copyByEngine(deps, image, { ...mount, source: closed })
@@ -39,17 +42,6 @@ export async function prepareVolumes(
   }
 }
 
-function close({ source, target, volumeName }: Mount, userMode: UserMode): string | undefined {
-  // Docker's mode for a path that the image lacks. No image can name an owner in the sandbox.
-  const mode = isAbsolute(target) ? 0o755 : 0o777;
-  const closed = closeVolume(source, { mode, mayReplace: userMode === 'confined' });
-  if (closed !== undefined || userMode !== 'confined') return closed;
-  throw new MesozooError(
-    'LAUNCH_FAILED',
-    `the volume ${volumeName} has files that the account can reach on the host, so the image's user may not use it: set runAs: account, or start with a new volume`,
-  );
-}
-
 /** The engine copies owner, mode and content when it creates a container, and leaves them there. */
 async function copyByEngine(deps: Deps, image: string, { source, target }: Mount): Promise<void> {
   const DriverConfig = { Name: 'local', Options: { type: 'none', o: 'bind', device: source } };
@@ -57,7 +49,7 @@ async function copyByEngine(deps: Deps, image: string, { source, target }: Mount
   await deps.inventory.remove(await createIdle(deps, image, [volume]));
 }
 
-/** The account unpacks the content itself, so it gets no file that it could not have created. */
+/** The account unpacks the content itself, so that a container that runs as it owns the files. */
 async function copyAsAccount(
   deps: Deps,
   image: string,
