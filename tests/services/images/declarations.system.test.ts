@@ -59,10 +59,12 @@ const poll = <Value>(read: () => Promise<Value>) =>
 const find = (pattern: string) => globSync(join(host.directory, '.mesozoo/agent*', pattern));
 
 /** Resolves with the id of the instance's task. */
-async function deploy(name: string, fields: object = {}, prefix = ''): Promise<string> {
-  expect(
-    await host.request(`${prefix}service.apply`, { name, ...app, ...fields }),
-  ).not.toHaveProperty('error');
+async function deploy(name: string, fields: object = {}, user?: string): Promise<string> {
+  const spec = { name, ...app, ...fields };
+  const reply = user
+    ? host.requestAs(user, 'service.apply', spec)
+    : host.request('service.apply', spec);
+  expect(await reply).not.toHaveProperty('error');
   await poll(async () => (await getStatus(name)).deployment).toHaveProperty('endedAtMs');
   const { deployment, instances } = await getStatus(name);
   expect(deployment.state, JSON.stringify(deployment)).toBe('succeeded');
@@ -97,7 +99,7 @@ test('with `user`, an image runs as that account, on a copy that the account own
 test("a user's task runs an image only while the user has the grant", async () => {
   await host.request('user.add', { name: 'ada', account: 'nobody' });
   const task = { name: 'id', image: 'app', command: 'test $(id -u) = 65534', held: true };
-  const submit = () => host.request('as.ada.task.submit', task);
+  const submit = () => host.requestAs('ada', 'task.submit', task);
   expect(await submit()).toMatchObject({ error: { code: 'NOT_ALLOWED' } });
   await host.mesozoo('grant', 'ada', 'docker');
   const { taskId, number } = await submit();
@@ -115,7 +117,7 @@ test("a user's task runs an image only while the user has the grant", async () =
 test("a trusted user's service runs as root's does, also with a file of the host", async () => {
   const source = join(host.write('trusted', { 'app.conf': 'configured' }), 'app.conf');
   const container = { mounts: [{ source, target: '/etc/app.conf' }] };
-  const taskId = await deploy('trusted', { container }, 'as.ada.');
+  const taskId = await deploy('trusted', { container }, 'ada');
   expect(await readLogs('trusted')).toMatch(/uid=70.*store=70:750 seeded configured/);
   const directories = [...find('volumes/trusted*'), ...find(`sandboxes/${taskId}.*/work`)];
   expect(directories).toHaveLength(3);

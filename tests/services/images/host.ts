@@ -148,6 +148,26 @@ export class ImageHost {
     return (await client.request(`mz.${name}`, JSON.stringify(body), { timeout: 30_000 })).json();
   }
 
+  /** Like `request`, with the login of another user. */
+  async requestAs(user: string, name: string, body: object): Promise<Record<string, unknown>> {
+    const { password: pass } = await this.request<{ password: string }>('user.password', {
+      name: user,
+    });
+    const client = await connect({
+      port: await this.forward(NATS_PORT),
+      user,
+      pass,
+      inboxPrefix: `_MZ_INBOX.user.${user}`,
+      // NATS learns of a new user shortly after the master.
+      waitOnFirstConnect: true,
+      ignoreAuthErrorAbort: true,
+    });
+    const reply = client.request(`mz.as.${user}.${name}`, JSON.stringify(body), {
+      timeout: 30_000,
+    });
+    return (await reply.finally(() => client.close())).json();
+  }
+
   /** Returns a port of this process' 127.0.0.1 that leads to `port` of the host's. */
   async forward(port: number): Promise<number> {
     const server = createServer((socket) => {

@@ -43,7 +43,7 @@ test('a running service keeps its user and volume', async () => {
   // In release 1.2, the first runs as the account, and the second confined as the image's user.
   const ofAda = { plain: '65534\n', confined: '70\n' };
   const applyAsAda = (name: string) =>
-    host.request('as.ada.service.apply', { ...service, name, container: { network: 'none' } });
+    host.requestAs('ada', 'service.apply', { ...service, name, container: { network: 'none' } });
   const awaitDeployment = (name: string) =>
     expect
       .poll(() => host.request('service.status', { name }), { timeout: 120_000, interval: 500 })

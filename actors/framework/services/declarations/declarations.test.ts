@@ -168,4 +168,6 @@ test('the grant is stored as release 1.2 can read it, whose image-user allows no
   world.call('user.revoke', earlier);
   setClusterVersion('1.2');
   expect(world.call('user.grants').grants).toEqual([stored[0], grant]);
+  const { data } = world.cluster.coord.nodes.get(treePaths.grants)!;
+  expect(JSON.parse(Buffer.from(data).toString())).toMatchObject(stored);
 });

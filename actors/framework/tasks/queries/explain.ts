@@ -128,6 +128,8 @@ function redactPath(reply: Partial<ExplainReply>, path: string): Partial<Explain
 }
 
 function explainMissingRuntime({ request }: Task, reply: Partial<ExplainReply>) {
+  if (excludesAllAgents('permission', reply))
+    return { remedy: "the permission docker, or an agent that runs as its owner's account" };
   const [needed] = containerConstraints(request);
   if (needed === undefined || !excludesAllAgents('runtime', reply)) return undefined;
   const runtime = request.image === undefined ? 'bubblewrap' : 'Docker engine';
