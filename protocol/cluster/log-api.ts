@@ -34,7 +34,7 @@ export type LogLevelRequest = z.output<typeof logLevelRequest>;
 export interface LogLosses {
   /** The lines that could not be written since the process started. */
   readonly droppedLines: number;
-  /** For example `ENOSPC`. Absent while the log can be written. */
+  /** For example `ENOSPC`, or `STALLED` if the queue is full. Absent while the log can be written. */
   readonly writeError?: string;
 }
 

@@ -7,7 +7,7 @@ import { encode } from '#protocol/core/codec.ts';
 import { createLogger } from './log.ts';
 import { serveLogLevel } from './log-level.ts';
 
-it('the addressed process logs more for a limited time, also in child loggers', () => {
+it('the addressed process logs more for a limited time, also in child loggers', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-log-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, 'log');
@@ -31,5 +31,7 @@ it('the addressed process logs more for a limited time, also in child loggers', 
     world.run(1000);
     child.debug(`second ${second}`);
   }
-  expect(readFileSync(file, 'utf8').match(/(?<=second )\d/g)).toEqual(['2', '3', '4', '6']);
+  await expect
+    .poll(() => readFileSync(file, 'utf8').match(/(?<=second )\d/g))
+    .toEqual(['2', '3', '4', '6']);
 });

@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { createLogger } from './log.ts';
 import { LOG_BYTES_MAX } from './log-file.ts';
+import { QUEUED_CHARACTERS_MAX } from './log-writer.ts';
 
 function setUp() {
   const root = mkdtempSync(join(tmpdir(), 'mesozoo-log-'));
@@ -32,10 +33,11 @@ function setUp() {
   };
 }
 
-it('no line has a key twice, and no value is lost', () => {
+it('no line has a key twice, and no value is lost', async () => {
   const { log, file, read } = setUp();
   const fields: Record<string, unknown> = { message: 'm', level: 1, time: 2, pid: -3, epoch: 5 };
   log.child({ epoch: 4, actor: 'a' }).child({ epoch: 4 }).warn('refused', fields);
+  await expect.poll(() => read()).toHaveLength(1);
   const [line] = read();
   expect(readFileSync(file, 'utf8')).toBe(`${JSON.stringify(line)}\n`);
   expect(line).toEqual({
@@ -44,12 +46,16 @@ it('no line has a key twice, and no value is lost', () => {
   });
 });
 
-it('a log rotates in place into a bounded number of files, without a gap', () => {
+it('a log rotates in place into a bounded number of files, without a gap', async () => {
   const { log, directory, file, read } = setUp();
   log.info('started');
+  await expect.poll(() => read()).toHaveLength(1);
   const { ino } = statSync(file);
   const text = 'x'.repeat(LOG_BYTES_MAX / 2);
-  for (let index = 0; index < 9; index += 1) log.info('line', { index, text });
+  for (let index = 0; index < 9; index += 1) {
+    log.info('line', { index, text });
+    await expect.poll(() => read().at(-1).index).toBe(index);
+  }
   expect(readdirSync(directory)).toEqual(['log', 'log.1', 'log.2', 'log.3']);
   const lines = ['.3', '.2', '.1', ''].flatMap((suffix) => read(suffix));
   expect(lines.map(({ index }) => index)).toEqual([2, 3, 4, 5, 6, 7, 8]);
@@ -57,32 +63,44 @@ it('a log rotates in place into a bounded number of files, without a gap', () =>
   expect(statSync(`${file}.1`).mode & 0o777).toBe(0o600);
 });
 
-it('a log that was deleted, or moved away and is full, is created again', () => {
+it('a log that was deleted, or moved away and is full, is created again', async () => {
   const { log, directory, file, read } = setUp();
   log.info('one');
+  await expect.poll(() => read()).toHaveLength(1);
   rmSync(directory, { recursive: true });
   log.info('two');
-  expect(read()).toMatchObject([{ message: 'two' }]);
+  await expect.poll(() => read()).toMatchObject([{ message: 'two' }]);
   truncateSync(file, LOG_BYTES_MAX);
   renameSync(file, `${file}.moved`);
   log.info('three');
-  expect(read()).toMatchObject([{ message: 'three' }]);
+  await expect.poll(() => read()).toMatchObject([{ message: 'three' }]);
 });
 
-it('lines that cannot be written are counted, and reported when the log works again', () => {
+it('lines that cannot be written are counted, and reported when the log works again', async () => {
   const { log, directory, read } = setUp();
   writeFileSync(directory, '');
   log.info('one');
   log.child({}).error('two');
-  expect(log.getLosses()).toEqual({ droppedLines: 2, writeError: 'EEXIST' });
+  await expect.poll(log.getLosses).toEqual({ droppedLines: 2, writeError: 'EEXIST' });
   rmSync(directory);
-  expect(log.getLosses()).toEqual({ droppedLines: 2 });
+  await expect.poll(log.getLosses).toEqual({ droppedLines: 2 });
   log.info('three');
-  expect(read()).toMatchObject([{ message: 'log lines dropped', count: 2 }, { message: 'three' }]);
+  await expect
+    .poll(() => read())
+    .toMatchObject([{ message: 'log lines dropped', count: 2 }, { message: 'three' }]);
 });
 
-it('a full disk throws nothing', () => {
+it('a full queue drops its oldest lines', async () => {
+  const { log, read } = setUp();
+  const text = 'x'.repeat(QUEUED_CHARACTERS_MAX / 2);
+  for (let index = 0; index < 5; index += 1) log.info('line', { index, text });
+  expect(log.getLosses()).toEqual({ droppedLines: 3, writeError: 'STALLED' });
+  await expect.poll(log.getLosses).toEqual({ droppedLines: 3 });
+  expect(read()).toMatchObject([{ count: 3, code: 'STALLED' }, { index: 3 }, { index: 4 }]);
+});
+
+it('a full disk throws nothing', async () => {
   const log = createLogger({ level: 'info', file: '/dev/full', fields: {} });
   log.info('one');
-  expect(log.getLosses()).toEqual({ droppedLines: 1, writeError: 'ENOSPC' });
+  await expect.poll(log.getLosses).toEqual({ droppedLines: 1, writeError: 'ENOSPC' });
 });

@@ -1,12 +1,11 @@
 /**
- * Implements the Logger port with pino: one JSON line per event, to a file or to stderr. Writes are
- * synchronous, so that the last line before a crash or kill -9 is not lost. A line that cannot be
- * written is dropped and counted.
+ * Implements the Logger port with pino: one JSON line per event, to a file or to stderr.
+ * log-writer.ts queues and writes the lines.
  */
 import pino from 'pino';
 import type { LogFields, Logger } from '#actors/ports/actor.ts';
 import type { LogLevel, LogLosses } from '#protocol/cluster/log-api.ts';
-import { createFileWriter, writeLine } from './log-file.ts';
+import { LogWriter } from './log-writer.ts';
 
 export interface LogOptions {
   readonly level: LogLevel;
@@ -21,7 +20,6 @@ export interface ProcessLogger extends Logger {
   level(): LogLevel;
   /** Also applies to child loggers. */
   setLevel(level: LogLevel): void;
-  /** Tries a failing log again, so that an idle process does not report an outdated error. */
   getLosses(): LogLosses;
 }
 
@@ -30,33 +28,13 @@ type Fields = Record<string, unknown>;
 /** The keys that pino writes itself. */
 const RESERVED_KEYS = new Set(['level', 'time', 'message']);
 
-let droppedLinesTotal = 0;
-
-/** Counts for all loggers of this process. */
-export function countDroppedLines(): number {
-  return droppedLinesTotal;
-}
-
 export function createLogger(options: LogOptions): ProcessLogger {
-  const append = options.file === undefined ? writeLine : createFileWriter(options.file);
   const base = mergeFields({ pid: process.pid }, options.fields);
-  let droppedLines = 0;
-  /** The lines dropped since the last successful write, and the error code. */
-  let gap: { count: number; code: string } | undefined;
-
-  const formatGap = () =>
-    `${JSON.stringify({ level: 'warn', time: new Date(), ...base, ...gap, message: 'log lines dropped' })}\n`;
-  const write = (line: string) => {
-    try {
-      append(gap === undefined ? line : formatGap() + line);
-      gap = undefined;
-    } catch (error) {
-      if (line === '') return;
-      droppedLines += 1;
-      droppedLinesTotal += 1;
-      gap = { count: (gap?.count ?? 0) + 1, code: String((error as NodeJS.ErrnoException).code) };
-    }
-  };
+  const writer = new LogWriter(
+    options.file,
+    (gap) =>
+      `${JSON.stringify({ level: 'warn', time: new Date(), ...base, ...gap, message: 'log lines dropped' })}\n`,
+  );
   const logger = pino(
     {
       level: options.level,
@@ -67,7 +45,7 @@ export function createLogger(options: LogOptions): ProcessLogger {
       errorKey: 'error',
       serializers: { error: serializeError },
     },
-    { write },
+    writer,
   );
   // Not pino's child loggers, which repeat a key that their parent or the caller also has.
   const bind = (bound: Fields): ProcessLogger => {
@@ -84,10 +62,7 @@ export function createLogger(options: LogOptions): ProcessLogger {
       setLevel: (level) => {
         logger.level = level;
       },
-      getLosses: () => {
-        if (gap !== undefined) write('');
-        return { droppedLines, ...(gap && { writeError: gap.code }) };
-      },
+      getLosses: () => writer.getLosses(),
       child: (fields) => bind(mergeFields(bound, fields)),
     };
   };

@@ -7,7 +7,7 @@ import { arch, hostname, release, tmpdir, type } from 'node:os';
 import type { ProcessInfo } from '#actors/coord/api/zookeeper/stats/server-info.ts';
 import { createGauge, type SingleMetric } from '#actors/shared/prometheus.ts';
 import { getCurrentAccount, getHomeDirectory } from '../auth/current-account.ts';
-import { countDroppedLines } from '../basics/log.ts';
+import { countDroppedLines } from '../basics/log-writer.ts';
 import type { ProcessKind } from './config.ts';
 import { installedAt, version } from './version.ts';
 

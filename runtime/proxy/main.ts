@@ -11,7 +11,6 @@ import { assertMessageFormat } from '#protocol/core/formats.ts';
 import type { CatalogEntry } from '#protocol/services/catalog.ts';
 import { isHostStopping } from '../basics/host-state.ts';
 import { createLogger } from '../basics/log.ts';
-import { rotateLog } from '../basics/log-file.ts';
 import { reduceMajorGcFrequency, tuneForShortLivedObjects } from '../process/v8-flags.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 import {
@@ -31,7 +30,7 @@ const CHECK_INTERVAL_MS = 1000;
 /** The agent that started this process may have been stopped before it could connect. */
 const FIRST_REQUEST_TIMEOUT_MS = 30_000;
 
-const log = createLogger({ level: 'info', fields: {} });
+const log = createLogger({ level: 'info', file: proxyFiles.log, fields: {} });
 
 class ProxyProcess {
   private readonly server = new ProxyServer(() => this.enqueue(() => this.sendStatus()), log);
@@ -113,7 +112,6 @@ class ProxyProcess {
 
   private async check(): Promise<void> {
     if (!existsSync(proxyFiles.socket) || (this.isHostStopping && this.agents.size === 0)) exit();
-    rotateLog(proxyFiles.log);
     await this.server.bindMissing();
     await this.saveCatalog();
     this.sendStatus();

@@ -9,8 +9,9 @@ const ROTATION_INTERVAL_MS = 5_000;
 
 /** Rotates the logs that are only redirected output, for the lifetime of the process. */
 export function startLogRotation(data: DataDirectory): void {
-  setInterval(() => {
-    for (const name of ['supervisor', 'nats', 'nats-outer']) rotateLog(data.logPath(name));
+  setTimeout(async () => {
+    for (const name of ['supervisor', 'nats', 'nats-outer']) await rotateLog(data.logPath(name));
+    startLogRotation(data);
   }, ROTATION_INTERVAL_MS).unref();
 }
 

@@ -110,9 +110,9 @@ test('every kind of process is healthy, and reports its version and disk space',
     const value = await scrape(port);
     expect(value('mesozoo_build_info', `{kind="${kind}",version="${version}"}`)).toBe(1);
     expect(value('mesozoo_disk_available_bytes')).toBeLessThan(value('mesozoo_disk_size_bytes')!);
-    expect(readFileSync(join(cluster.directory, 'logs', `${kind}-1.log`), 'utf8')).toContain(
-      `"version":"${version}"`,
-    );
+    await expect
+      .poll(() => readFileSync(join(cluster.directory, 'logs', `${kind}-1.log`), 'utf8'))
+      .toContain(`"version":"${version}"`);
   }
   const sixVersions = new RegExp(`(${version.replace('+', '\\+')}.*){6}`, 's');
   await expect

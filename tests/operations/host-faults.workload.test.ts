@@ -38,7 +38,9 @@ test('a full log disk stops no process and prevents no start (needs root)', asyn
   await run(UP);
   expect(await run(SUBMIT)).toContain('works');
   await run(`rm .mesozoo/logs/filler*; ${SUBMIT}`);
-  expect(readFileSync(data.logPath('agent-1'), 'utf8')).toMatch(/"ENOSPC".*log lines dropped/);
+  await expect
+    .poll(() => readFileSync(data.logPath('agent-1'), 'utf8'), POLL)
+    .toMatch(/"ENOSPC".*log lines dropped/);
 }, 300_000);
 
 test('all logs rotate while their processes run', async () => {
