@@ -75,6 +75,7 @@ const table = {
       'tests/services/images/',
       'tests/cluster/slurm/login.',
       'tests/cluster/lending.',
+      'tests/zookeeper/stalls.',
     ],
     explainMissing: () => (process.getuid?.() === 0 ? undefined : 'run the command as root'),
   },
@@ -160,7 +161,10 @@ const table = {
       faketime: 'faketime',
     },
   },
-  'ext4 tools': { suites: ['tests/soak/'], packages: { e2fsprogs: 'mkfs.ext4' } },
+  'ext4 tools': {
+    suites: ['tests/soak/', 'tests/zookeeper/stalls.'],
+    packages: { e2fsprogs: 'mkfs.ext4' },
+  },
   'test kernel': {
     suites: ['tests/limits/rootless-and-cgroup-v2.', 'tests/guest/'],
     packages: { 'user-mode-linux': 'linux.uml', 'busybox-static': hasStaticBusybox },

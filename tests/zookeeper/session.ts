@@ -17,9 +17,12 @@ export interface OpenSession {
   drop(): void;
 }
 
-export async function openSession(server: Address | WireConnection): Promise<OpenSession> {
+export async function openSession(
+  server: Address | WireConnection,
+  timeoutMs = 10_000,
+): Promise<OpenSession> {
   const connection = server instanceof WireConnection ? server : await WireConnection.open(server);
-  connection.sendConnectRequest();
+  connection.sendConnectRequest({ timeoutMs });
   const first = await connection.next(REPLY_TIMEOUT_MS);
   if (first.kind !== 'welcome' || first.welcome.sessionId === 0n)
     throw new Error(`could not open a session: ${first.kind}`);

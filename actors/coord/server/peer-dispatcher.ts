@@ -203,9 +203,9 @@ export class PeerDispatcher {
     this.leaderTracker.refresh();
     const { leases } = this.leaderTracker;
     if (leases === undefined) return;
-    const lastSeenMs = this.ports.clock.monotonicMs() - report.agoMs;
+    const nowMs = this.ports.clock.monotonicMs();
     const { expiry, readIndex, quiescence } = this.components;
-    for (const session of report.sessions) expiry.touch(session, lastSeenMs);
+    for (const session of report.sessions) expiry.touch(session, nowMs, report.agoMs);
     readIndex.whenConfirmed(() => leases.onAcknowledged(report), 'lease');
     quiescence.onSessionReport();
   }

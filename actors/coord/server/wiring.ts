@@ -284,7 +284,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   const outbox = new Outbox(member, runId, firstTag, messageBytesMax);
   const inbox = new Inbox(messageBytesMax);
   const expiry: SessionExpiry = new SessionExpiry(
-    timing.housekeepingMs * 2 + timing.electionTimeoutMs,
+    2 * timing.heartbeatMs,
     expiryGraceMs(timing.housekeepingMs),
     (session, step) => extensionProbe.send(session, step),
   );

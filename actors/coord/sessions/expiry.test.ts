@@ -36,7 +36,7 @@ function world(count: number, timeoutMs: (index: number) => number = () => 2000,
   /** The steps of extension that clients have asked for. */
   const wanted = { steps: 0 };
   const probes: [SessionId, number][] = [];
-  const expiry = new SessionExpiry(1000, graceMs, (id, step) => probes.push([id, step]));
+  const expiry = new SessionExpiry(200, graceMs, (id, step) => probes.push([id, step]));
   expiry.reset(0);
   /** Checks every 200 ms, and returns the expired ids with their times. */
   const run = (fromMs: number, toMs: number, each: (nowMs: number) => void = () => undefined) => {
@@ -58,7 +58,7 @@ describe('session expiry', () => {
     const due = Array.from({ length: 12 }, (_, round) => round * 1500).flatMap((fromMs) => {
       const expired = run(fromMs, fromMs + 200);
       // A report tells of activity during the pause.
-      expiry.touch(idOf(1), fromMs - 500);
+      expiry.touch(idOf(1), fromMs + 200, 700);
       return expired;
     });
     expect(due[0]).toEqual([idOf(0), 7700]);
@@ -67,8 +67,8 @@ describe('session expiry', () => {
 
   it('happens under a leader that checks only once between its pauses', () => {
     const { run } = world(1);
-    const times = Array.from({ length: 7 }, (_, round) => round * 1500);
-    expect(times.flatMap((atMs) => run(atMs, atMs))).toEqual([[idOf(0), 9000]]);
+    const times = Array.from({ length: 13 }, (_, round) => round * 1500);
+    expect(times.flatMap((atMs) => run(atMs, atMs))).toEqual([[idOf(0), 16_500]]);
   });
 
   it('happens soon after the timeout of a silent session, and never before', () => {
@@ -133,11 +133,24 @@ describe('session expiry', () => {
     expect(run(1200, 4000)).toHaveLength(1);
   });
 
-  it('gives every session a full timeout after a pause', () => {
-    const { run } = world(3);
-    run(0, 1800);
-    expect(run(5000, 7000)).toEqual([]);
-    expect(run(7200, 7600)).toHaveLength(3);
+  it('does not count a pause, and adds nothing else', () => {
+    const { run } = world(1);
+    run(0, 1000);
+    expect(run(5200, 9000)).toEqual([[idOf(0), 6200]]);
+  });
+
+  it.each([0, 4100])('counts from a pause if a report of %i ms ago follows it', (agoMs) => {
+    const { run, expiry } = world(1);
+    run(0, 1000);
+    expiry.touch(idOf(0), 5200, agoMs);
+    expect(run(5200, 12_000)).toEqual([[idOf(0), 7400]]);
+  });
+
+  it('counts a round of quiescence', () => {
+    const { run, expiry } = world(1);
+    run(0, 0);
+    expiry.deferNextCheck(1000);
+    expect(run(1000, 4000)).toEqual([[idOf(0), 2200]]);
   });
 
   it('ignores a late report of a session that has ended', () => {

@@ -1,6 +1,7 @@
 /**
- * The leader's timers of sessions. Only its monotonic clock counts. A new leader gives every session
- * a full timeout. So does a leader that was paused, up to `PAUSES_MAX` times for a silent session.
+ * The leader's timers of sessions. A new leader gives every session a full timeout. The timers use
+ * running time: the leader's monotonic clock without its pauses, in which it could hear no client.
+ * Public methods take monotonic times, and private ones running times.
  *
  * As in ZooKeeper's `ExpiryQueue`, each session is in the time bucket of its next check, so only
  * sessions that may have expired are examined.
@@ -23,11 +24,6 @@ const BUCKET_MS = 25;
 const PROBE_LEAD_MS = 400;
 /** Most sessions examined in one call; all of them can time out together. */
 const CHECKS_MAX = 1000;
-/**
- * This many pauses restart the timeout of a session that stays silent. Without a limit, a leader
- * that keeps pausing would never expire one.
- */
-const PAUSES_MAX = 3;
 
 type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
 
@@ -37,15 +33,17 @@ interface TrackedSession {
   /** The steps of extension granted since `lastSeenMs`, and the most that the client may want. */
   steps: number;
   stepsMax: number;
-  /** The pauses of this process since the session's last activity. */
-  pauses: number;
 }
 
 export class SessionExpiry {
   private readonly tracked = new Map<SessionId, TrackedSession>();
   private readonly buckets = new Map<number, SessionId[]>();
   private nextBucket = 0;
-  private checkedMs = 0;
+  /** Monotonic time beyond this counts as a pause, until the next check. */
+  private checkDueMs = 0;
+  private pausedTotalMs = 0;
+  /** The running time of the last pause. */
+  private lastPauseMs = Number.NEGATIVE_INFINITY;
   /** True from a reset until all sessions in the tree are tracked. */
   private needsFullScan = true;
   private readonly pauseThresholdMs: number;
@@ -53,7 +51,7 @@ export class SessionExpiry {
   private readonly probe: (session: SessionId, step: number) => void;
 
   /**
-   * A gap of more than `pauseThresholdMs` between two checks means that this process was paused.
+   * What exceeds `pauseThresholdMs` of a gap between two checks is a pause of this process.
    * `graceMs` is added to the timeout of ZooKeeper clients (actors/core/session-margins.ts).
    * `probe` leads to a later call of `onExtensionDeclined`, unless the client wants that step.
    */
@@ -76,21 +74,29 @@ export class SessionExpiry {
     this.tracked.clear();
     this.buckets.clear();
     this.nextBucket = toBucket(nowMs);
-    this.checkedMs = nowMs;
+    this.deferNextCheck(nowMs);
+    this.pausedTotalMs = 0;
+    this.lastPauseMs = Number.NEGATIVE_INFINITY;
     this.needsFullScan = true;
   }
 
   /** Called when a session was opened or attached; its timeout may have changed. */
   onSessionStarted(session: SessionId, nowMs: number): void {
-    this.track(session, nowMs, nowMs + limits.sessionTimeoutMinMs);
+    const runningMs = this.readRunningTime(nowMs);
+    this.track(session, runningMs, runningMs + limits.sessionTimeoutMinMs);
   }
 
-  /** Records activity of a session. */
-  touch(session: SessionId, lastSeenMs: number): void {
+  /** Records that a session was active `agoMs` before now. */
+  touch(session: SessionId, nowMs: number, agoMs = 0): void {
     const tracked = this.tracked.get(session);
     if (tracked === undefined) return;
-    tracked.pauses = 0;
-    if (lastSeenMs > tracked.lastSeenMs) restartTimeout(tracked, lastSeenMs);
+    const runningMs = this.readRunningTime(nowMs);
+    // `agoMs` may include the last pause.
+    const lastSeenMs = Math.max(runningMs - agoMs, this.lastPauseMs);
+    if (lastSeenMs <= tracked.lastSeenMs) return;
+    tracked.lastSeenMs = lastSeenMs;
+    tracked.steps = 0;
+    tracked.stepsMax = sessionExtension.stepsMax;
   }
 
   onExtensionDeclined(session: SessionId, step: number): void {
@@ -110,16 +116,16 @@ export class SessionExpiry {
    * pause.
    */
   deferNextCheck(untilMs: number): void {
-    this.checkedMs = untilMs;
+    this.checkDueMs = untilMs + this.pauseThresholdMs;
   }
 
   /** Returns and forgets the timed-out sessions. If very many are due, later calls return the rest. */
   collectExpired(state: KnownSessions, nowMs: number): SessionView[] {
-    if (nowMs - this.checkedMs > this.pauseThresholdMs) this.resumeAfterPause(state, nowMs);
-    this.checkedMs = nowMs;
-    if (this.needsFullScan) this.trackAll(state, nowMs);
+    const runningMs = this.readRunningTime(nowMs);
+    this.deferNextCheck(nowMs);
+    if (this.needsFullScan) this.trackAll(state, runningMs);
     const expired: SessionView[] = [];
-    const currentBucket = toBucket(nowMs);
+    const currentBucket = toBucket(runningMs);
     for (let checksLeft = CHECKS_MAX; checksLeft > 0 && this.nextBucket < currentBucket; ) {
       const bucket = this.nextBucket;
       const sessions = this.buckets.get(bucket) ?? [];
@@ -132,7 +138,7 @@ export class SessionExpiry {
         if (tracked?.bucket !== bucket) continue;
         const session = state.session(id);
         if (session === undefined || session.isMemberSession) this.tracked.delete(id);
-        else if (this.isDue(tracked, session, nowMs)) expired.push(session);
+        else if (this.isDue(tracked, session, runningMs)) expired.push(session);
       }
       if (rest.length === 0) continue;
       this.buckets.set(bucket, rest);
@@ -144,30 +150,24 @@ export class SessionExpiry {
   /** Whether any session will time out by `atMs` unless it is touched. */
   isAnyDueBy(state: KnownSessions, atMs: number): boolean {
     if (this.needsFullScan) return true;
-    for (let bucket = this.nextBucket; bucket <= toBucket(atMs); bucket++)
+    const runningMs = atMs - this.pausedTotalMs;
+    for (let bucket = this.nextBucket; bucket <= toBucket(runningMs); bucket++)
       for (const id of this.buckets.get(bucket) ?? []) {
         const [tracked, session] = [this.tracked.get(id), state.session(id)];
         if (tracked === undefined || session === undefined || session.isMemberSession) continue;
-        if (this.computeExpiryMs(tracked, session) <= atMs) return true;
+        if (this.computeExpiryMs(tracked, session) <= runningMs) return true;
       }
     return false;
   }
 
-  /**
-   * A session that had timed out before the pause is examined at once, since the next pause may
-   * come before the next check. The others wait for the reports that have queued up.
-   */
-  private resumeAfterPause(state: KnownSessions, nowMs: number): void {
-    const sessions = [...this.tracked];
-    const pausedAtMs = this.checkedMs;
-    this.reset(nowMs - BUCKET_MS);
-    for (const [id, tracked] of sessions) {
-      if (++tracked.pauses <= PAUSES_MAX) restartTimeout(tracked, nowMs);
-      const session = state.session(id);
-      const wasDue = session !== undefined && this.computeEndMs(tracked, session) < pausedAtMs;
-      this.tracked.set(id, tracked);
-      this.schedule(id, tracked, wasDue ? 0 : nowMs);
+  /** Converts the current monotonic time. A report may be the first input after a pause. */
+  private readRunningTime(nowMs: number): number {
+    if (nowMs > this.checkDueMs) {
+      this.pausedTotalMs += nowMs - this.checkDueMs;
+      this.checkDueMs = nowMs;
+      this.lastPauseMs = nowMs - this.pausedTotalMs;
     }
+    return nowMs - this.pausedTotalMs;
   }
 
   /** Includes the steps of extension that were granted. */
@@ -214,7 +214,6 @@ export class SessionExpiry {
     const tracked: TrackedSession = {
       lastSeenMs,
       bucket: -1,
-      pauses: 0,
       steps: 0,
       stepsMax: sessionExtension.stepsMax,
     };
@@ -228,12 +227,6 @@ export class SessionExpiry {
     if (bucket === undefined) this.buckets.set(tracked.bucket, [session]);
     else bucket.push(session);
   }
-}
-
-function restartTimeout(tracked: TrackedSession, fromMs: number): void {
-  tracked.lastSeenMs = fromMs;
-  tracked.steps = 0;
-  tracked.stepsMax = sessionExtension.stepsMax;
 }
 
 function toBucket(atMs: number): number {

@@ -120,7 +120,7 @@ export const leaseMutants: readonly Mutant[] = [
         file: 'actors/coord/server/housekeeper.ts',
         find: 'for (const session of components.expiry.',
         replace:
-          "if (nowMs - components.expiry['checkedMs'] > components.expiry['pauseThresholdMs']) leases['expiring'].clear(); for (const session of components.expiry.",
+          "if (nowMs >= components.expiry['checkDueMs']) leases['expiring'].clear(); for (const session of components.expiry.",
       },
     ],
   },
