@@ -60,14 +60,12 @@ void runProcess({
     ]);
     const { bootstrapCluster, bootstrapMembers } = config;
     const zooCfg = config.zooCfg === undefined ? '' : readFileSync(config.zooCfg, 'utf8');
-    const settings = withPorts(
-      config.zooCfg === undefined ? developmentDefaults : parseZooCfg(zooCfg).settings,
-      {
-        admin: config.zookeeperAdminPort,
-        metrics: config.zookeeperMetricsPort,
-        secure: config.zookeeperSecurePort,
-      },
-    );
+    const parsed = config.zooCfg === undefined ? undefined : parseZooCfg(zooCfg);
+    const settings = withPorts(parsed?.settings ?? developmentDefaults, {
+      admin: config.zookeeperAdminPort,
+      metrics: config.zookeeperMetricsPort,
+      secure: config.zookeeperSecurePort,
+    });
     const port = config.zookeeperPort ?? settings.clientPort;
     // If NATS requires credentials, unauthenticated ZooKeeper clients must not reconfigure the
     // quorum or read the system's znodes either.
@@ -125,6 +123,7 @@ void runProcess({
               host,
               port,
               settings: { ...settings, isLocked },
+              server: parsed?.servers.find(({ id }) => id === config.member),
               process: readProcessInfo(config.data, redactSecrets(zooCfg), () =>
                 collectProcessMetrics('coord', config.data, {
                   ...readOwnExpiries(config.hostCert, httpTls),

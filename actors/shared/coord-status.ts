@@ -87,6 +87,7 @@ export class CoordStatusCollector {
         members,
         observers,
         version,
+        ...(reply.clientAddress && { clientAddress: reply.clientAddress }),
       });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;

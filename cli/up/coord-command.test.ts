@@ -32,7 +32,8 @@ let data: DataDirectory;
 
 /** Acts as a quorum that applies every reconfiguration. */
 function applyReconfig({ joining, leaving }: Record<string, unknown>): object {
-  if (typeof joining === 'string') members = [...new Set([...members, joining])];
+  if (typeof joining === 'string')
+    members = [...new Set([...members, joining.replace(/^guessed\.|;.*/g, '')])];
   members = members.filter((each) => !each.startsWith(`server.${String(leaving)}=`));
   return { data: configuration(...members), stat: {}, zxid: 1 };
 }
@@ -109,7 +110,7 @@ describe('mesozoo coord add', () => {
     });
     expect(cluster.addresses).toEqual(['nats://127.0.0.1:7222 mz']);
     expect(reconfigurations()[0]?.request.joining).toBe(
-      'server.4=127.0.0.1:2888:3888:participant;127.0.0.1:2194',
+      'guessed.server.4=127.0.0.1:2888:3888:participant;127.0.0.1:2194',
     );
     expect(data.readCoords()).toEqual({ present: [1, 2, 3, 4], lastNumber: 4 });
   });

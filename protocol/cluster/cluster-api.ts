@@ -87,6 +87,8 @@ export interface ClusterState {
     readonly ballot: number;
     readonly decidedUpTo: number;
     readonly zxid: number;
+    /** `HOST:PORT` for ZooKeeper clients, even if `/zookeeper/config` does not publish it. */
+    readonly clientAddress?: string | undefined;
   }[];
 }
 /**

@@ -34,6 +34,8 @@ export interface CoordReport {
   /** The voting members, as far as this coord knows. Empty on a new disk. */
   readonly members: readonly number[];
   readonly observers: readonly number[];
+  /** `HOST:PORT` for ZooKeeper clients, even if `/zookeeper/config` does not publish it. */
+  readonly clientAddress?: string | undefined;
   readonly version?: string | undefined;
 }
 

@@ -32,6 +32,7 @@ const features = {
   entryBallots: { since: '1.2', name: 'a log entry that carries its ballot' },
   applications: { since: '1.2', name: 'this setting' },
   namedSenders: { since: '1.3', name: 'ignoring a coord that does not name its cluster' },
+  addressSources: { since: '1.3', name: "a coord's address that names its source" },
 } as const satisfies Record<string, { since: string; name: string }>;
 export type Feature = keyof typeof features;
 

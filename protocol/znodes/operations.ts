@@ -218,13 +218,22 @@ export interface TreeEvent {
   readonly acl?: readonly AclEntry[];
 }
 
+/** Where an operator wrote a coord's client address, or `guess` if nobody did. */
+export type AddressSource = 'zooCfg' | 'reconfig' | 'guess';
+
+/**
+ * Precedes `server.N=…` in a supervisor's reconfig request, whose address is a guess. Release 1.2
+ * ignores it.
+ */
+export const GUESSED_SERVER_PREFIX = 'guessed.';
+
 /** A voting member. `disk` identifies its storage, so that votes from a wiped disk do not count. */
 export interface QuorumMember {
   readonly id: MemberId;
   readonly disk: DiskId;
   /**
-   * The address shown to ZooKeeper clients, as `HOST:2888:3888;HOST:PORT`. Absent until it is
-   * known.
+   * `HOST:2888:3888;HOST:PORT;SOURCE`, with the address for ZooKeeper clients in the middle. The
+   * `AddressSource` is missing before cluster version 1.3. Absent until it is known.
    */
   readonly address?: string;
 }

@@ -189,7 +189,7 @@ function buildServerLine(
 ): string {
   const [other] = others;
   const host = other?.host ?? LOOPBACK;
-  const clientHost = other?.clients.slice(0, other.clients.lastIndexOf(':')) ?? LOOPBACK;
+  const clientHost = other?.clients?.replace(/:\d+$/, '') ?? host;
   return formatServerLine(coord, role, host, `${clientHost}:${port}`);
 }
 

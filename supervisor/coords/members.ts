@@ -4,6 +4,7 @@ import { CoordStatusCollector } from '#actors/shared/coord-status.ts';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { type CoordReport, findQuorumProblems } from '#protocol/cluster/health.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { GUESSED_SERVER_PREFIX } from '#protocol/znodes/operations.ts';
 import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import type { ZnodeReplies } from '#protocol/znodes/znode-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -14,8 +15,8 @@ export interface ConfiguredCoord {
   readonly votes: boolean;
   /** The host name that the other members use for it. */
   readonly host: string;
-  /** The `HOST:PORT` for ZooKeeper clients. */
-  readonly clients: string;
+  /** The `HOST:PORT` for ZooKeeper clients, if it is published. */
+  readonly clients: string | undefined;
 }
 
 export interface CoordStatus {
@@ -31,7 +32,7 @@ export interface CoordStatus {
   readonly lag?: number;
 }
 
-const SERVER_LINE = /^server\.(\d+)=(.+):\d+:\d+:(participant|observer);(.+)$/gm;
+const SERVER_LINE = /^server\.(\d+)=(.+):\d+:\d+:(participant|observer)(?:;(.+))?$/gm;
 
 /**
  * The quorum and election ports that coords report without a zoo.cfg. They are unused, but
@@ -39,19 +40,19 @@ const SERVER_LINE = /^server\.(\d+)=(.+):\d+:\d+:(participant|observer);(.+)$/gm
  */
 const PEER_PORTS = '2888:3888';
 
-/** `clients` is `HOST:PORT`. */
+/** `clients` is `HOST:PORT`. No operator wrote it, so it is not published. */
 export function formatServerLine(
   coord: number,
   role: string,
   host: string,
   clients: string,
 ): string {
-  return `server.${coord}=${host}:${PEER_PORTS}:${role};${clients}`;
+  return `${GUESSED_SERVER_PREFIX}server.${coord}=${host}:${PEER_PORTS}:${role};${clients}`;
 }
 
 /** The result is empty until all members have announced their addresses. */
 export function parseConfiguration(text: string): ConfiguredCoord[] {
-  return [...text.matchAll(SERVER_LINE)].map(([, number, host = '', role, clients = '']) => ({
+  return [...text.matchAll(SERVER_LINE)].map(([, number, host = '', role, clients]) => ({
     number: Number(number),
     votes: role === 'participant',
     host,
@@ -139,13 +140,14 @@ export function mergeCoordStatuses(
     .map((number) => {
       const line = configured.find((each) => each.number === number);
       const view = reported?.find(({ id }) => id === number);
+      const clients = line?.clients ?? view?.clientAddress;
       const isMember = configured.length === 0 || line !== undefined;
       const missingRole = reported === undefined ? 'unknown' : 'no answer';
       const reportedRole = line?.votes === false ? 'observer' : isMember ? view?.role : 'no vote';
       return {
         number,
         role: view === undefined ? missingRole : (reportedRole ?? missingRole),
-        ...(line !== undefined && { clients: line.clients }),
+        ...(clients !== undefined && { clients }),
         ...(view !== undefined && {
           slot: view.decidedUpTo,
           lag: highestSlot - view.decidedUpTo,

@@ -65,7 +65,7 @@ function maskAddresses(value: unknown): unknown {
   const { data, stat } = (value ?? {}) as { data?: unknown; stat?: Stat };
   if (typeof data !== 'string' || stat === undefined || !/^server\.\d+=/.test(data)) return value;
   const masked = data
-    .replace(/=.*:(participant|observer);.*$/gm, '=$1')
+    .replace(/=.*:(participant|observer)(;.*)?$/gm, '=$1')
     .replace(/^version=.*$/m, 'version')
     .split('\n')
     .sort()

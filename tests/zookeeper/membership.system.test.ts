@@ -16,7 +16,7 @@ const { cluster, fourth, getPort } = useClusterWithJoiningCoord();
 
 /** Extracts the participants' IDs from a configuration in the shell's output. */
 function parseParticipants(output: string): number[] {
-  return [...output.matchAll(/^server\.(\d+)=.*:participant;/gm)].map(([, id]) => Number(id));
+  return [...output.matchAll(/^server\.(\d+)=.*:participant$/gm)].map(([, id]) => Number(id));
 }
 
 it('members join and leave while clients write', async () => {

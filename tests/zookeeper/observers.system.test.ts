@@ -23,7 +23,7 @@ const formatServerLine = (member: number, role: string) =>
 
 /** Summarizes a configuration, for example as `1 2 3 4o` if member 4 is an observer. */
 function summarizeRoles(output: string): string {
-  return [...output.matchAll(/^server\.(\d+)=.*:(participant|observer);/gm)]
+  return [...output.matchAll(/^server\.(\d+)=.*:(participant|observer)\b/gm)]
     .map(([, id, role]) => (role === 'observer' ? `${id}o` : id))
     .join(' ');
 }

@@ -4,7 +4,7 @@ import type { DiskId, MemberId } from '#protocol/core/ids.ts';
 import type { QuorumMember } from '#protocol/znodes/operations.ts';
 import { applyMembershipChange, type Servers, withAddresses } from './change.ts';
 
-const member = (id: number, address = `h${id}:2888:3888;h${id}:2181`): QuorumMember => ({
+const member = (id: number, address = `h${id}:2888:3888;h${id}:2181;reconfig`): QuorumMember => ({
   id: id as MemberId,
   disk: `d${id}` as DiskId,
   address,
@@ -54,7 +54,7 @@ describe('the members after a change', () => {
   it('keep their disks if only the address changes', () => {
     expect(changed({ joining: 'server.2=other:1:2;2182' })).toEqual([
       member(1),
-      member(2, 'other:1:2;0.0.0.0:2182'),
+      member(2, 'other:1:2;0.0.0.0:2182;reconfig'),
       member(3),
     ]);
   });
@@ -70,7 +70,7 @@ describe('the members after a change', () => {
 
   it('accept an IPv6 address in brackets', () => {
     expect(changed({ joining: 'server.4=[::1]:2888:3888;[::1]:2181' }).at(-1)).toEqual(
-      member(4, '[::1]:2888:3888;[::1]:2181'),
+      member(4, '[::1]:2888:3888;[::1]:2181;reconfig'),
     );
   });
 
@@ -141,25 +141,38 @@ describe('announced addresses', () => {
   const bare = [1, 2].map((id) => ({ id: id as MemberId, disk: `d${id}` as DiskId }));
 
   it('are adopted as soon as all are known', () => {
-    const better = (of: (id: number) => string | undefined) => withAddresses({ members: bare }, of);
+    const better = (of: (id: number) => string | undefined) =>
+      withAddresses({ members: bare }, of, false);
     expect(better((id) => (id === 1 ? 'a:1:1;a:1' : undefined))).toBeUndefined();
     expect(better((id) => `a:1:1;a:${id}`)).toEqual({
       members: bare.map((one) => ({ ...one, address: `a:1:1;a:${one.id}` })),
     });
   });
 
-  it('replace a configured host name only if the port has changed', () => {
-    const known = { members: [member(1)] };
-    expect(withAddresses(known, () => 'a:2888:3888;a:2181')).toBeUndefined();
-    expect(withAddresses(known, () => 'a:2888:3888;a:2182')).toEqual({
-      members: [member(1, 'a:2888:3888;a:2182')],
-    });
+  const GUESS = 'a:2888:3888;a:2181';
+  const ZOO_CFG = 'z:1:2;z:2181;zooCfg';
+  const RECONFIG = 'r:2888:3888;r:2181;reconfig';
+  it.each([
+    [RECONFIG, GUESS, undefined],
+    [RECONFIG, ZOO_CFG, undefined],
+    [RECONFIG, 'a:2888:3888;a:2182', 'a:2888:3888;a:2182;guess'],
+    [`${GUESS};guess`, 'b:2888:3888;b:2181', undefined],
+    [`${GUESS};guess`, ZOO_CFG, ZOO_CFG],
+    [ZOO_CFG, GUESS, `${GUESS};guess`],
+    [ZOO_CFG, undefined, undefined],
+    // Release 1.2 has stored these.
+    ['old:2888:3888;old:2181', GUESS, 'old:2888:3888;old:2181;guess'],
+    ['a:2888:3888;127.0.0.1:2181', undefined, 'a:2888:3888;127.0.0.1:2181;guess'],
+    ['a:2888:3888;0.0.0.0:2181', GUESS, 'a:2888:3888;0.0.0.0:2181;reconfig'],
+  ])('change %s, given %s, to %s', (known, announced, expected) => {
+    const updated = withAddresses({ members: [member(1, known)] }, () => announced, true);
+    expect(updated?.members[0]?.address).toBe(expected);
   });
 
   it('are also adopted for observers, which need not be connected', () => {
     const servers = { members: [member(1)], observers: [observer(2), observer(3)] };
     const said = (id: number) => (id === 2 ? 'a:2888:3888;a:2182' : undefined);
-    expect(withAddresses(servers, said)).toEqual({
+    expect(withAddresses(servers, said, false)).toEqual({
       members: [member(1)],
       observers: [{ ...observer(2), address: 'a:2888:3888;a:2182' }, observer(3)],
     });

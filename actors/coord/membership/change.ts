@@ -1,7 +1,12 @@
 /** Computes the membership that results from a reconfig request. Pure functions. */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { DiskId, MemberId } from '#protocol/core/ids.ts';
-import type { Configuration, QuorumMember, QuorumObserver } from '#protocol/znodes/operations.ts';
+import type {
+  AddressSource,
+  Configuration,
+  QuorumMember,
+  QuorumObserver,
+} from '#protocol/znodes/operations.ts';
 import { sameServers } from '../paxos/model/quorum.ts';
 import type { ReconfigRequest } from '../peers/peer-messages.ts';
 import { parseServerId, parseServerLine, type ServerLine } from './server-lines.ts';
@@ -30,16 +35,16 @@ export function applyMembershipChange(
       'specify either joining and leaving servers or the full list of new members, not both',
     );
   const disks = new Map(current.members.map(({ id, disk }) => [id, disk]));
-  const after = new Map<MemberId, QuorumMember | QuorumObserver>();
-  if (!isFullList)
-    for (const server of [...current.members, ...(current.observers ?? [])])
-      after.set(server.id, server);
+  const before = new Map<MemberId, QuorumMember | QuorumObserver>(
+    [...current.members, ...(current.observers ?? [])].map((server) => [server.id, server]),
+  );
+  const after = new Map(isFullList ? [] : before);
   for (const id of splitList(leaving, /,/).map(parseServerId)) after.delete(id);
   const added = splitList(isFullList ? newMembers : joining, isFullList ? /[,\n]/ : /,/)
     .filter((line) => !isFullList || !/^(#|version\s*=)/.test(line))
-    .map(parseServerLine);
+    .map((line) => parseServerLine(line, (id) => before.get(id)?.address));
   for (const line of added) {
-    rejectDuplicateAddress(line, after.values());
+    if (line.address !== before.get(line.id)?.address) rejectDuplicateAddress(line, after.values());
     after.set(line.id, createServer(line, disks.get(line.id) ?? findDisk(line.id)));
   }
   const servers = [...after.values()].sort((one, other) => one.id - other.id);
@@ -86,34 +91,60 @@ function rejectDuplicateAddress(
 
 /**
  * Returns the servers with their announced addresses; undefined if nothing changes or an address is
- * still unknown. A configured host name is kept unless the port has changed, because an operator
- * may have chosen that name.
+ * still unknown. `hasSources`: the cluster version allows an address to name its source.
  */
 export function withAddresses(
-  { members, observers = [] }: Servers,
+  current: Servers,
   findAddress: (member: MemberId) => string | undefined,
+  hasSources: boolean,
 ): Servers | undefined {
-  const updated = createServers(
-    members.map((member) => updateAddress(member, findAddress(member.id))),
-    observers.map((observer) => updateAddress(observer, findAddress(observer.id))),
-  );
+  const updated = mapAddresses(current, ({ id, address: known }) => {
+    const announced = findAddress(id);
+    const address = known && announced ? chooseAddress(known, announced) : (known ?? announced);
+    return address && hasSources ? addSource(address) : address;
+  });
   const all = [...updated.members, ...(updated.observers ?? [])];
   if (all.some(({ address }) => address === undefined)) return undefined;
-  return sameServers({ members, observers }, updated) ? undefined : updated;
+  return sameServers(current, updated) ? undefined : updated;
 }
 
-function updateAddress<Server extends QuorumObserver>(
-  server: Server,
-  announced: string | undefined,
-): Server {
-  const { address: known } = server;
-  if (announced === undefined || (known !== undefined && parsePort(announced) === parsePort(known)))
-    return server;
-  return { ...server, address: announced };
+/** Returns the servers as release 1.2 stores them. */
+export function withoutSources(servers: Servers): Servers {
+  return mapAddresses(servers, ({ address }) => address?.split(';', 2).join(';'));
 }
 
-function parsePort(address: string): string {
-  return address.slice(address.lastIndexOf(':') + 1);
+function mapAddresses(
+  { members, observers = [] }: Servers,
+  getAddress: (server: QuorumObserver) => string | undefined,
+): Servers {
+  const update = <Server extends QuorumObserver>(server: Server): Server => {
+    const address = getAddress(server);
+    return address === undefined ? server : { ...server, address };
+  };
+  return createServers(members.map(update), observers.map(update));
+}
+
+/** An address lasts while the coord listens on its port. A reconfig request overrides zoo.cfg. */
+function chooseAddress(known: string, announced: string): string {
+  if (parsePort(announced) !== parsePort(known)) return announced;
+  if (getSource(known) === 'reconfig') return known;
+  return getSource(known) === 'zooCfg' || getSource(announced) === 'zooCfg' ? announced : known;
+}
+
+/** The form of a coord's or supervisor's guess. Release 1.2 has stored nothing else to tell it by. */
+const GUESSED_ADDRESS = /^(.+):2888:3888;(\1|127\.0\.0\.1):\d+$/;
+
+function getSource(address: string): AddressSource {
+  const source = address.split(';')[2] as AddressSource | undefined;
+  return source ?? (GUESSED_ADDRESS.test(address) ? 'guess' : 'reconfig');
+}
+
+function addSource(address: string): string {
+  return [...address.split(';', 2), getSource(address)].join(';');
+}
+
+function parsePort(address: string): string | undefined {
+  return address.split(';')[1]?.split(':').at(-1);
 }
 
 function hasText(text: string | null): text is string {

@@ -4,6 +4,7 @@
  */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
+import { type AddressSource, GUESSED_SERVER_PREFIX } from '#protocol/znodes/operations.ts';
 
 export interface ServerLine {
   readonly id: MemberId;
@@ -16,8 +17,14 @@ export interface ServerLine {
 const ANY_HOST = '0.0.0.0';
 const MEMBER_MAX = 255;
 
-/** Throws BAD_REQUEST, or MARSHALLING_ERROR for a non-numeric id, as ZooKeeper does. */
-export function parseServerLine(line: string): ServerLine {
+/**
+ * Throws BAD_REQUEST, or MARSHALLING_ERROR for a non-numeric id, as ZooKeeper does. A line without a
+ * client address, as `/zookeeper/config` may show it, stands for the address that `findAddress` has.
+ */
+export function parseServerLine(
+  line: string,
+  findAddress?: (id: MemberId) => string | undefined,
+): ServerLine {
   const [name = '', spec = '', ...more] = line.split('=').map((part) => part.trim());
   if (more.length > 0 || spec === '') throw invalidLine(line, 'expected server.N=…');
   const id = parseServerId(name.slice(name.lastIndexOf('.') + 1));
@@ -30,12 +37,15 @@ export function parseServerLine(line: string): ServerLine {
   const role = roleName.toLowerCase();
   if (role !== 'participant' && role !== 'observer')
     throw invalidLine(line, `unknown role ${roleName}`);
+  const known = client === '' ? findAddress?.(id) : undefined;
+  if (known !== undefined) return { id, role, address: known };
   const clientParts = splitAddress(client);
   const clientPort = clientParts.pop() ?? '';
   const clientHost = clientParts.pop() ?? ANY_HOST;
   if (clientParts.length > 0 || clientHost === '' || !isPort(clientPort))
     throw invalidLine(line, 'expected the client address HOST:PORT or PORT after a ";"');
-  const address = `${host}:${quorumPort}:${electionPort};${clientHost}:${clientPort}`;
+  const source: AddressSource = name.startsWith(GUESSED_SERVER_PREFIX) ? 'guess' : 'reconfig';
+  const address = `${host}:${quorumPort}:${electionPort};${clientHost}:${clientPort};${source}`;
   return { id, role, address };
 }
 

@@ -24,6 +24,7 @@ export function describeMember(
 ): MemberState & Record<string, unknown> {
   const { paxos, log, nats, outbox } = components;
   const status = paxos.status();
+  const { members, observers = [] } = status.configuration;
   return {
     id,
     clusterId: log.identity.clusterId,
@@ -40,8 +41,11 @@ export function describeMember(
     operationsWaiting: outbox.size,
     isServing: nats.isSubscribed,
     disk: log.identity.disk,
-    members: status.configuration.members.map((member) => member.id),
-    observers: (status.configuration.observers ?? []).map((observer) => observer.id),
+    members: members.map((member) => member.id),
+    observers: observers.map((observer) => observer.id),
+    clientAddress: [...members, ...observers]
+      .find((server) => server.id === id)
+      ?.address?.split(';')[1],
   };
 }
 

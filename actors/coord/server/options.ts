@@ -4,6 +4,7 @@ import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../../ports/actor.ts';
 import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';
+import type { ZooCfgServer } from '../api/zookeeper/config/zoo-cfg-server.ts';
 import type { ProcessInfo } from '../api/zookeeper/stats/server-info.ts';
 import type { CoordLimits } from '../config/limits.ts';
 import type { CoordTiming } from '../config/timing.ts';
@@ -41,6 +42,8 @@ export interface CoordOptions {
     readonly host: string;
     readonly port: number;
     readonly settings: GatewaySettings;
+    /** This member's line in zoo.cfg. */
+    readonly server?: ZooCfgServer | undefined;
     readonly process: ProcessInfo;
     /** SASL user names and passwords, if any. */
     readonly saslUsers?: ReadonlyMap<string, string> | undefined;

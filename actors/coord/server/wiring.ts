@@ -1,6 +1,10 @@
 /** Wiring: constructs the components of a coord and connects them. */
 
-import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
+import {
+  isFeatureEnabled,
+  LATEST_CLUSTER_VERSION,
+  refuseFeature,
+} from '#protocol/core/cluster-version.ts';
 import { computeMessageBytesMax } from '#protocol/nats/payload-sizes.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
@@ -44,7 +48,7 @@ import { znodeStates } from '../znodes/state-machine.ts';
 import type { Components } from './components.ts';
 import { collectCoordMetrics, createProbes } from './monitoring.ts';
 import type { CoordOptions, CoordPorts } from './options.ts';
-import { formatOwnAddress } from './own-address.ts';
+import { formatZooCfgAddress, guessOwnAddress } from './own-address.ts';
 import { readClusterVersion } from './system-tree.ts';
 
 export interface WiringDeps {
@@ -148,7 +152,15 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     clock,
     log: logger,
     paxos,
-    address: zookeeper === undefined ? '' : formatOwnAddress(zookeeper),
+    guessedAddress: zookeeper === undefined ? '' : guessOwnAddress(zookeeper),
+    zooCfgAddress: zookeeper && formatZooCfgAddress(zookeeper),
+    hasSources: () =>
+      memberSession.isOpen
+        ? isFeatureEnabled(
+            'addressSources',
+            readClusterVersion(tree(), options.initialClusterVersion ?? LATEST_CLUSTER_VERSION),
+          )
+        : undefined,
     tree,
     send: (to, message) => peers.send(to, message),
     evictStalledMember: (silent) => peers.evictStalledMember(silent, member),

@@ -10,7 +10,7 @@ type Quorum = OverviewReplies['quorum'];
 
 export interface Member {
   readonly id: number;
-  /** The ZooKeeper client address. */
+  /** The published ZooKeeper client address, or empty. */
   readonly address: string;
   readonly isVoter: boolean;
   /** Undefined if the coord did not reply. */

@@ -59,7 +59,7 @@ function Coord({
       <${StatusIcon} kind=${status ? (isHealthy ? 'run' : 'warn') : 'fail'} />
       ${role === 'leading' ? html`<b>${roleLabels[role]}</b>` : (roleLabels[role] ?? role)}${!isVoter && ', non-voting'}
     </span></td>
-    <td class="wide-only">${address}</td>
+    <td class="wide-only">${address || status?.clientAddress}</td>
     <td class="right wide-only">${status && formatNumber(status.ballot)}</td>
     <td class="right wraps">${behind ? html`<small>${formatNumber(behind)} behind</small> ` : ''}${status && formatNumber(status.decidedUpTo)}</td>
     <td class="right wide-only">${status && `0x${status.zxid.toString(16)}`}</td>

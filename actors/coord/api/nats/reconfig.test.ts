@@ -1,6 +1,7 @@
 /** Membership changes over NATS follow the rules and the reply of ZooKeeper's `reconfig`. */
 import { describe, expect, it } from 'vitest';
 import { digestId } from '#actors/client/system-acl.ts';
+import { simulatedGateway } from '#simulation/nodes/coord.ts';
 import { type Client, Cluster, errorCode, errorMessage, subjects } from '../../testing/cluster.ts';
 import { allLines, serverLine } from '../../testing/reconfiguring.ts';
 import { developmentDefaults } from '../zookeeper/config/settings.ts';
@@ -32,6 +33,24 @@ describe('the reconfig request', () => {
     const shown = client.requestWithRetry(subjects.znode('get'), { path: CONFIG });
     expect(shown).toMatchObject({ data: left.data, stat: left.stat as object });
     cluster.waitForAgreement();
+  });
+
+  it.each([
+    ['1.3', [0, 0, 3, 0, 0]],
+    // A coord of release 1.2 must compute the same znode.
+    ['1.2', [3, 3, 3, 3, 3]],
+  ])('publishes client addresses if all are written, at version %s', (clusterVersion, counts) => {
+    const cluster = new Cluster({ hasGateway: true, clusterVersion }).ready();
+    cluster.run(1000);
+    const client = cluster.client();
+    const send = (change: object) =>
+      client.requestWithRetry(subjects.znode('reconfig'), change).data;
+    const line = (id: number) => `server.${id}=h${id}:2888:3888;h${id}:${simulatedGateway.port}`;
+    const shown = ['', line(1), `${line(2)},${line(3)}`, `guessed.${line(3)}`].map((joining) =>
+      send({ joining }),
+    );
+    shown.push(send({ newMembers: shown.at(-1) }));
+    expect(shown.map((data) => data!.toString().split(';').length - 1)).toEqual(counts);
   });
 
   it('without changes only increments the version, as in ZooKeeper', () => {

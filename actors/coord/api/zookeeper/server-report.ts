@@ -116,7 +116,7 @@ export function buildServerReport(options: ReportOptions): ServerReport {
 function memberAddress({ configuration }: ZnodeState, id: MemberId) {
   const { members, observers = [] } = configuration;
   const text = [...members, ...observers].find((one) => one.id === id)?.address;
-  const parts = /^(.+):(\d+):(\d+);(.+):(\d+)$/.exec(text ?? '');
+  const parts = /^(.+):(\d+):(\d+);(.+):(\d+)/.exec(text ?? '');
   if (parts === null) return undefined;
   const [, host = '', port, electionPort, client = '', clientPort] = parts;
   return {

@@ -8,17 +8,23 @@ import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import { createEvent } from '../model/acl.ts';
 import type { Tree } from '../store/tree.ts';
 
-/** Lists the servers by id. Returns undefined if an address is not known yet. */
+/**
+ * Lists the servers by id. Returns undefined if an address is not known yet.
+ *
+ * Curator replaces its connect string by the client addresses in this list. So they appear only if
+ * an operator wrote all of them: a guess may be unreachable, and a part would get all the clients.
+ */
 function formatConfig({ members, observers = [] }: Configuration, zxid: Zxid): string | undefined {
   const servers = [
     ...members.map(({ id, address }) => ({ id, address, role: 'participant' })),
     ...observers.map(({ id, address }) => ({ id, address, role: 'observer' })),
   ].sort((one, other) => one.id - other.id);
+  const hasGuess = servers.some(({ address }) => address?.endsWith(';guess'));
   const lines: string[] = [];
   for (const { id, address, role } of servers) {
     if (address === undefined) return undefined;
     const [ports, client] = address.split(';');
-    lines.push(`server.${id}=${ports}:${role};${client}`);
+    lines.push(`server.${id}=${ports}:${role}${hasGuess ? '' : `;${client}`}`);
   }
   return [...lines, `version=${zxid.toString(16)}`].join('\n');
 }
