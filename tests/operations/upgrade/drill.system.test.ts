@@ -110,7 +110,10 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
 
   await run('mesozoo upgrade mesozoo-next.tgz');
   await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
+  const readMembers = () => run('mesozoo zk get /zookeeper/config');
+  expect(await readMembers()).toContain(':participant;');
   await runGuide(GUIDE, 'Finalize');
+  await expect.poll(readMembers, PATIENT).toContain(':participant\n');
   await expect.poll(readClusterVersion, PATIENT).toBe(toClusterVersion(releaseVersion));
   await unchanged.check(NEXT);
   expect(await run('ls .mesozoo/releases | grep -vc current')).toBe('1\n');
