@@ -43,7 +43,7 @@ describe('the reconfig request', () => {
     const cluster = new Cluster({ hasGateway: true, clusterVersion }).ready();
     cluster.run(1000);
     const client = cluster.client();
-    const send = (change: object) =>
+    const send = (change: Record<string, unknown>) =>
       client.requestWithRetry(subjects.znode('reconfig'), change).data;
     const line = (id: number) => `server.${id}=h${id}:2888:3888;h${id}:${simulatedGateway.port}`;
     const shown = ['', line(1), `${line(2)},${line(3)}`, `guessed.${line(3)}`].map((joining) =>
