@@ -146,11 +146,11 @@ export class TurnBudget {
 /** Visits the items that exist at the first step, yielding after each batch. */
 export function* forEachInSteps<Item>(
   items: ArrayLike<Item>,
-  each: (item: Item) => void,
+  each: (item: Item, index: number) => void,
 ): Steps<void> {
   for (let from = 0, { length } = items; from < length; from += ITEMS_PER_STEP) {
     const end = Math.min(length, from + ITEMS_PER_STEP);
-    for (let at = from; at < end; at++) each(items[at]!);
+    for (let at = from; at < end; at++) each(items[at]!, at);
     yield;
   }
 }

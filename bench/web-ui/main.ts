@@ -116,7 +116,7 @@ async function measure(
     record(round === 0 ? 'first view, cold master' : 'first view', ms, 1000);
     const stop = probe(connection);
     for (const query of [...filters, ''])
-      record(`filter: ${query || '(none)'}`, await timed(page, typing(query), HAS_ROWS), 100);
+      record(`filter: ${query || '(none)'}`, await timed(page, typing(query), HAS_ROWS), 250);
     const sort = `document.querySelector('[role=columnheader].name button').click()`;
     record('sort all by name', await timed(page, sort, `${FIRST_ID} !== before`));
     const middle = Math.floor(tasks / 2);

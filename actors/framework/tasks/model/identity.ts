@@ -28,11 +28,6 @@ export function generateId(name: string, random: Pick<Random, 'next'>): TaskId {
   return `${name.replaceAll('.', '-')}-${suffix}` as TaskId;
 }
 
-/** A cheap test that is false if the text cannot be a task or element id. */
-export function mayBeId(text: string): boolean {
-  return /-[0-9a-f]{10}/.test(text);
-}
-
 export function assignTaskId(
   { request, owner }: Pick<Task, 'request' | 'owner'>,
   random: Random,

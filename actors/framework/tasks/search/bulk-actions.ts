@@ -3,6 +3,7 @@
  * counts the elements of an array. A filter counts an array as one task, unless it names the array.
  */
 
+import { forEachInSteps } from '#actors/core/time-slicer.ts';
 import type { Columns } from '#actors/ports/history-store.ts';
 import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
@@ -21,8 +22,7 @@ import { countUncreated, toArrayView } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
 import { toColumns } from '../store/filter.ts';
-import { findTask, type TaskStore } from '../store/task-store.ts';
-import { Block } from './block.ts';
+import { findTask } from '../store/task-store.ts';
 import type { Query } from './query.ts';
 import type { ScanResult } from './scan.ts';
 
@@ -54,7 +54,8 @@ export function* applyToMatches(
   const arrays = new Map<Task, { elements: Task[]; isMatch: boolean }>();
   const getMatched = (array: Task) =>
     arrays.get(array) ?? arrays.set(array, { elements: [], isMatch: false }).get(array)!;
-  yield* scanUnended(taskStore, query, (task) => {
+  yield* taskStore.scan((task) => {
+    if (task.chart.isFinal || !query.matches(toColumns(task))) return;
     if (task.array && (isSearch || task.id === request.array)) getMatched(task).isMatch = true;
     else if (isSearch && task.element) getMatched(task.element.array).elements.push(task);
     else if (task.id !== request.array && isSelected(task)) add({ task, count: 1 });
@@ -76,23 +77,6 @@ export function* applyToMatches(
       forbidden.addTo({ ...reply, taskIds: reply.taskIds.filter((id) => id !== request.array) }),
     ),
   );
-}
-
-/** Visits the tasks that match the query apart from its states, in the step that examines them. */
-function* scanUnended(
-  taskStore: TaskStore,
-  query: Query,
-  visit: (task: Task) => void,
-): Steps<void> {
-  const tasks: Task[] = [];
-  const steps = taskStore.scan((task) => task.chart.isFinal || tasks.push(task));
-  for (;;) {
-    const { done } = steps.next();
-    const mask = query.evaluate(new Block(tasks.map(toColumns)));
-    for (const [row, task] of tasks.splice(0).entries()) if (mask[row] === 1) visit(task);
-    if (done) return;
-    yield;
-  }
 }
 
 /**
@@ -152,7 +136,7 @@ export function* retryMatches(
    * creation.
    */
   const selected: { row: Columns; ended?: readonly Columns[] }[] = [];
-  yield* matches.each((row) => {
+  yield* forEachInSteps(matches, (row) => {
     const matched = elements.get(row.id);
     const ended = matched?.elements.filter(isSelected) ?? [];
     const isWhole =

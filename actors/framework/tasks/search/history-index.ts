@@ -10,7 +10,6 @@ import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';
-import { BlockTable } from './block.ts';
 
 const PAGE_SIZE = 500;
 /**
@@ -25,7 +24,7 @@ const PAGES_PER_SEARCH = 12;
 
 export interface HistorySnapshot {
   /** Tasks and elements, but no arrays. Append-only. */
-  readonly tasks: BlockTable;
+  readonly tasks: readonly Columns[];
   readonly arrays: readonly Columns[];
 }
 
@@ -82,7 +81,7 @@ export class HistoryIndex {
 }
 
 class IndexLoader implements HistorySnapshot {
-  readonly tasks = new BlockTable();
+  readonly tasks: Columns[] = [];
   readonly arrays: Columns[] = [];
   private readonly taskStore: TaskStore;
   /**

@@ -2,17 +2,17 @@
  * A search index of the in-memory tasks, updated incrementally while searches are active.
  * Rebuilding it for each search would dominate the cost.
  */
+import type { Columns } from '#actors/ports/history-store.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';
-import { type Block, BlockTable } from './block.ts';
 
 const TASKS_PER_STEP = 2000;
 
 export interface LiveSnapshot {
   /** Tasks and elements, but no arrays. */
-  readonly blocks: readonly (() => Block)[];
+  readonly tasks: readonly Columns[];
   readonly arrays: readonly Task[];
 }
 
@@ -30,13 +30,12 @@ export class LiveIndex {
 
   /** Returns a snapshot of the task store as of the last step. */
   *read(): Steps<LiveSnapshot> {
-    if (this.table === undefined || this.table.isSparse)
-      this.table = new Table(this.taskStore.all());
+    this.table ??= new Table(this.taskStore.all());
     const { table } = this;
     while (!table.refresh(TASKS_PER_STEP)) yield;
-    // A concurrent search has replaced the table.
+    // A table that was cleared meanwhile has missed changes.
     if (table !== this.table) return yield* this.read();
-    return { blocks: table.rows.blocks(), arrays: [...table.arrays] };
+    return { tasks: [...table.rows.values()], arrays: [...table.arrays] };
   }
 
   clear(): void {
@@ -45,7 +44,7 @@ export class LiveIndex {
 }
 
 class Table {
-  readonly rows = new BlockTable();
+  readonly rows = new Map<Task, Columns>();
   readonly arrays = new Set<Task>();
   /** Tasks that were added or changed since their row was built. */
   readonly stale = new Set<Task>();
@@ -53,14 +52,9 @@ class Table {
    * A live iterator over the task store; it skips tasks that are removed during the initial load.
    */
   private readonly unread: Iterator<Task, undefined>;
-  private readonly slots = new Map<Task, number>();
 
   constructor(tasks: Iterable<Task>) {
     this.unread = tasks[Symbol.iterator]();
-  }
-
-  get isSparse(): boolean {
-    return this.rows.length > 2 * this.slots.size + TASKS_PER_STEP;
   }
 
   /** Updates at most `countMax` rows. Returns whether the table is up to date. */
@@ -80,18 +74,11 @@ class Table {
   }
 
   remove(task: Task): void {
-    const slot = this.slots.get(task);
-    if (slot !== undefined) this.rows.set(slot, undefined);
-    for (const each of [this.slots, this.arrays, this.stale]) each.delete(task);
+    for (const each of [this.rows, this.arrays, this.stale]) each.delete(task);
   }
 
   private updateRow(task: Task): void {
-    const { rows, slots } = this;
-    if (task.array !== undefined) this.arrays.add(task);
-    else {
-      const slot = slots.get(task) ?? rows.length;
-      slots.set(task, slot);
-      rows.set(slot, toColumns(task));
-    }
+    if (task.array === undefined) this.rows.set(task, toColumns(task));
+    else this.arrays.add(task);
   }
 }

@@ -1,4 +1,4 @@
-/** Turns a search query or a filter into a predicate over blocks of rows. */
+/** Turns a search query or a filter into a predicate over rows. */
 
 import type { Columns, HistoryQuery } from '#actors/ports/history-store.ts';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
@@ -7,12 +7,9 @@ import { limits } from '#protocol/core/limits.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { resolveStates, stateGroups } from '#protocol/tasks/task-groups.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
-import { mayBeId } from '../model/identity.ts';
 import { createMatcher } from '../store/filter.ts';
-import type { Block, Kind } from './block.ts';
 
-/** Returns a mask with 1 for each matching row. */
-type Predicate = (block: Block) => Uint8Array;
+type Predicate = (row: Columns) => boolean;
 
 /** The user that `owner:me` refers to, and the reference time for `since:` (ms since 1970). */
 export interface QueryContext {
@@ -27,9 +24,9 @@ export interface Query {
    * other states are counted too.
    */
   readonly states: ReadonlySet<TaskState> | undefined;
-  readonly evaluate: Predicate;
-  /** Matches that are counted, but not found. Unlike `evaluate`, it may read a task's record. */
-  readonly isOmitted?: (row: Columns) => boolean;
+  readonly matches: Predicate;
+  /** Matches that are counted, but not found. Unlike `matches`, it may read a task's record. */
+  readonly isOmitted?: Predicate;
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = {
@@ -46,14 +43,14 @@ const keys = new Map<string, (values: readonly string[], context: QueryContext) 
     'role',
     (values) => {
       const roles = values.map((value) => normalizeRole(value.replace(/\/$/, '')));
-      return matchKind(({ queue }) => roles.some((role) => isInRole(queue, role)));
+      return ({ queue }) => roles.some((role) => isInRole(queue, role));
     },
   ],
   [
     'owner',
     (values, { me }) => {
       const owners = new Set(values.map((value) => (value === 'me' ? me : value)));
-      return matchKind(({ owner }) => owners.has(owner));
+      return ({ owner }) => owners.has(owner);
     },
   ],
   [
@@ -61,29 +58,24 @@ const keys = new Map<string, (values: readonly string[], context: QueryContext) 
     (values) => {
       const verdicts = new Map<string, boolean>();
       const isMatch = (id: string) => values.includes(id) || values.includes(getAgentName(id));
-      return matchKind(({ agentId }) => {
+      return ({ agentId }) => {
         if (!verdicts.has(agentId)) verdicts.set(agentId, isMatch(agentId));
         return verdicts.get(agentId)!;
-      });
+      };
     },
   ],
   [
     'since',
     (values, { nowMs }) => {
       const sinceMs = Math.min(...values.map((value) => parseSince(value, nowMs)));
-      return ({ endedAtMs }) => {
-        const mask = new Uint8Array(endedAtMs.length);
-        for (let row = 0; row < mask.length; row++) mask[row] = +(endedAtMs[row]! >= sinceMs);
-        return mask;
-      };
+      return ({ endedAtMs }) => endedAtMs >= sinceMs;
     },
   ],
   [
     'id',
     (values) => {
       const ids = new Set(values);
-      return ({ rows }) =>
-        Uint8Array.from(rows, ({ id, array }) => +(ids.has(id) || ids.has(array)));
+      return ({ id, array }) => ids.has(id) || ids.has(array);
     },
   ],
 ]);
@@ -112,7 +104,7 @@ export function parseQuery(text: string, context: QueryContext): Query {
     else
       states = new Set(values.flatMap(parseStates).filter((state) => states?.has(state) ?? true));
   }
-  return { terms, states, evaluate: matchAll(predicates) };
+  return { terms, states, matches: (row) => predicates.every((matches) => matches(row)) };
 }
 
 /** A filter that names an array also matches that array, which stands for its uncreated elements. */
@@ -121,12 +113,10 @@ export function translateFilter({
   ...filter
 }: Omit<HistoryQuery, 'order' | 'limit'>): Query {
   const matches = createMatcher({ ...filter, order: 'id', limit: 0 });
-  const isMatch = (row: Columns) =>
-    matches(row.id === filter.array ? { ...row, array: row.id } : row);
   return {
     terms: [],
     states: states && new Set(states),
-    evaluate: ({ rows }) => Uint8Array.from(rows, (row) => +isMatch(row)),
+    matches: (row) => matches(row.id === filter.array ? { ...row, array: row.id } : row),
   };
 }
 
@@ -168,37 +158,11 @@ function matchText(term: string): Predicate {
     .split('*')
     .filter((piece) => piece !== '');
   const number = /^\d+$/.test(term) ? Number(term) : undefined;
-  const isOfArray = matchKind(({ array }) => array === term);
-  return (block) => {
-    const [mask, { numbers, names }] = [isOfArray(block), block];
-    if (number !== undefined)
-      for (let row = 0; row < mask.length; row++) mask[row]! |= +(numbers[row] === number);
-    for (const row of names.rowsWith(pieces[0] ?? ''))
-      if (pieces.length < 2 || hasInOrder(names.at(row), pieces)) mask[row] = 1;
-    if (mayBeId(term))
-      for (const row of block.ids.rowsWith(term)) if (block.ids.at(row) === term) mask[row] = 1;
-    return mask;
-  };
-}
-
-function matchKind(matches: (kind: Kind) => boolean): Predicate {
-  return ({ kinds, kindIndices }) => {
-    const verdicts = Uint8Array.from(kinds, (kind) => +matches(kind));
-    const mask = new Uint8Array(kindIndices.length);
-    for (let row = 0; row < mask.length; row++) mask[row] = verdicts[kindIndices[row]!]!;
-    return mask;
-  };
-}
-
-function matchAll(predicates: readonly Predicate[]): Predicate {
-  return (block) => {
-    const mask = new Uint8Array(block.rows.length).fill(1);
-    for (const predicate of predicates) {
-      const more = predicate(block);
-      for (let row = 0; row < mask.length; row++) mask[row]! &= more[row]!;
-    }
-    return mask;
-  };
+  return (row) =>
+    row.number === number ||
+    row.id === term ||
+    row.array === term ||
+    hasInOrder(row.name.toLowerCase(), pieces);
 }
 
 function hasInOrder(name: string, pieces: readonly string[]): boolean {

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import type { Columns } from '#actors/ports/history-store.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { searchRequest } from '#protocol/tasks/task-search.ts';
-import { BlockTable } from './block.ts';
 import { parseQuery } from './query.ts';
 import { ResultList } from './result-list.ts';
 import { ScanResult } from './scan.ts';
@@ -14,7 +13,7 @@ function finish<Result>(steps: Steps<Result>): { result: Result; count: number }
   }
 }
 
-const all = Array.from({ length: 20_000 }, (_, index): Columns => {
+const tasks = Array.from({ length: 20_000 }, (_, index): Columns => {
   const scattered = (index * 7919) % 20_000;
   return {
     id: `t${index}`,
@@ -38,15 +37,8 @@ test.each([
     (a: Columns, b: Columns) => +(a.name > b.name) - +(a.name < b.name) || b.number - a.number,
   ],
 ])('a long list by %s is sorted in many steps, and equals a plain sort', (sort, compare) => {
-  // Sparse task numbers force the comparison sort.
-  const tasks = all.map((task) => ({
-    ...task,
-    number: task.number * (sort === 'name' ? 100 : 1),
-  }));
   const result = new ScanResult(parseQuery('', { me: 'ada', nowMs: 0 }));
-  const blocks = new BlockTable();
-  for (const task of tasks) blocks.push(task);
-  for (const block of blocks.blocks()) result.addBlock(block());
+  finish(result.addTasks(tasks));
   const request = searchRequest.parse({ sort });
   const { result: list, count } = finish(ResultList.of(result, request));
   expect(count).toBeGreaterThan(4);

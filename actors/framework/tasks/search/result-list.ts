@@ -8,7 +8,6 @@ import type { Columns } from '#actors/ports/history-store.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { SearchReply, SearchRequest, SearchSort } from '#protocol/tasks/task-search.ts';
 import { type Fingerprint, getStateRank } from './fingerprint.ts';
-import type { MatchedRows, RowRef } from './matched-rows.ts';
 import type { ScanResult } from './scan.ts';
 
 type Order = Pick<SearchRequest, 'sort' | 'reverse'>;
@@ -26,45 +25,44 @@ const keys: Readonly<Record<Exclude<SearchSort, 'age'>, (row: Columns) => string
 
 export class ResultList {
   /** The number of rows and elements held, as a measure of memory use. */
-  readonly size: number;
-  private readonly matches: MatchedRows;
-  /** The row references in sort order. */
-  private readonly refs: Uint32Array;
+  size: number;
+  private readonly rows: readonly Columns[];
+  private readonly newest: number;
   private readonly arrays = new Map<string, { readonly row: number; elements: Columns[] }>();
   private readonly sortedArrays = new Set<string>();
   private readonly order: Order;
   private readonly fingerprint: Fingerprint;
 
   static *of(result: ScanResult, order: Order): Steps<ResultList> {
-    const refs = yield* sortRows(order.sort, result.matches);
-    if (order.reverse) refs.reverse();
-    return new ResultList(refs, result, order);
+    const rows = yield* sortRows(order.sort, result.matches);
+    if (order.reverse) rows.reverse();
+    const list = new ResultList(rows, result, order);
+    yield* forEachInSteps(rows, ({ id }, row) => {
+      const elements = result.elements.get(id)?.elements;
+      if (elements === undefined) return;
+      list.arrays.set(id, { row, elements });
+      list.size += elements.length;
+    });
+    return list;
   }
 
-  private constructor(refs: Uint32Array, result: ScanResult, order: Order) {
+  private constructor(rows: readonly Columns[], result: ScanResult, order: Order) {
     this.order = order;
-    this.matches = result.matches;
-    this.refs = refs;
+    this.rows = rows;
+    this.newest = result.newest;
     this.fingerprint = result.fingerprint;
-    this.size = result.matches.rowsHeld;
-    if (result.elements.size > 0)
-      for (let row = 0; row < refs.length; row++) {
-        if (refs[row]! < result.firstArray) continue;
-        const id = this.idAt(row);
-        const elements = result.elements.get(id)?.elements;
-        if (elements === undefined) continue;
-        this.arrays.set(id, { row, elements });
-        this.size += elements.length;
-      }
+    this.size = rows.length;
   }
 
   /** Compares this snapshot with a new result. Returns undefined if they are the same. */
-  diff(result: ScanResult): SearchReply['changed'] {
+  *diff(result: ScanResult): Steps<SearchReply['changed']> {
     const { fingerprint, order } = this;
     if (result.fingerprint.sumFor(order.sort) === fingerprint.sumFor(order.sort)) return undefined;
-    return {
-      newRows: result.matches.countNewerThan(this.matches.newest),
-    };
+    let newRows = 0;
+    yield* forEachInSteps(result.matches, ({ number }) => {
+      if (number > this.newest) newRows += 1;
+    });
+    return { newRows };
   }
 
   elementCount(arrayId: string): number {
@@ -95,44 +93,31 @@ export class ResultList {
           (a, b) => getStateRank(a) - getStateRank(b) || a.position - b.position,
         );
       this.sortedArrays.add(id);
-      append(array.row + 1 - from, (at) => this.idAt(from + at));
+      append(array.row + 1 - from, (at) => this.rows[from + at]!.id);
       append(array.elements.length, (at) => array.elements[at]!.id);
       from = array.row + 1;
     }
-    append(this.matches.length - from, (at) => this.idAt(from + at));
+    append(this.rows.length - from, (at) => this.rows[from + at]!.id);
     return { ids, rowCount };
-  }
-
-  private idAt(row: number): string {
-    return this.matches.at(this.refs[row]!).id;
   }
 }
 
 /** Sorts the rows; ties are ordered newest first. */
-function* sortRows(sort: SearchSort, matches: MatchedRows): Steps<Uint32Array> {
-  const byAge = (yield* matches.newestFirst()) ?? (yield* sortByAge(matches));
+function* sortRows(sort: SearchSort, rows: readonly Columns[]): Steps<Columns[]> {
+  const byAge = yield* mergeSort(rows, (a, b) => b.number - a.number);
   if (sort === 'age') return byAge;
   // Group by key first, because most rows share their key with many others.
-  const groups = new Map<string | number, RowRef[]>();
-  yield* forEachInSteps(byAge, (ref) => {
-    const key = keys[sort](matches.at(ref));
-    if (groups.get(key)?.push(ref) === undefined) groups.set(key, [ref]);
+  const groups = new Map<string | number, Columns[]>();
+  yield* forEachInSteps(byAge, (row) => {
+    const key = keys[sort](row);
+    if (groups.get(key)?.push(row) === undefined) groups.set(key, [row]);
   });
   const inOrder = yield* mergeSort([...groups.keys()], (a, b) => (a < b ? -1 : 1));
-  const byKey = new Uint32Array(byAge.length);
-  let count = 0;
+  const byKey: Columns[] = [];
   yield* forEachInSteps(inOrder, (key) => {
-    for (const ref of groups.get(key)!) byKey[count++] = ref;
+    for (const row of groups.get(key)!) byKey.push(row);
   });
   return byKey;
-}
-
-function* sortByAge(matches: MatchedRows): Steps<Uint32Array> {
-  const refs: RowRef[] = [];
-  yield* matches.each((_, ref) => refs.push(ref));
-  return Uint32Array.from(
-    yield* mergeSort(refs, (a, b) => matches.numberAt(b) - matches.numberAt(a)),
-  );
 }
 
 /** A merge sort that yields between steps. */

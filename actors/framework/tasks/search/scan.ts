@@ -8,12 +8,12 @@ import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
-import { type Block, BlockTable, type Kind } from './block.ts';
 import { Fingerprint, getStateRank } from './fingerprint.ts';
 import type { HistorySnapshot } from './history-index.ts';
 import type { LiveSnapshot } from './live-index.ts';
-import { MatchedRows, type RowRef } from './matched-rows.ts';
 import type { Query } from './query.ts';
+
+const ROWS_PER_STEP = 1000;
 
 interface MatchedElements {
   readonly elements: Columns[];
@@ -25,9 +25,7 @@ interface MatchedElements {
 
 export class ScanResult {
   /** The matching tasks and the arrays with matching elements, unordered. */
-  readonly matches = new MatchedRows();
-  /** Rows with a lower reference are not arrays. */
-  firstArray: RowRef = Number.POSITIVE_INFINITY;
+  readonly matches: Columns[] = [];
   readonly fingerprint = new Fingerprint();
   /** The matching elements, by array id. */
   readonly elements = new Map<string, MatchedElements>();
@@ -35,75 +33,38 @@ export class ScanResult {
   /** `counts.waiting` by role, excluding subroles. */
   readonly waiting = new Map<string, number>();
   count = 0;
+  /** The highest task number in `matches`. */
+  newest = 0;
   private readonly query: Query;
 
   constructor(query: Query) {
     this.query = query;
   }
 
-  /** Returns the mask of a block's matches, without the tasks that the query omits. */
-  *select(block: Block): Steps<Uint8Array> {
-    const { states, isOmitted, evaluate } = this.query;
-    const mask = evaluate(block);
-    if (isOmitted === undefined) return mask;
-    for (const [at, row] of block.rows.entries()) {
-      if (mask[at] === 0 || row.array !== '' || states?.has(row.state) === false) continue;
-      if (isOmitted(row)) {
-        mask[at] = 0;
-        this.counts[groupOfState[row.state]] += 1;
-      }
-      yield;
-    }
-    return mask;
-  }
-
-  /** Adds the matches of a block of tasks and elements. */
-  addBlock(block: Block, mask = this.query.evaluate(block)): void {
-    const { rows, kinds, kindIndices, numbers, positions } = block;
-    const counts = new Uint32Array(kinds.length);
-    for (let row = 0; row < mask.length; row++) counts[kindIndices[row]!]! += mask[row]!;
-    const isFound = kinds.map((kind, at) => counts[at]! > 0 && this.addKind(kind, counts[at]!));
-    if (!isFound.includes(true)) return;
-    const ranks = kinds.map(getStateRank);
-    const elements = kinds.map(({ array }) => this.elements.get(array)?.elements);
-    const matches = new Uint16Array(mask.length);
-    let count = 0;
-    for (let row = 0; row < mask.length; row++) {
-      const at = kindIndices[row]!;
-      if (mask[row] === 0 || !isFound[at]) continue;
-      if (elements[at] === undefined) {
-        matches[count++] = row;
-        this.fingerprint.addRow(numbers[row]!, ranks[at]!);
-      } else {
-        elements[at].push(rows[row]!);
-        this.fingerprint.addElement(numbers[row]!, positions[row]!);
+  /** Adds the matches among tasks and elements. Ignores rows appended after the first step. */
+  *addTasks(rows: readonly Columns[]): Steps<void> {
+    const { matches, states, isOmitted } = this.query;
+    for (let at = 0, { length } = rows; at < length; at++) {
+      if (at % ROWS_PER_STEP === 0) yield;
+      const row = rows[at]!;
+      if (!matches(row)) continue;
+      if (row.array !== '') this.addElement(row);
+      else if (isOmitted === undefined || states?.has(row.state) === false) this.addTask(row);
+      else {
+        if (isOmitted(row)) this.counts[groupOfState[row.state]] += 1;
+        else this.addTask(row);
+        // `isOmitted` may have read from disk.
+        yield;
       }
     }
-    this.matches.add(block, matches.subarray(0, count));
   }
 
-  /**
-   * Must be called after all `addBlock` calls. `liveAt` returns a row's array if it is in the task
-   * store.
-   */
-  addArrays(block: Block, liveAt: (row: number) => Task | undefined): void {
-    const mask = this.query.evaluate(block);
-    const matches: number[] = [];
-    this.firstArray = Math.min(this.firstArray, this.matches.nextRef);
-    for (const [row, array] of block.rows.entries()) {
-      if (!this.addArray(array, mask[row] === 1, liveAt(row))) continue;
-      matches.push(row);
-      this.fingerprint.addRow(array.number, getStateRank(array));
-    }
-    this.matches.add(block, Uint16Array.from(matches));
-  }
-
-  /** `isMatch` is true if the array itself matches. Returns whether the array gets a row. */
-  private addArray(array: Columns, isMatch: boolean, live: Task | undefined): boolean {
+  /** Must be called after the array's elements were added. `live` is the array in the task store. */
+  addArray(array: Columns, live?: Task): void {
     const { id, state } = array;
     const matched = this.getElements(id);
     let isFound = matched.elements.length > 0;
-    if (isMatch) {
+    if (this.query.matches(array)) {
       const uncreated = live === undefined || isFinal(state) ? 0 : countUncreated(live.array!);
       if (
         uncreated > 0 &&
@@ -119,22 +80,30 @@ export class ScanResult {
       )
         isFound = true;
     } else matched.hasAllUnsuccessful = false;
-    return isFound;
+    if (isFound) this.addRow(array);
   }
 
-  /**
-   * Counts rows that match the query apart from `state:`. Returns whether their state matches too.
-   */
-  private addKind(kind: Kind, count: number): boolean {
-    const isFound = this.countAs(kind.state, count, kind);
-    if (kind.array === '') return isFound;
-    const matched = this.getElements(kind.array);
-    matched.groups.add(groupOfState[kind.state]);
-    if (!isFound && kind.state !== 'TASK_FINISHED') matched.hasAllUnsuccessful = false;
-    return isFound;
+  private addTask(task: Columns): void {
+    if (this.countAs(task.state, 1, task)) this.addRow(task);
   }
 
-  private countAs(state: TaskState, count: number, { queue }: Kind): boolean {
+  private addElement(element: Columns): void {
+    const matched = this.getElements(element.array);
+    matched.groups.add(groupOfState[element.state]);
+    if (this.countAs(element.state, 1, element)) {
+      matched.elements.push(element);
+      this.fingerprint.addElement(element.number, element.position);
+    } else if (element.state !== 'TASK_FINISHED') matched.hasAllUnsuccessful = false;
+  }
+
+  private addRow(row: Columns): void {
+    this.matches.push(row);
+    this.newest = Math.max(this.newest, row.number);
+    this.fingerprint.addRow(row.number, getStateRank(row));
+  }
+
+  /** Counts tasks that match the query apart from `state:`. Returns whether that matches too. */
+  private countAs(state: TaskState, count: number, { queue }: Columns): boolean {
     if (groupOfState[state] === 'waiting')
       this.waiting.set(queue, (this.waiting.get(queue) ?? 0) + count);
     this.counts[groupOfState[state]] += count;
@@ -165,19 +134,9 @@ export function* scan(
 ): Steps<ScanResult> {
   const archivedArrays = [...archived.arrays];
   const found = new ScanResult(query);
-  for (const block of [...archived.tasks.blocks(), ...live.blocks]) {
-    found.addBlock(block(), yield* found.select(block()));
-    yield;
-  }
-  const arrays = new BlockTable();
-  yield* forEachInSteps(archivedArrays, (array) => arrays.push(array));
-  yield* forEachInSteps(live.arrays, (array) => arrays.push(toColumns(array)));
-  let at = -archivedArrays.length;
-  for (const buildBlock of arrays.blocks()) {
-    const block = buildBlock();
-    found.addArrays(block, (row) => live.arrays[at + row]);
-    at += block.rows.length;
-    yield;
-  }
+  yield* found.addTasks(archived.tasks);
+  yield* found.addTasks(live.tasks);
+  yield* forEachInSteps(archivedArrays, (array) => found.addArray(array));
+  yield* forEachInSteps(live.arrays, (array) => found.addArray(toColumns(array), array));
   return found;
 }

@@ -151,8 +151,8 @@ export class SearchService {
       if (clock.monotonicMs() - cached.countedAtMs >= COUNTS_TTL_MS) {
         cached.countedAtMs = clock.monotonicMs();
         const found = yield* this.scan(query);
-        const { counts, count } = found;
-        cached.tally = { ...cached.tally, counts, found: count, changed: cached.list.diff(found) };
+        const changed = yield* cached.list.diff(found);
+        cached.tally = { ...cached.tally, counts: found.counts, found: found.count, changed };
       }
       return [listId, cached];
     }
