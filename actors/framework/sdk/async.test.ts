@@ -1,20 +1,14 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { MesozooError } from '#protocol/core/errors.ts';
 import type { Offer, TaskStatus } from '#protocol/frameworks/framework-events.ts';
-import { VirtualWorld } from '../../testing/virtual-world.ts';
-import { FakeMaster } from '../testing/fake-master.ts';
+import { SdkCluster } from '../testing/sdk-cluster.ts';
 import { byAgent } from './agent-offers.ts';
 import { Framework } from './async.ts';
 import { taskInfo } from './task-info.ts';
 
-let world: VirtualWorld;
-let master: FakeMaster;
+let cluster: SdkCluster;
 
 beforeEach(() => {
-  world = new VirtualWorld();
-  master = new FakeMaster(world);
-  master.cluster.addAgent('a1');
-  master.lead();
+  cluster = new SdkCluster();
 });
 
 /** Alternates between the virtual world and the microtask queue until the promise settles. */
@@ -25,7 +19,7 @@ async function settled<Value>(promise: Promise<Value>): Promise<Value> {
   });
   closing.catch(() => undefined);
   for (let turn = 0; isOpen && turn < 20_000; turn++) {
-    world.run(5);
+    cluster.run(5);
     await new Promise((resolve) => setImmediate(resolve));
   }
   if (isOpen) throw new Error('did not settle');
@@ -33,29 +27,35 @@ async function settled<Value>(promise: Promise<Value>): Promise<Value> {
 }
 
 const subscribe = (name = 'f1', info = {}) =>
-  settled(Framework.subscribe(world.ports(name), { info: { name: 'test', ...info } }));
+  settled(Framework.subscribe(cluster.ports(name), { info: { name: 'test', ...info } }));
 
 function sleeper(id: string, offers: readonly Offer[]) {
   const [agent] = byAgent(offers);
   const resources = agent!.allocate({ cpus: 1, mem: 64, ports: 1 })!;
-  return taskInfo({ id, on: agent!, resources, command: 'sleep 1' });
+  return taskInfo({ id, on: agent!, resources, command: 'echo hello; sleep 30' });
 }
 
 async function firstOffers(framework: Framework): Promise<readonly Offer[]> {
   return (await settled(framework.offers().next())).value as readonly Offer[];
 }
 
+async function runSleeper(framework: Framework): Promise<void> {
+  const offers = await firstOffers(framework);
+  await settled(framework.launch(offers, [sleeper('t1', offers)]));
+  cluster.run(1000);
+}
+
 describe('a signal', () => {
   test('ends a subscription that waits for a leader, and cleans up', async () => {
-    master.kill();
+    cluster.stopMaster();
     const abort = new AbortController();
-    const call = Framework.subscribe(world.ports('f1'), {
+    const call = Framework.subscribe(cluster.ports('f1'), {
       info: { name: 'a' },
       signal: abort.signal,
     });
     abort.abort('enough');
     await expect(call).rejects.toBe('enough');
-    expect(world.listSubjects('f1')).toEqual([]);
+    expect(cluster.listSubjects('f1')).toEqual([]);
   });
 
   test('ends loops and calls, but not the framework', async () => {
@@ -76,14 +76,15 @@ describe('a signal', () => {
 describe('subscribing', () => {
   test('resolves when a master accepts the subscription', async () => {
     const framework = await subscribe();
-    expect(master.isSubscribed(framework.id)).toBe(true);
+    expect(cluster.listFrameworks()).toMatchObject([
+      { frameworkId: framework.id, state: 'subscribed.active' },
+    ]);
   });
 
   test("rejects with the master's error", async () => {
-    master.refuse = () => new MesozooError('BAD_REQUEST', 'no such role');
-    await expect(subscribe()).rejects.toMatchObject({
+    await expect(subscribe('f1', { roles: ['no role'] })).rejects.toMatchObject({
       code: 'BAD_REQUEST',
-      message: 'no such role',
+      message: expect.stringContaining('role'),
     });
   });
 
@@ -96,30 +97,27 @@ describe('subscribing', () => {
   });
 
   test('rejects if there is no leader before the deadline, and cleans up', async () => {
-    master.kill();
+    cluster.stopMaster();
     await expect(subscribe()).rejects.toMatchObject({ code: 'UNAVAILABLE' });
-    expect(world.listSubjects('f1')).toEqual([]);
+    expect(cluster.listSubjects('f1')).toEqual([]);
   });
 });
 
 describe('a framework', () => {
   test('launches from offers, receives updates, and acknowledges them', async () => {
     const framework = await subscribe();
-    const offers = await firstOffers(framework);
-    await settled(framework.launch(offers, [sleeper('t1', offers)]));
+    await runSleeper(framework);
     const states: string[] = [];
     for await (const { state } of { [Symbol.asyncIterator]: () => driven(framework.updates()) }) {
       states.push(state);
-      if (state === 'TASK_RUNNING') master.cluster.enterById('t1', 'TASK_FINISHED');
-      else await settled(framework.close());
+      if (state === 'TASK_FINISHED') await settled(framework.close());
     }
-    expect(states).toEqual(['TASK_RUNNING', 'TASK_FINISHED']);
+    expect(states).toEqual(['TASK_STARTING', 'TASK_RUNNING', 'TASK_FINISHED']);
   });
 
   test('an update whose handler did not complete is not acknowledged, and is resent', async () => {
     const framework = await subscribe();
-    const offers = await firstOffers(framework);
-    await settled(framework.launch(offers, [sleeper('t1', offers)]));
+    await runSleeper(framework);
     const failing = framework.run({
       offers: () => undefined,
       update: () => {
@@ -127,61 +125,60 @@ describe('a framework', () => {
       },
     });
     await expect(settled(failing)).rejects.toThrow('not today');
-    expect(master.calls).not.toContain('ACKNOWLEDGE');
+    expect(cluster.calls).not.toContain('ACKNOWLEDGE');
     const again = await settled(framework.updates().next());
-    expect((again.value as TaskStatus).state).toBe('TASK_RUNNING');
+    expect((again.value as TaskStatus).state).toBe('TASK_STARTING');
   });
 
   test('can acknowledge manually', async () => {
     const framework = await subscribe();
-    const offers = await firstOffers(framework);
-    await settled(framework.launch(offers, [sleeper('t1', offers)]));
+    await runSleeper(framework);
     const updates = framework.updates({ acknowledge: false });
     const running = (await settled(updates.next())).value as TaskStatus;
     void updates.next();
-    world.run(100);
-    expect(master.calls).not.toContain('ACKNOWLEDGE');
+    cluster.run(100);
+    expect(cluster.calls).not.toContain('ACKNOWLEDGE');
     await settled(framework.acknowledge(running));
-    expect(master.calls).toContain('ACKNOWLEDGE');
+    expect(cluster.calls).toContain('ACKNOWLEDGE');
   });
 
   test('does not receive offers that are no longer valid', async () => {
+    cluster = new SdkCluster(2);
     const framework = await subscribe();
-    world.runUntil(() => master.offersOf(framework.id).length > 0);
-    world.run(50);
-    master.removeAgent('a1');
-    world.run(50);
-    master.cluster.addAgent('a2');
+    cluster.run(1000);
+    expect(cluster.listFrameworks()).toMatchObject([{ offers: 2 }]);
+    cluster.removeFirstAgent();
+    cluster.run(50);
     const offers = await firstOffers(framework);
-    expect(offers.map(({ agent_id }) => agent_id.value)).toEqual(['a2']);
+    expect(offers.map(({ agent_id }) => agent_id.value)).toEqual([cluster.getAgentId(1)]);
   });
 
   test("has its calls rejected with the master's error", async () => {
     const framework = await subscribe();
-    master.refuse = ({ type }) => (type === 'KILL' ? new MesozooError('NO_TASK') : undefined);
-    await expect(settled(framework.kill('t1'))).rejects.toMatchObject({ code: 'NO_TASK' });
-    await expect(settled(framework.readOutput('t1'))).resolves.toMatchObject({ size: 12 });
+    await expect(settled(framework.readOutput('t1'))).rejects.toMatchObject({ code: 'NO_OUTPUT' });
+    await runSleeper(framework);
+    await expect(settled(framework.readOutput('t1'))).resolves.toMatchObject({ size: 6 });
   });
 
   test('stays suppressed under the next leader until it revives', async () => {
     const framework = await subscribe();
     await settled(framework.suppress());
     const leadAgain = () => {
-      master.lead();
-      world.runUntil(() => master.isSubscribed(framework.id));
-      world.run(100);
+      cluster.replaceMaster();
+      cluster.run(10_000);
     };
     leadAgain();
-    expect(master.isSuppressed(framework.id)).toBe(true);
+    expect(cluster.listFrameworks()).toMatchObject([{ state: 'subscribed.suppressed' }]);
     await settled(framework.revive());
     leadAgain();
-    expect(master.isSuppressed(framework.id)).toBe(false);
+    expect(cluster.listFrameworks()).toMatchObject([{ state: 'subscribed.active' }]);
   });
 
   test('reads output by a status, which names the agent', async () => {
     const framework = await subscribe();
-    const status = { task_id: { value: 't1' }, agent_id: { value: 'a1' } };
-    await expect(settled(framework.readOutput(status))).resolves.toMatchObject({ size: 12 });
+    await runSleeper(framework);
+    const status = { task_id: { value: 't1' }, agent_id: { value: cluster.getAgentId() } };
+    await expect(settled(framework.readOutput(status))).resolves.toMatchObject({ size: 6 });
   });
 
   test('ends its loops without an error when it is closed, and fails later calls', async () => {
@@ -218,10 +215,12 @@ describe('a framework', () => {
 
   test('torn down: its tasks are gone, and the loops end', async () => {
     const framework = await subscribe();
-    const offers = await firstOffers(framework);
-    await settled(framework.launch(offers, [sleeper('t1', offers)]));
+    await runSleeper(framework);
+    const listTasks = () => cluster.requestNats('mz.task.stats', {}).tasks;
+    expect(listTasks()).toHaveLength(1);
     await settled(framework.teardown());
-    expect(master.cluster.running()).toEqual([]);
+    cluster.run(1000);
+    expect(listTasks()).toEqual([]);
     expect((await settled(framework.offers().next())).done).toBe(true);
   });
 });

@@ -22,7 +22,7 @@ export class TestFramework {
   readonly masters: string[] = [];
 
   constructor(
-    world: VirtualWorld,
+    world: Pick<VirtualWorld, 'ports'>,
     name: string,
     info: Partial<NatsLinkOptions['info']> = {},
     format: 'json' | 'msgpack' = 'msgpack',
