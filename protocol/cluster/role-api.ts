@@ -178,7 +178,6 @@ const roleChanges = z.strictObject({
   roles: z.array(setRole).max(limits.rolesPerChange).default([]).describe('Validated together'),
   policy: policyRequests.set.optional(),
 });
-export type RoleChanges = z.output<typeof roleChanges>;
 
 /** `notes` in a reply are warnings, for example about a setting that the current policy ignores. */
 export const roleEndpoints = {
@@ -237,23 +236,6 @@ export const roleEndpoints = {
     audit: 'none',
     webUi: false,
   }),
-  'role.preview': defineEndpoint({
-    description: 'Dry run of `role.apply`: returns the effect of the changes.',
-    request: roleChanges,
-    /** The roles named in the request, followed by the other affected roles. */
-    reply: replyType<{
-      readonly roles: readonly {
-        readonly role: string;
-        readonly settings: RoleSettingsView;
-        readonly before: RoleForecast;
-        readonly after: RoleForecast;
-      }[];
-      readonly notes: readonly string[];
-    }>(),
-    permission: 'user',
-    audit: 'none',
-    webUi: true,
-  }),
   'role.apply': defineEndpoint({
     description: 'Changes several roles and the policy atomically.',
     request: roleChanges,
@@ -303,14 +285,6 @@ export interface RoleView {
   readonly tasks: number;
   /** Pending resource requests. */
   readonly waiting: number;
-}
-export interface RoleForecast {
-  readonly guaranteed: Amounts;
-  /**
-   * The estimated steady-state allocation if demand stayed as it is now. Missing under fcfs and
-   * lrf, which do not rank roles, and with hundreds of active roles.
-   */
-  readonly settled?: Amounts | undefined;
 }
 export interface PolicySetting {
   readonly policy: PolicyName;

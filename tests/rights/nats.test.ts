@@ -145,7 +145,6 @@ const rows: readonly Row[] = [
   ['host.leave', 'operators', { name: 'none' }],
   ['role.list', 'everybody', {}],
   ['role.shares', 'everybody', {}],
-  ['role.preview', 'everybody', { roles: [{ role: 'lab', weight: 2 }] }],
   ['role.apply', 'operators', { roles: [{ role: 'lab', weight: 2 }] }],
   ['role.set', 'operators', { role: 'lab', weight: 2 }],
   ['role.remove', 'operators', { role: 'lab' }],

@@ -36,9 +36,7 @@ import { getRolePath, ROOT, RoleZnodes } from './role-znodes.ts';
 
 export interface RoleStoreDeps {
   readonly roles: Roles;
-  readonly allocator: Pick<Allocator, 'settingsChanged'> & {
-    readonly queries: Pick<Allocator['queries'], 'countPendingByRole'>;
-  };
+  readonly allocator: Pick<Allocator, 'settingsChanged' | 'queries'>;
   readonly loans?: Loans | undefined;
   readonly policy: () => PolicyName;
   /** Without it, every setting is allowed. */

@@ -47,31 +47,39 @@ export function clusterCases(fixture: () => Fixture): void {
     await see('Active since');
   });
 
-  test('a role change is previewed, applied and reverted', testOptions, async () => {
+  test('roles and the policy change only after a confirmation', testOptions, async () => {
     const { call, open } = fixture();
     await call('role.set', { role: 'team', weight: 2 });
     onTestFinished(async () => void (await call('role.remove', { role: 'team' })));
     const readSettings = async () =>
       JSON.stringify([await call('role.list'), await call('policy.get')]);
     const before = await readSettings();
-    const { page, see, press, reload, fill } = await open('#/roles');
+    const { page, see, press, fill, violations } = await open('#/roles');
     const enter = async (text: string) => {
       await fill('[aria-label="Maximum of team"]', text);
       await page.keyboard.press('Enter');
     };
     await enter('much');
-    await see('Cannot apply');
+    await press('Apply');
+    await see('Failed', '.confirmation');
+    await press('Discard');
     await enter('cpus=1');
     await press('Dominant resource fairness DRF');
-    await reload();
-    await see('mesozoo role set team --maximum cpus=1 mesozoo policy drf');
+    await see('team: maximum none → cpus=1', '.confirmation');
+    await see('→ Dominant resource fairness', '.confirmation');
+    expect(await violations()).toEqual([]);
     expect(await readSettings()).toBe(before);
     await press('Apply');
-    await see('Applied at');
+    await see('Applied.');
     expect(await readSettings()).toMatch(/"maximum":"cpus=1".*"policy":"drf"/);
-    await press('Preview revert');
+    await page.waitForSelector('[aria-pressed=true]::-p-text(DRF)');
+    await enter('none');
+    await press('First come, first served FCFS');
+    await fill('[aria-label="Name of a new role"]', 'new');
+    await press('New role');
     await press('Apply');
-    await see('team: maximum cpus=1 → none', '[role=status]');
+    await see('ignores "weight"', '.confirmation');
+    await call('role.remove', { role: 'new' });
     expect(await readSettings()).toBe(before);
   });
 
@@ -102,11 +110,14 @@ export function clusterCases(fixture: () => Fixture): void {
     'each view meets WCAG AA and fits its window, wide and narrow, light and dark',
     testOptions,
     async () => {
-      const { page, see, violations } = await fixture().open('');
+      const { call, open } = fixture();
+      await call('role.set', { role: 'research', weight: 2 });
+      onTestFinished(async () => void (await call('role.remove', { role: 'research' })));
+      const { page, see, violations } = await open('');
       const views = [
         ['#/overview', 'Success rate'],
         ['#/agents', 'agent-1'],
-        ['#/roles?new:guarantee=25%25', 'No running task is preempted'],
+        ['#/roles', 'research'],
         ['#/frameworks/tasks', 'Outstanding offers'],
         ['#/quorum', '3 of 3 reachable'],
         ['#/znodes/mesos', 'json.info_'],

@@ -116,12 +116,10 @@ export interface ShareProps {
   readonly role: RoleView;
   readonly total: Amounts;
   readonly policy: PolicySetting;
-  /** The estimated allocation after a previewed change. */
-  readonly after?: Amounts | undefined;
 }
 
 /** Renders two table cells: the share as a bar and as text. */
-export function Share({ role, total, policy, after }: ShareProps): VNode {
+export function Share({ role, total, policy }: ShareProps): VNode {
   const shortResource = findShortfall(role, policy);
   const guarantee = role.settings.guarantee === undefined ? {} : role.guaranteed;
   const name =
@@ -134,9 +132,7 @@ export function Share({ role, total, policy, after }: ShareProps): VNode {
     ...(guarantee[name] && { '--guarantee': 100 * getShare(guarantee) }),
   };
   return html`<td class="bar">
-      <span class=${classes({ share: true, short: shortResource !== undefined })} style=${style}>
-        ${after && html`<i class="after" style=${{ '--after': 100 * getShare(after) }}></i>`}
-      </span>
+      <span class=${classes({ share: true, short: shortResource !== undefined })} style=${style}></span>
     </td>
     <td class="wraps">
       ${getShare(role.allocated) > 0 || shortResource ? `${formatPercent(getShare(role.allocated))} of ${formatResourceName(name)}` : html`<small>none</small>`}

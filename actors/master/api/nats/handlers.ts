@@ -4,7 +4,6 @@ import type { BundledFramework } from '#actors/client/system/bundled-framework.t
 import type { EndpointHandlers } from '#actors/shared/scheduler/handlers.ts';
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
-import { preview } from '../../operators/preview.ts';
 import { listTaskStats } from '../../relay/stats.ts';
 import type { SupervisorRelay } from '../../relay/supervisors.ts';
 import { AgentRowCache } from '../overview/agent-rows.ts';
@@ -47,7 +46,6 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
       listTaskStats(kernel.agents, request, request.taskId && tasks.resolveTaskId(request.taskId)),
     'metrics.get': () => leadership.metrics(),
     'role.shares': (request) => listShares(kernel.allocator, request),
-    'role.preview': (changes) => preview(kernel, changes),
     'cluster.overview': () => buildOverview(kernel, agentRows, tasks, leadership.warnings()),
     'cluster.search': (request) => agentRows.search(request),
     'cluster.frameworks': (request) => listFrameworks(kernel, request),

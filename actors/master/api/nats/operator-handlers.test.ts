@@ -62,7 +62,7 @@ test('each request has its endpoint', () => {
   const { send, handlers } = createApi();
   expect([...handlers.keys()]).toEqual([
     ...Object.keys(roleRequests)
-      .filter((name) => name !== 'preview' && name !== 'shares')
+      .filter((name) => name !== 'shares')
       .map((name) => `mz.role.${name}`),
     ...Object.keys(policyRequests).map((name) => `mz.policy.${name}`),
   ]);

@@ -9,7 +9,7 @@ import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import type { AgentController } from '../../operators/agent-controller.ts';
 import type { Operators } from '../../operators/operators.ts';
-import { listIgnoredSettings } from '../../operators/preview.ts';
+import { describeIgnored } from '../../operators/role-settings.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
 import type { VolumeController } from '../../volumes/volume-controller.ts';
 
@@ -17,7 +17,7 @@ export function createRoleHandlers({
   roles,
   policy,
 }: Pick<Operators, 'roles' | 'policy'>): EndpointHandlers<
-  Exclude<EndpointsIn<'role' | 'policy'>, 'role.preview' | 'role.shares'>
+  Exclude<EndpointsIn<'role' | 'policy'>, 'role.shares'>
 > {
   return {
     'role.set': (request) => roles.set(request),
@@ -26,7 +26,8 @@ export function createRoleHandlers({
     'role.apply': (changes) => {
       roles.setAll(changes.roles);
       if (changes.policy !== undefined) policy.set(changes.policy);
-      return { notes: listIgnoredSettings(policy.current.policy, changes) };
+      const notes = changes.roles.flatMap((role) => describeIgnored(policy.current.policy, role));
+      return { notes: [...new Set(notes)] };
     },
     'policy.get': () => ({ ...policy.current, policies: policyNames }),
     'policy.set': (request) => policy.set(request),

@@ -1,4 +1,4 @@
-/** The cluster overview and role previews, on a master with a virtual clock. */
+/** The cluster overview and role changes, on a master with a virtual clock. */
 import { describe, expect, test } from 'vitest';
 import type { Overview, OverviewReplies } from '#protocol/cluster/overview-api.ts';
 import type { RoleReplies } from '#protocol/cluster/role-api.ts';
@@ -126,16 +126,7 @@ describe('role changes', () => {
         array: { indices: '1-1000' },
       });
     world.cluster.run(1_000);
-    const settled = (changes: object) => {
-      const { roles } = world.ask<RoleReplies['preview']>('role.preview', changes);
-      return Object.fromEntries(
-        roles.map(({ role, after }) => [
-          role,
-          after.settled && Math.round(after.settled.cpus ?? 0),
-        ]),
-      );
-    };
-    return { ...world, settled };
+    return world;
   }
 
   test.each([
@@ -143,12 +134,8 @@ describe('role changes', () => {
     [{ role: 'a', maximum: 'cpus=4' }, 4],
     [{ role: 'a', guarantee: 'cpus=18' }, 18],
     [{ role: 'a', tasksMax: 2 }, 2],
-  ])('a preview of %j predicts the actual allocation', (change, cpus) => {
-    const { cluster, agents, ask, settled } = contended();
-    const before = ask('role.list');
-    expect(settled({ roles: [change] })).toEqual({ a: cpus, b: 20 - cpus, 'b/c': 20 - cpus });
-    expect(ask('role.list')).toEqual(before);
-
+  ])('%j changes the allocation', (change, cpus) => {
+    const { cluster, agents, ask } = contended();
     ask('role.apply', { roles: [change] });
     for (const agent of agents) for (const id of [...agent.attempts.keys()]) agent.finish(id);
     cluster.run(2_000);
@@ -156,14 +143,13 @@ describe('role changes', () => {
     expect(a!.allocated.cpus).toBe(cpus);
   });
 
-  test('a policy that does not rank roles gives no estimate, and warns about ignored settings', () => {
+  test('a policy that does not rank roles warns about ignored settings', () => {
     const changes = { roles: [{ role: 'a', weight: 3 }], policy: { policy: 'fcfs' } };
-    const { roles, notes } = contended().ask<RoleReplies['preview']>('role.preview', changes);
-    expect(roles[0]!.after.settled).toBeUndefined();
+    const { notes } = contended().ask<RoleReplies['apply']>('role.apply', changes);
     expect(notes).toEqual([expect.stringContaining('ignores "weight"')]);
   });
 
-  test('a partly invalid change applies nothing, and its preview fails too', () => {
+  test('a partly invalid change applies nothing', () => {
     const { cluster, ask } = contended();
     const before = [ask('role.list'), ask('policy.get')];
     const roles = [
@@ -172,7 +158,6 @@ describe('role changes', () => {
     ];
     const refusal = cluster.refusal('role.apply', { roles, policy: { policy: 'lrf' } });
     expect(refusal.code).toBe('BAD_REQUEST');
-    expect(cluster.refusal('role.preview', { roles })).toEqual(refusal);
     expect([ask('role.list'), ask('policy.get')]).toEqual(before);
   });
 
