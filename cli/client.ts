@@ -96,7 +96,7 @@ class TaskClient implements Client {
   }
 
   get(task: TaskReference, { signal }: Abortable = {}) {
-    return this.call((connection) => getTask(connection, task), signal);
+    return this.read((connection) => getTask(connection, task), signal);
   }
 
   async wait(task: TaskReference, options?: WaitOptions) {
@@ -105,7 +105,7 @@ class TaskClient implements Client {
 
   async waitAll(tasks: readonly TaskReference[], { timeoutSeconds, signal }: WaitOptions = {}) {
     const ids = [...new Set(tasks.map(toTaskId))];
-    const reply = await this.call(
+    const reply = await this.read(
       (connection) => waitForResults(connection, ids, { timeoutSeconds }),
       signal,
     );
@@ -117,7 +117,7 @@ class TaskClient implements Client {
   async output(task: TaskReference, { stream = 'stdout', rank, signal }: OutputOptions = {}) {
     const parts: Uint8Array[] = [];
     const options = { streams: [stream], rank, untilEnd: false };
-    await this.call(
+    await this.read(
       (connection) =>
         readOutput(connection, toTaskId(task), options, ({ data }) => parts.push(data)),
       signal,
@@ -135,9 +135,8 @@ class TaskClient implements Client {
   }
 
   async position({ signal }: Abortable = {}) {
-    const read = ({ request, subjects }: Connection) =>
-      request<ReplyOf<'ends'>>(subjects.task('ends'), { after: 'now' }, { idempotent: true });
-    return (await this.call(read, signal)).position;
+    const read = ({ call }: Connection) => call('task.ends', { after: 'now' });
+    return (await this.read(read, signal)).position;
   }
 
   events(options: EndsOptions): AsyncIterable<TaskEnd>;
@@ -161,12 +160,9 @@ class TaskClient implements Client {
   }
 
   async *list(filter: RequestOf<'list'> = {}, { signal }: Abortable = {}) {
-    const request = (subject: string, body: object) =>
-      this.call(
-        (connection) => connection.request<never>(subject, body, { idempotent: true }),
-        signal,
-      );
-    for await (const { tasks } of listTaskPages({ ...this.connection, request }, filter))
+    const call: Connection['call'] = (name, request) =>
+      this.read((connection) => connection.call(name, request), signal);
+    for await (const { tasks } of listTaskPages({ call }, filter))
       for (const task of tasks) {
         signal?.throwIfAborted();
         yield task;
@@ -180,21 +176,16 @@ class TaskClient implements Client {
   request<Name extends TaskRequestName>(
     name: Name,
     request: RequestOf<Name>,
-    options: { readonly idempotent?: boolean } & Abortable = {},
+    { idempotent = false, signal }: { readonly idempotent?: boolean } & Abortable = {},
   ) {
     // These reply only after the time that the request allows them.
     const { timeoutSeconds = 30 } = request as { timeoutSeconds?: number };
     const deadlineMs = ['wait', 'exec', 'ends'].includes(name)
       ? (timeoutSeconds + 5) * 1000
       : undefined;
-    return this.write(
-      (connection) =>
-        connection.request<ReplyOf<Name>>(connection.subjects.task(name), request, {
-          ...options,
-          deadlineMs,
-        }),
-      options.signal,
-    );
+    const send = ({ call }: Connection) =>
+      call<`task.${TaskRequestName}`>(`task.${name}`, request, { idempotent, deadlineMs });
+    return this.write(send, signal) as Promise<ReplyOf<Name>>;
   }
 
   close() {
@@ -211,7 +202,7 @@ class TaskClient implements Client {
       );
     const owner = this.connection.owner === LOCAL_USER ? undefined : this.connection.owner;
     const ends = followEnds(after, (page) =>
-      this.call((connection) => readEnds(connection, { ...page, owner }), signal),
+      this.read((connection) => readEnds(connection, { ...page, owner }), signal),
     );
     return this.untilClosed(ends, signal);
   }
@@ -234,7 +225,7 @@ class TaskClient implements Client {
   }
 
   /** Like `write`, for a call that changes nothing: an abort rejects with its reason. */
-  private call<Result>(
+  private read<Result>(
     run: (connection: Connection, signal: AbortSignal) => Promise<Result>,
     outer?: AbortSignal,
   ): Promise<Result> {
@@ -257,12 +248,12 @@ class TaskClient implements Client {
     outer?.throwIfAborted();
     const call = new AbortController();
     const { signal } = call;
-    const request: Connection['request'] = async (subject, body, options = {}) => {
+    const send: Connection['call'] = async (name, request, options = {}) => {
       // Not the signal's reason, which a loop could take for a transient error.
       if (signal.aborted) throw new DOMException('the call has ended', 'AbortError');
       // A long poll repeats itself, and watches its own time limit.
       const retryTimeoutMs = options.isLongRunning ? 0 : this.retryTimeoutMs;
-      return this.connection.request(subject, body, {
+      return this.connection.call(name, request, {
         ...options,
         retryTimeoutMs,
         signal,
@@ -273,7 +264,7 @@ class TaskClient implements Client {
     const listener = listenForAbort(outer, abort);
     this.calls.add(call);
     try {
-      return await run({ ...this.connection, request }, signal);
+      return await run({ ...this.connection, call: send }, signal);
     } finally {
       listener.stop();
       this.calls.delete(call);
@@ -292,7 +283,7 @@ class TaskClient implements Client {
     const items = on(emitter, 'item', { close: ['end'] });
     const left = new AbortController();
     const emit = (item: Item) => void emitter.emit('item', item);
-    this.call(
+    this.read(
       (connection, signal) => run(emit, connection, signal),
       AbortSignal.any(outer ? [outer, left.signal] : [left.signal]),
     ).then(
@@ -316,6 +307,6 @@ function toTaskId(task: TaskReference): string {
   return typeof task === 'object' ? task.taskId : String(task);
 }
 
-function getTask({ request, subjects }: Connection, task: TaskReference): Promise<TaskView> {
-  return request(subjects.task('get'), { taskId: toTaskId(task) }, { idempotent: true });
+function getTask({ call }: Connection, task: TaskReference): Promise<TaskView> {
+  return call('task.get', { taskId: toTaskId(task) });
 }

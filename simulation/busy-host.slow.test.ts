@@ -42,7 +42,9 @@ function startCluster(seed: number) {
     });
     const requests: Pending[] = [];
     while (world.nowMs < untilMs) {
-      requests.push(client.send(subjects.task('submit'), { name: 'one', command: 'true' }));
+      requests.push(
+        client.send(subjects.endpoint('task.submit'), { name: 'one', command: 'true' }),
+      );
       cluster.run(400);
     }
     cluster.run(5000);
@@ -91,7 +93,7 @@ describe.each(SEEDS)('seed %i', (seed) => {
     const { cluster, client, master, runBusy, measure, measureFailover } = startCluster(seed);
     runBusy(5000);
     master.pause();
-    const request = client.send(subjects.task('submit'), { name: 'one', command: 'true' });
+    const request = client.send(subjects.endpoint('task.submit'), { name: 'one', command: 'true' });
     expect(measureFailover()).toBeLessThan(10_600);
     master.resume();
     cluster.run(3000);

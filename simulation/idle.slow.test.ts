@@ -51,11 +51,11 @@ function startAll(seed: number) {
     masters.find((one) => one.isRunning && one.actor?.state() === 'elected.leading.serving');
   cluster.until('a master leads', () => leading() !== undefined);
   const runTask = () => {
-    const { taskId } = client.requestWithRetry(subjects.task('submit'), {
+    const { taskId } = client.requestWithRetry(subjects.endpoint('task.submit'), {
       name: 'one',
       command: 'true',
     });
-    const getState = () => client.requestWithRetry(subjects.task('get'), { taskId }).state;
+    const getState = () => client.requestWithRetry(subjects.endpoint('task.get'), { taskId }).state;
     cluster.until('a task has run', () => getState() === 'TASK_FINISHED');
   };
   runTask();

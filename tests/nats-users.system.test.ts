@@ -20,6 +20,7 @@ import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { LoginManager } from '#supervisor/logins/login-manager.ts';
 import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
 import type { TreeSession } from '#supervisor/nats/tree-session.ts';
+import { requestSubject } from './support/any-subject.ts';
 import { isListening, reservePort } from './support/nats-server.ts';
 
 let data: DataDirectory;
@@ -224,11 +225,11 @@ test('a command gets an error when NATS denies a request or revokes its login', 
   const address = { url: cluster.natsUrl, cluster: 'mz', credentials };
   const ada = await connectCluster(address);
   const longDeadline = { deadlineMs: 600_000, retryTimeoutMs: 600_000 };
-  await expect(ada.request('mz.task.kill', {}, longDeadline)).rejects.toMatchObject({
+  await expect(requestSubject(ada, 'mz.task.kill', {})).rejects.toMatchObject({
     code: 'NOT_ALLOWED',
     message: expect.stringContaining('the user ada to send requests on mz.task.kill'),
   });
-  const waiting = ada.request(ada.subjects.task('get'), {}, longDeadline);
+  const waiting = ada.call('task.get', { taskId: 'a' }, longDeadline);
   tree.set({ ada: { isRemoved: true } });
   await expect(waiting).rejects.toThrow('no longer accepts the user ada');
   await ada.close();

@@ -2,9 +2,11 @@
  * Promise-based request client for any endpoint, a wrapper around RequestMultiplexer. It imports no
  * session code, because every imported module adds to the start-up time of the command line.
  */
-import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
+import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { CallName, CallReply, ExactRequest } from '#protocol/nats/calls.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { Ports } from '../ports/actor.ts';
 import { type Abortable, awaitAbortable } from './abort.ts';
@@ -20,33 +22,40 @@ export interface SendOptions extends Abortable {
   readonly hasLongReply?: boolean | undefined;
 }
 
+export type Caller<Options> = <Name extends CallName, Field extends PropertyKey = never>(
+  name: Name,
+  request: ExactRequest<Name, Field>,
+  options?: Options,
+) => Promise<CallReply<Name>>;
+
 export interface RequestClient {
   /**
    * Rejects with a MesozooError: the server's error, UNAVAILABLE if there are no responders, or
    * TIMEOUT. An abort rejects with the signal's reason.
    */
-  request(subject: string, request: object, options?: SendOptions): Promise<ReplyBody>;
+  readonly call: Caller<SendOptions>;
   close(): void;
 }
-export type ReplyBody = Record<string, unknown>;
 
 export function createRequestClient(
   ports: Ports,
-  format: PayloadFormat = 'msgpack',
+  subjects: Pick<Subjects, 'endpoint'>,
 ): RequestClient {
   const requests = new RequestMultiplexer(ports);
   return {
-    request: (subject, request, options = {}) => {
+    call: (name, request, options = {}) => {
+      const subject = subjects.endpoint(name);
       const { deadlineMs = limits.requestDeadlineMs, signal, trace, hasLongReply } = options;
       let call: Call | undefined;
       return awaitAbortable(
         signal,
         (resolve, reject) => {
           const settle = (outcome: Outcome) => {
-            if (outcome.kind === 'reply') resolve(outcome.value);
+            // Replies are not validated.
+            if (outcome.kind === 'reply') resolve(outcome.value as never);
             else reject(toError(outcome, subject));
           };
-          const payload = encode(request, hasLongReply ? 'json' : format);
+          const payload = encode(request, hasLongReply ? 'json' : 'msgpack');
           const decodeReply = hasLongReply ? parseJson : decode;
           call = requests.request(subject, payload, deadlineMs, settle, trace, decodeReply);
         },
@@ -57,7 +66,7 @@ export function createRequestClient(
   };
 }
 
-function parseJson(payload: Uint8Array): { value: ReplyBody } {
+function parseJson(payload: Uint8Array): { value: Record<string, unknown> } {
   return { value: JSON.parse(new TextDecoder().decode(payload)) };
 }
 

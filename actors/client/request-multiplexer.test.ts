@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { encode, pack } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import type { Delivery } from '../ports/actor.ts';
 import { VirtualWorld } from '../testing/virtual-world.ts';
 import { createRequestClient } from './request-client.ts';
@@ -128,8 +129,8 @@ describe('the promise wrappers', () => {
 
   test('send requests without a session, and reject with the server’s error', async () => {
     const world = new VirtualWorld();
-    const ask = createRequestClient(world.ports('client'));
-    const nobody = expect(ask.request('mz.task.list', {})).rejects.toMatchObject({
+    const ask = createRequestClient(world.ports('client'), createSubjects('mz'));
+    const nobody = expect(ask.call('task.list', {})).rejects.toMatchObject({
       code: 'UNAVAILABLE',
       message: 'no responders on mz.task.list',
     });

@@ -73,7 +73,7 @@ export async function runTaskLoad(options: TaskLoadOptions): Promise<TaskLoadRes
     const sentAt = performance.now();
     sendRequest(
       connection,
-      subjects.task('submit'),
+      subjects.endpoint('task.submit'),
       {
         name: 'bench',
         command: 'true',

@@ -25,7 +25,7 @@ export async function measureOwners(options: { rounds: number; tasks: number }):
     ['grant', { to: '@lab', right: 'submit', role: 'default' }],
     ['revoke', { to: '@everybody', right: 'submit' }],
   ] as const)
-    await sendRequest(local.connection, local.subjects.user(name), request, 10_000);
+    await sendRequest(local.connection, local.subjects.endpoint(`user.${name}`), request, 10_000);
   await local.connection.close();
 
   const compare = async (what: string, count: number, load: Load): Promise<Figure[]> => {
@@ -68,10 +68,11 @@ export async function measureOwners(options: { rounds: number; tasks: number }):
 async function runGetLoad(target: Parameters<typeof connectLoad>[0], count: number): Promise<void> {
   const { connection, subjects } = await connectLoad(target);
   const held = { name: 'bench', command: 'true', held: true, idempotencyKey: 'bench' };
-  const { taskId } = await sendRequest(connection, subjects.task('submit'), held, 10_000);
+  const { taskId } = await sendRequest(connection, subjects.endpoint('task.submit'), held, 10_000);
   let remaining = count;
   const runWorker = async () => {
-    while (remaining-- > 0) await sendRequest(connection, subjects.task('get'), { taskId }, 10_000);
+    while (remaining-- > 0)
+      await sendRequest(connection, subjects.endpoint('task.get'), { taskId }, 10_000);
   };
   await Promise.all(Array.from({ length: OUTSTANDING }, runWorker));
   await connection.close();

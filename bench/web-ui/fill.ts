@@ -18,7 +18,7 @@ export function requestTasks<Name extends keyof TaskReplies>(
 ): Promise<TaskReplies[Name]> {
   return sendRequest(
     connection,
-    createSubjects('mz').task(name),
+    createSubjects('mz').endpoint(`task.${name}`),
     { ...request },
     TIMEOUT_MS,
   ) as never;

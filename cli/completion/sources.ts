@@ -3,20 +3,10 @@
  * or the shell.
  */
 
-import type { UserReplies } from '#protocol/auth/user-api.ts';
-import type { AgentReplies } from '#protocol/cluster/agent-api.ts';
-import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import { actorKinds } from '#protocol/cluster/inspection-api.ts';
-import type { RoleReplies } from '#protocol/cluster/role-api.ts';
-import type { VolumeReplies } from '#protocol/cluster/volume-api.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { ConfigReplies } from '#protocol/services/config-api.ts';
-import type { ServiceReplies } from '#protocol/services/service-api.ts';
-import type { CronReplies } from '#protocol/tasks/cron-api.ts';
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
-import type { ZnodeReplies } from '#protocol/znodes/znode-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { readConfigFile, resolveConfigPath } from '../core/config/config-file.ts';
 import { formatState } from '../format/labels.ts';
@@ -41,7 +31,7 @@ export interface SourceDeps {
 type Source = ShellDirective | ((deps: SourceDeps) => SourceResult | Promise<SourceResult>);
 
 /** The user is waiting at the prompt, so a slow reply counts as none. */
-const options = { deadlineMs: 600, retryTimeoutMs: 0, idempotent: true };
+const options = { deadlineMs: 600, retryTimeoutMs: 0 };
 const TASKS_MAX = limits.listPage;
 
 /** Keyed by the placeholder's name in the usage text. */
@@ -111,16 +101,16 @@ function toCandidates(values: readonly string[]): SourceResult {
 }
 
 async function completeTasks({ connect, target }: SourceDeps, kind = 'all'): Promise<SourceResult> {
-  const { subjects, request: send } = await connect();
+  const { call } = await connect();
   const isLive = ['kill', 'hold', 'release', 'change', 'exec', 'stats'].includes(
     target.command.name(),
   );
   const request = {
-    order: 'newest',
+    order: 'newest' as const,
     limit: TASKS_MAX,
     ...(isLive && { states: taskStates.filter((state) => !isFinal(state)) }),
   };
-  const { tasks: found } = await send<TaskReplies['list']>(subjects.task('list'), request, options);
+  const { tasks: found } = await call('task.list', request, options);
   const names = new Map<string, Candidate>();
   // The list is sorted newest first, and a name selects its newest task.
   for (const { name, state } of found)
@@ -134,8 +124,8 @@ async function completeTasks({ connect, target }: SourceDeps, kind = 'all'): Pro
 }
 
 async function completeQueues({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request } = await connect();
-  const metrics = await request<Metrics>(subjects.metrics(), {}, options);
+  const { call } = await connect();
+  const metrics = await call('metrics.get', {}, options);
   return {
     candidates: Object.entries(metrics.queues).map(([value, { waiting, running }]) => ({
       value,
@@ -145,44 +135,38 @@ async function completeQueues({ connect }: SourceDeps): Promise<SourceResult> {
 }
 
 async function completeSchedules({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: send } = await connect();
-  const request = { limit: limits.listPage };
-  const page = await send<CronReplies['list']>(subjects.cron('list'), request, options);
+  const { call } = await connect();
+  const page = await call('cron.list', { limit: limits.listPage }, options);
   return toCandidates(page.schedules.map(({ name }) => name));
 }
 
 async function completeServices({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request } = await connect();
-  const subject = subjects.endpoint('service.list');
-  const { services } = await request<ServiceReplies['list']>(subject, {}, options);
+  const { call } = await connect();
+  const { services } = await call('service.list', {}, options);
   return { candidates: services.map(({ name, state }) => ({ value: name, description: state })) };
 }
 
 async function completeConfigKeys({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request } = await connect();
-  const subject = subjects.endpoint('config.list');
-  const { keys } = await request<ConfigReplies['list']>(subject, {}, options);
+  const { call } = await connect();
+  const { keys } = await call('config.list', {}, options);
   return toCandidates(keys.map(({ key }) => key));
 }
 
 async function completeVolumes({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: send } = await connect();
-  const request = { limit: limits.listPage };
-  const page = await send<VolumeReplies['list']>(subjects.volume('list'), request, options);
+  const { call } = await connect();
+  const page = await call('volume.list', { limit: limits.listPage }, options);
   return toCandidates(page.volumes.map(({ id, name, role }) => (role ? id : name)));
 }
 
 async function completeUsers({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: send } = await connect();
-  const request = { limit: limits.listPage };
-  const page = await send<UserReplies['list']>(subjects.user('list'), request, options);
+  const { call } = await connect();
+  const page = await call('user.list', { limit: limits.listPage }, options);
   return toCandidates(page.users.map(({ name }) => name));
 }
 
 async function completeRoles({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: send } = await connect();
-  const request = { limit: limits.listPage };
-  const page = await send<RoleReplies['list']>(subjects.role('list'), request, options);
+  const { call } = await connect();
+  const page = await call('role.list', { limit: limits.listPage }, options);
   return {
     candidates: page.roles.map(({ role, waiting, tasks: running }) => ({
       value: role,
@@ -192,10 +176,9 @@ async function completeRoles({ connect }: SourceDeps): Promise<SourceResult> {
 }
 
 async function completeAgents({ connect, target }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request: send } = await connect();
+  const { call } = await connect();
   if (target.command.parent?.name() === 'agent') {
-    const request = { limit: limits.listPage };
-    const page = await send<AgentReplies['agents']>(subjects.agents('agents'), request, options);
+    const page = await call('cluster.agents', { limit: limits.listPage }, options);
     const isUndrain = target.command.name() === 'undrain';
     return {
       candidates: page.agents
@@ -206,7 +189,7 @@ async function completeAgents({ connect, target }: SourceDeps): Promise<SourceRe
         })),
     };
   }
-  const state = await send<ClusterState>(subjects.clusterState(), {}, options);
+  const state = await call('cluster.state', {}, options);
   return {
     candidates: state.agents.map(({ agentId, hostname, state: agentState }) => ({
       value: agentId,
@@ -216,8 +199,8 @@ async function completeAgents({ connect, target }: SourceDeps): Promise<SourceRe
 }
 
 async function completeCoords({ connect }: SourceDeps): Promise<SourceResult> {
-  const { subjects, request } = await connect();
-  const state = await request<ClusterState>(subjects.clusterState(), {}, options);
+  const { call } = await connect();
+  const state = await call('cluster.state', {}, options);
   return {
     candidates: state.coords.map(({ id, role }) => ({ value: String(id), description: role })),
   };
@@ -227,8 +210,8 @@ async function completeCoords({ connect }: SourceDeps): Promise<SourceResult> {
 async function completeActors({ connect, target }: SourceDeps): Promise<SourceResult> {
   const [kind, id] = target.prefix.split('.');
   if (id === undefined) return { ...toCandidates(actorKinds), isOpen: true };
-  const { subjects, request } = await connect();
-  const state = await request<ClusterState>(subjects.clusterState(), {}, options);
+  const { call } = await connect();
+  const state = await call('cluster.state', {}, options);
   const ids: Readonly<Record<string, readonly (string | number)[]>> = {
     coordinator: state.coords.map((coord) => coord.id),
     quiescence: state.coords.map((coord) => coord.id),
@@ -249,14 +232,10 @@ async function completeZnodes({ connect, target }: SourceDeps): Promise<SourceRe
   const slash = prefix.lastIndexOf('/');
   if (slash < 0)
     return prefix === '' ? { candidates: [{ value: '/' }], isOpen: true } : toCandidates([]);
-  const { subjects, request } = await connect();
-  const identity = auth === undefined ? {} : { auth: [{ scheme: 'digest', auth }] };
+  const { call } = await connect();
+  const identity = auth === undefined ? {} : { auth: [{ scheme: 'digest' as const, auth }] };
   const listChildren = (path: string) =>
-    request<ZnodeReplies['children']>(
-      subjects.znode('children'),
-      { path, linearizable: false, ...identity },
-      options,
-    );
+    call('znode.children', { path, linearizable: false, ...identity }, options);
   const parent = prefix.slice(0, slash);
   const { children } = await listChildren(parent === '' ? '/' : parent);
   const found = children

@@ -1,6 +1,5 @@
 /** Rewrites the ids in a master's message as task numbers and agent names, which it looks up over NATS. */
 
-import type { TaskView } from '#protocol/tasks/task-views.ts';
 import {
   type KnownTasks,
   listTaskIds,
@@ -15,8 +14,7 @@ const LOOKUP = { deadlineMs: 1_000, retryTimeoutMs: 0 };
 
 /** Looks up the tasks that the text names. */
 export function lookUpTasks(connection: Connection, text: string): Promise<KnownTasks> {
-  const lookUp = (taskId: string) =>
-    orUndefined(connection.request<TaskView>(connection.subjects.task('get'), { taskId }, LOOKUP));
+  const lookUp = (taskId: string) => orUndefined(connection.call('task.get', { taskId }, LOOKUP));
   return Promise.all(listTaskIds(text).map(lookUp));
 }
 

@@ -1,11 +1,12 @@
 /** Resolves a command-line argument to an agent: by id, hostname, name or id prefix. */
 
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
-import type { AgentEntry, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 
 const POLL_INTERVAL_MS = 250;
 
@@ -56,22 +57,11 @@ export async function listAgents(
   expected: readonly string[] = [],
 ): Promise<readonly AgentEntry[]> {
   for (;;) {
-    const { agents, mayBeIncomplete } = await readAllPages(connection);
+    const { agents, mayBeIncomplete } = await readAllPages(connection, 'cluster.agents', {
+      limit: limits.listPage,
+    });
     if (!mayBeIncomplete || expected.every((word) => matchAgents(agents, word).length > 0))
       return agents;
     await new Promise<void>((resolve) => connection.ports.clock.after(POLL_INTERVAL_MS, resolve));
-  }
-}
-
-async function readAllPages({ request, subjects }: Connection): Promise<AgentReplies['agents']> {
-  const all: AgentEntry[] = [];
-  for (;;) {
-    const page = await request<AgentReplies['agents']>(
-      subjects.agents('agents'),
-      { limit: limits.listPage, ...(all.length > 0 && { after: all.at(-1)!.agentId }) },
-      { idempotent: true },
-    );
-    all.push(...page.agents);
-    if (!page.more || page.agents.length === 0) return { ...page, agents: all };
   }
 }

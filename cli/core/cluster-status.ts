@@ -8,7 +8,6 @@ import { assessHealth, type CoordReport, type Health } from '#protocol/cluster/h
 import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import type { ZnodeReplies } from '#protocol/znodes/znode-api.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
 import { queryCoords } from '#supervisor/coords/members.ts';
 import type { ProcessRelease } from '#supervisor/upgrade/upgrade.ts';
@@ -41,13 +40,10 @@ export interface Status {
 
 /** Reads what is available. Parts that get no answer are undefined or empty. */
 export async function readStatus(connection: Connection, options: RequestOptions): Promise<Status> {
-  const { subjects } = connection;
-  const send = <Reply>(subject: string) =>
-    orUndefined(connection.request<Reply>(subject, {}, { ...options, idempotent: true }));
   const [state, metrics, masters] = await Promise.all([
-    send<ClusterState>(subjects.clusterState()),
-    send<Metrics>(subjects.metrics()),
-    orUndefined(readMasters(connection, { ...options, idempotent: true })),
+    orUndefined(connection.call('cluster.state', {}, options)),
+    orUndefined(connection.call('metrics.get', {}, options)),
+    orUndefined(readMasters(connection, options)),
   ]);
   return { state, metrics, masters: masters ?? [], coordsRespond: masters !== undefined };
 }
@@ -80,9 +76,8 @@ export async function readMasters(
   connection: Connection,
   options: RequestOptions,
 ): Promise<MasterEntry[]> {
-  const { subjects } = connection;
-  const { children } = await connection.request<ZnodeReplies['children']>(
-    subjects.znode('children'),
+  const { children } = await connection.call(
+    'znode.children',
     { path: treePaths.masters },
     options,
   );
@@ -90,9 +85,7 @@ export async function readMasters(
   const masters = await Promise.all(
     candidates.map(async (name): Promise<MasterEntry | undefined> => {
       const znode = `${treePaths.masters}/${name}`;
-      const reply = await orUndefined(
-        connection.request<ZnodeReplies['get']>(subjects.znode('get'), { path: znode }, options),
-      );
+      const reply = await orUndefined(connection.call('znode.get', { path: znode }, options));
       if (reply === undefined) return undefined;
       const info = JSON.parse(Buffer.from(decodeReplyData(reply)).toString('utf8')) as MasterInfo;
       const { id, hostname, port, mesozoo_version: version, mesozoo_tls: requiresTls } = info;

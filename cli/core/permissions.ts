@@ -3,12 +3,10 @@
  * and the command would hang.
  */
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import type { UserReplies } from '#protocol/auth/user-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 
 /** The user `local` is always an operator, so that case needs no leading master. */
-export async function isOperator({ owner, request, subjects }: Connection): Promise<boolean> {
+export async function isOperator({ owner, call }: Connection): Promise<boolean> {
   if (owner === LOCAL_USER) return true;
-  return (await request<UserReplies['get']>(subjects.user('get'), {}, { idempotent: true }))
-    .isOperator;
+  return (await call('user.get', {})).isOperator;
 }

@@ -17,9 +17,9 @@ const spec = { name: 'shop-db', constraints: [{ attribute: 'hostname', equals: '
 /** `engine` has the lines that each command of Docker prints. Returns the warnings. */
 async function check(engine: Record<string, string[]>, cluster: object = {}) {
   const warnings: string[] = [];
-  const request = async () => ({ agents: [{ hostname: 'here' }], services: [], ...cluster });
+  const call = async () => ({ agents: [{ hostname: 'here' }], services: [], ...cluster });
   const context = {
-    connection: { request, subjects: { endpoint: String } },
+    connection: { call },
     report: (line: string) => warnings.push(line),
   };
   const listInEngine = (command: string) => engine[command];

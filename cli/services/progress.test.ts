@@ -11,8 +11,7 @@ async function reportRemoval(error: Error): Promise<string[]> {
   const lines: string[] = [];
   const connection = {
     ports: { clock: { monotonicMs: () => 0 } },
-    subjects: { endpoint: String },
-    request: () => Promise.reject(error),
+    call: () => Promise.reject(error),
   };
   const context = { connection, report: (line: string) => lines.push(line) };
   const progress = new ProgressReporter(context as unknown as Context);

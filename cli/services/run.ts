@@ -2,12 +2,12 @@
 import type { Context } from '../core/context.ts';
 import { followTask } from '../tasks/stream.ts';
 import { reportTaskEnd, taskToExitCode } from '../tasks/task-end.ts';
-import { runUntilInterrupt, send } from './requests.ts';
+import { runUntilInterrupt } from './requests.ts';
 
 /** Returns the command's exit code. At Ctrl-C the command goes on, as a deployment does. */
 export async function runOnce(context: Context, name: string, argv: string[]): Promise<number> {
   // The request is not repeated after a timeout, which would run the command twice.
-  const { taskId } = await send(context, 'service.run', { name, argv }, {});
+  const { taskId } = await context.connection.call('service.run', { name, argv });
   const notice = `the command continues; to end it, run: mesozoo kill ${taskId}`;
   return runUntilInterrupt(context, notice, async (signal) => {
     const task = await followTask(

@@ -136,7 +136,7 @@ async function stopInOrder(
 async function requestStop(context: Context, name: string, state: ShutdownState) {
   if (state === 'stopping') await send(context, 'service.stop', { name });
   else
-    await send(context, 'service.remove', { name }).catch((error) => {
+    await send(context, 'service.remove', { name }, { idempotent: true }).catch((error) => {
       if (!(error instanceof MesozooError && error.code === 'NO_SERVICE')) throw error;
     });
 }

@@ -2,20 +2,15 @@
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 import type { Context } from '../core/context.ts';
 import { formatDeletion } from '../format/volumes.ts';
 import { formatMessage } from './format.ts';
 import { send } from './requests.ts';
 
 /** Returns the existing and the lost volumes of all users. */
-export async function listVolumes(context: Context): Promise<VolumeView[]> {
-  const all: VolumeView[] = [];
-  for (;;) {
-    const request = { limit: limits.listPage, after: all.at(-1)?.id ?? '' };
-    const page = await send(context, 'volume.list', request, { idempotent: true });
-    all.push(...page.volumes);
-    if (!page.more) return all;
-  }
+export async function listVolumes({ connection }: Context): Promise<readonly VolumeView[]> {
+  return (await readAllPages(connection, 'volume.list', { limit: limits.listPage })).volumes;
 }
 
 /** Returns the volumes that are deleted, and reports those that are in use. */
@@ -27,7 +22,7 @@ export async function deleteVolumes(
   for (const volume of volumes) {
     try {
       // An id is never reused, so a repeated request cannot delete another volume.
-      await send(context, 'volume.remove', { name: volume.id });
+      await send(context, 'volume.remove', { name: volume.id }, { idempotent: true });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       if (error.code === 'VOLUME_IN_USE') {

@@ -1,8 +1,8 @@
 /** The interface of a Slurm command, and the context that it runs with. */
 import { join } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
-import type { Connection } from '#runtime/nats/client-connection.ts';
+import type { CallName, CallReply, ExactRequest } from '#protocol/nats/calls.ts';
+import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
 import type { Platform } from '../core/context.ts';
 import type { CommandConnectOptions } from '../core/run-command.ts';
 import type { Options, Syntax } from './getopt.ts';
@@ -42,13 +42,12 @@ export function failUsage(reason: string): never {
   throw new MesozooError('BAD_ARGUMENT', reason);
 }
 
-/** Sends `mz.task.<name>`. Idempotent requests are resent after a lost reply. */
-export async function requestTask<Name extends keyof TaskReplies>(
+/** `Connection.call`, after connecting if necessary. */
+export async function requestTask<Name extends CallName, Field extends PropertyKey = never>(
   call: SlurmContext,
   name: Name,
-  request: object,
-): Promise<TaskReplies[Name]> {
-  const { request: send, subjects } = await call.connect();
-  const idempotent = name !== 'signal' && name !== 'requeue';
-  return send(subjects.task(name), request, { idempotent });
+  request: ExactRequest<Name, Field>,
+  options?: RequestOptions,
+): Promise<CallReply<Name>> {
+  return (await call.connect()).call<Name>(name, request, options);
 }

@@ -9,7 +9,7 @@ import { getArrayIndices, IndexSet, parseIndices } from '#protocol/tasks/arrays/
 import { findServiceName, formatSparedServices } from '#protocol/tasks/service-tasks.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
 import type { TaskField, TaskView } from '#protocol/tasks/task-views.ts';
-import { isArrayTask, listProjectedPages, listTasks } from '../tasks/lookup.ts';
+import { isArrayTask, listProjectedPages, listTasks, type TaskFilter } from '../tasks/lookup.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import { JOB_FIELDS, Job, type JobTask, type JobWith, toJobState } from './job.ts';
 
@@ -79,7 +79,7 @@ export async function resolveJobIds(
   for (const id of unknown.sort((a, b) => b.number - a.number)) {
     if (below === undefined || below.number > id.number)
       [below] = (
-        await requestTask(call, 'list', { order: 'newest', fromNumber: id.number, limit: 1 })
+        await requestTask(call, 'task.list', { order: 'newest', fromNumber: id.number, limit: 1 })
       ).tasks;
     if (below === undefined) break;
     const { number, request, array } = below;
@@ -123,7 +123,7 @@ export function findProjectedJobs(
 async function collectJobs<Task extends JobTask>(
   call: SlurmContext,
   query: JobQuery,
-  list: (filter: object) => Promise<Task[]>,
+  list: (filter: TaskFilter) => Promise<Task[]>,
 ): Promise<Job<Task | TaskView>[]> {
   const { names, sinceMs } = query;
   const { ids, tasks: named } = (query.ids && (await resolveJobIds(call, query.ids))) ?? {};
@@ -220,7 +220,7 @@ function isLikeArray(element: TaskView, array: TaskView): boolean {
   );
 }
 
-async function listSorted(call: SlurmContext, filter: object): Promise<TaskView[]> {
+async function listSorted(call: SlurmContext, filter: TaskFilter): Promise<TaskView[]> {
   const tasks = await listTasks(await call.connect(), filter);
   return tasks.sort((a, b) => a.number - b.number);
 }

@@ -32,7 +32,7 @@ async function readWaits(
     for (const { taskId, wait } of page.tasks) listed.set(taskId, wait);
   // The list has no elements of arrays, and no `wait` from release 1.1 or for a task without a login.
   const explain = async ({ taskId }: JobTask): Promise<WaitView> => {
-    const { ahead = 0, ...reply } = await requestTask(call, 'explain', { taskId });
+    const { ahead = 0, ...reply } = await requestTask(call, 'task.explain', { taskId });
     return { ...reply, hasOthersAhead: ahead > 0 };
   };
   return new Map(

@@ -5,6 +5,7 @@
 
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import { formatSparedServices } from '#protocol/tasks/service-tasks.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
@@ -29,8 +30,14 @@ export interface TaskAction<Options> {
   readonly name: 'kill' | 'hold' | 'release' | 'change' | 'retry';
   readonly description: string;
   /** Additional request fields. Called once per request. */
-  readonly fields?: (options: Options, connection: Connection) => object | Promise<object>;
+  readonly fields?: (
+    options: Options,
+    connection: Connection,
+  ) => ActionFields | Promise<ActionFields>;
 }
+
+type BulkFields = Omit<CallRequest<'task.bulk'>, 'do'>;
+type ActionFields = Pick<BulkFields, 'graceSeconds' | 'changes' | 'idempotencyKey'>;
 
 interface SelectorOptions {
   readonly all?: boolean;
@@ -46,7 +53,7 @@ interface SelectorOptions {
 interface ActionRun {
   readonly context: Context;
   readonly action: TaskAction<never>['name'];
-  readonly fields: () => Promise<object | undefined>;
+  readonly fields: () => Promise<ActionFields | undefined>;
 }
 
 /** A bulk action on more tasks than this needs confirmation. */
@@ -54,7 +61,7 @@ const UNCONFIRMED_MAX = 10;
 /**
  * A long deadline: 100,000 tasks take seconds, and a resent request would report that none matched.
  */
-const BULK_REQUEST: RequestOptions = { idempotent: true, deadlineMs: 60_000 };
+const BULK_REQUEST: RequestOptions = { deadlineMs: 60_000 };
 
 export function addTaskAction<Options>(
   program: Command,
@@ -127,15 +134,11 @@ async function runOnEach(
       const parts =
         action === 'retry' ? await splitByRun(connection, word, selection, 'skip') : [selection];
       for (const { task, elements } of parts) {
-        const reply = await connection.request<TaskReplies['kill']>(
-          connection.subjects.task(action),
-          {
-            taskId: task.taskId,
-            ...(elements && elements !== task.request.env.MESOZOO_INDEX && { elements }),
-            ...(await fields()),
-          },
-          { idempotent: true },
-        );
+        const reply = await connection.call(`task.${action}`, {
+          taskId: task.taskId,
+          ...(elements && elements !== task.request.env.MESOZOO_INDEX && { elements }),
+          ...(await fields()),
+        });
         done.push(reply);
         // A retry is a new task, with a number of its own.
         const number = formatTaskNumber(action === 'retry' ? reply : task);
@@ -164,12 +167,12 @@ async function runInBulk(
 ): Promise<number> {
   const { connection } = context;
   const filters = await buildFilters(connection, action, words, options);
-  const sendAll = async (more: object) => {
+  const sendAll = async (more: BulkFields) => {
     const replies: TaskReplies['bulk'][] = [];
     for (const filter of filters)
       replies.push(
-        await connection.request(
-          connection.subjects.task('bulk'),
+        await connection.call(
+          'task.bulk',
           { do: action, ...filter, ...(await fields()), ...more },
           BULK_REQUEST,
         ),
@@ -204,7 +207,7 @@ async function buildFilters(
   action: ActionRun['action'],
   words: readonly string[],
   { state, queue, user, agent, since, all, search }: SelectorOptions,
-): Promise<object[]> {
+): Promise<BulkFields[]> {
   if (search !== undefined) return [{ search }];
   const common = {
     ...(state !== undefined && { states: state }),
@@ -213,7 +216,7 @@ async function buildFilters(
     ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
     ...(since !== undefined && { sinceMs: since }),
   };
-  const filters: object[] = words.length === 0 ? [common] : [];
+  const filters: BulkFields[] = words.length === 0 ? [common] : [];
   for (const word of words) {
     const task = isPattern(word) ? undefined : await findTask(connection, word);
     if (task?.array !== undefined && all !== true && (state ?? agent) !== undefined) {

@@ -1,9 +1,9 @@
 /** Reads the ends of tasks by position, so that no lost message can leave a gap. */
 
-import type { Abortable } from '#actors/client/abort.ts';
 import type { EndsReply, TaskEnd } from '#protocol/tasks/task-ends.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { isTransient, LONG_POLL_MS, RETRY_MS, SLACK_MS } from './requests.ts';
+import { type PollOptions, poll } from '#runtime/nats/poll.ts';
+import { LONG_POLL_MS, SLACK_MS } from './requests.ts';
 
 const OLDEST_DEADLINE_MS = 30_000;
 
@@ -33,28 +33,19 @@ export function followEnds(
 }
 
 /**
- * Keeps trying while no master answers, and calls `onNoAnswer` each time. Fails with
+ * Keeps trying while no master answers. Fails with
  * POSITION_EXPIRED, POSITION_INVALID, NO_HISTORY or NOT_FINALIZED.
  */
-export async function readEnds(
-  { request, subjects, ports }: Connection,
+export function readEnds(
+  connection: Connection,
   page: PageRequest,
-  { signal, onNoAnswer }: Abortable & { onNoAnswer?(): void } = {},
+  options?: PollOptions,
 ): Promise<EndsReply> {
   // The search for the oldest position reads the index of the whole history.
   const deadlineMs = page.after === 'oldest' ? OLDEST_DEADLINE_MS : LONG_POLL_MS + SLACK_MS;
-  for (;;) {
-    try {
-      return await request<EndsReply>(subjects.task('ends'), page, {
-        deadlineMs,
-        retryTimeoutMs: 0,
-        isLongRunning: true,
-        signal,
-      });
-    } catch (error) {
-      if (!isTransient(error)) throw error;
-      onNoAnswer?.();
-      await new Promise<void>((resolve) => ports.clock.after(RETRY_MS, resolve));
-    }
-  }
+  return poll(
+    connection,
+    (once) => connection.call('task.ends', page, { ...once, deadlineMs }),
+    options,
+  );
 }

@@ -5,7 +5,7 @@
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import { getArrayIndices, type Indices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
@@ -13,6 +13,7 @@ import type { TaskField, TaskView, TaskWith } from '#protocol/tasks/task-views.t
 import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { pages } from '#runtime/nats/pages.ts';
 import { readPagesAhead } from './read-ahead.ts';
 
 /**
@@ -20,6 +21,7 @@ import { readPagesAhead } from './read-ahead.ts';
  * longer exists.
  */
 const NUMBER = /^[1-9]\d{0,5}$/;
+const LONG_REPLY = { hasLongReply: true };
 
 /**
  * Names are not unique: a name selects the caller's newest task of that name, or else anyone's
@@ -28,8 +30,6 @@ const NUMBER = /^[1-9]\d{0,5}$/;
 export async function findTask(connection: Connection, word: string): Promise<TaskView> {
   const exact = await getTask(connection, word);
   if (exact !== undefined) return exact;
-  // Read only the first page, because the history can be long.
-  const readFirstPage = async (filter: object) => (await readTaskPage(connection, filter)).tasks;
   if (/^[\w.-]{1,128}$/.test(word)) {
     const last = await findNewestByName(connection, word);
     if (last !== undefined) return last;
@@ -56,7 +56,8 @@ export async function findTask(connection: Connection, word: string): Promise<Ta
       `Task ${formatTaskLabel(task)} has no element ${index}, or has not created it yet.`,
     );
   }
-  const tasks = await readFirstPage({ order: 'newest' });
+  // Read only the first page, because the history can be long.
+  const { tasks } = await readTaskPage(connection, { order: 'newest' });
   const known = tasks.flatMap((task) => [task.name, task.taskId]);
   throw new MesozooError('NO_TASK', `There is no task "${word}".${didYouMean(word, known)}`);
 }
@@ -131,19 +132,20 @@ async function findNewestByName(
   connection: Connection,
   name: string,
 ): Promise<TaskView | undefined> {
-  const filter = { name, order: 'newest', limit: 1 };
+  const filter: TaskFilter = { name, order: 'newest', limit: 1 };
   const [last] = (await readTaskPage(connection, filter)).tasks;
   if (last === undefined || last.owner === connection.owner) return last;
   return (await readTaskPage(connection, { ...filter, owner: connection.owner })).tasks[0] ?? last;
 }
 
 /** Lists all matching tasks, following pagination. */
-export async function listTasks(connection: Connection, filter: object): Promise<TaskView[]> {
+export async function listTasks(connection: Connection, filter: TaskFilter): Promise<TaskView[]> {
   const tasks: TaskView[] = [];
   for await (const page of listTaskPages(connection, filter)) tasks.push(...page.tasks);
   return tasks;
 }
 
+export type TaskFilter = CallRequest<'task.list'>;
 export type TaskPage<Task> = Omit<TaskReplies['list'], 'tasks'> & { readonly tasks: Task[] };
 
 /**
@@ -153,14 +155,14 @@ export type TaskPage<Task> = Omit<TaskReplies['list'], 'tasks'> & { readonly tas
  */
 export async function* listProjectedPages<Field extends TaskField>(
   connection: Connection,
-  filter: object,
+  filter: TaskFilter,
   fields: readonly Field[],
 ): AsyncGenerator<TaskPage<TaskWith<Field>>> {
-  const first = {
+  const first: TaskFilter = {
     limit: limits.listPage,
     ...filter,
     order: 'newest',
-    fields: [...new Set(['number', ...fields])],
+    fields: [...new Set<TaskField>(['number', ...fields])],
   };
   const read = (fromNumber?: number) =>
     readTaskPage(connection, fromNumber === undefined ? first : { ...first, fromNumber });
@@ -173,7 +175,7 @@ export async function* listProjectedPages<Field extends TaskField>(
 /** Drops an array that no longer matches the filter. */
 async function completeArrays(
   connection: Connection,
-  filter: object,
+  filter: TaskFilter,
   tasks: TaskView[],
 ): Promise<TaskView[]> {
   const numbers = tasks.filter(isArrayTask).map(({ number }) => number);
@@ -190,23 +192,16 @@ export function isArrayTask(
   return task.array !== undefined;
 }
 
-export async function* listTaskPages(
-  connection: Connection,
-  filter: object,
-): AsyncGenerator<TaskReplies['list']> {
-  for (let request = filter; ; ) {
-    const page = await readTaskPage(connection, { limit: limits.listPage, ...request });
-    yield page;
-    const after = page.tasks.at(-1)?.taskId;
-    if (!page.more || after === undefined) return;
-    request = { ...filter, after };
-  }
+export function listTaskPages(connection: Pick<Connection, 'call'>, filter: TaskFilter) {
+  return pages(connection, 'task.list', { limit: limits.listPage, ...filter }, LONG_REPLY);
 }
 
-async function readTaskPage(connection: Connection, request: object): Promise<TaskReplies['list']> {
-  const options = { idempotent: true, hasLongReply: true };
+async function readTaskPage(
+  connection: Connection,
+  request: TaskFilter,
+): Promise<TaskReplies['list']> {
   try {
-    return await connection.request(connection.subjects.task('list'), request, options);
+    return await connection.call('task.list', request, LONG_REPLY);
   } catch (error) {
     // A master of release 1.1 lists only whole tasks. It may take over between two pages.
     if (!(error instanceof MesozooError && error.code === 'UNKNOWN_FIELD' && 'fields' in request))
@@ -225,11 +220,7 @@ async function findInstanceTaskId(
   name: string,
   index: number,
 ): Promise<string> {
-  const { instances, lastEnds = [] } = await connection.request<ServiceStatus>(
-    connection.subjects.endpoint('service.status'),
-    { name },
-    { idempotent: true },
-  );
+  const { instances, lastEnds = [] } = await connection.call('service.status', { name });
   const own = instances.filter((one) => one.index === index && one.taskId !== undefined);
   const found =
     own.findLast(({ state }) => state === 'ready' || state === 'available') ??
@@ -253,11 +244,7 @@ async function getTask(connection: Connection, taskId: string): Promise<TaskView
     return task && element !== undefined ? getTask(connection, task.taskId + element) : task;
   }
   try {
-    return await connection.request<TaskView>(
-      connection.subjects.task('get'),
-      { taskId },
-      { idempotent: true },
-    );
+    return await connection.call('task.get', { taskId });
   } catch (error) {
     if (error instanceof MesozooError && ['NO_TASK', 'BAD_REQUEST'].includes(error.code))
       return undefined;

@@ -1,6 +1,6 @@
 /** Submits tasks and waits for them, across the failover of a master. */
 
-import { MesozooError } from '#protocol/core/errors.ts';
+import { isTransient, type MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
@@ -8,40 +8,25 @@ import type { TaskSummary, WaitReply } from '#protocol/tasks/task-completion.ts'
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { readRandomBytes } from '#runtime/basics/entropy.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
+import { poll } from '#runtime/nats/poll.ts';
 import { type Context, InterruptError } from '../core/context.ts';
 
-/**
- * Allows for a leader election. Resending after a lost reply is safe because of the idempotency
- * key.
- */
-export const SUBMIT: RequestOptions = { idempotent: true, retryTimeoutMs: 30_000 };
+/** Allows for a leader election. */
+export const SUBMIT: RequestOptions = { retryTimeoutMs: 30_000 };
 /**
  * The duration of one long poll. A killed leader never replies; that is detected after this time
  * plus the slack.
  */
 export const LONG_POLL_MS = 3_000;
 export const SLACK_MS = 2_000;
-export const RETRY_MS = 250;
-const TRANSIENT_ERRORS = [
-  'UNAVAILABLE',
-  'NOT_LEADER',
-  'TIMEOUT',
-  'CONNECTION_LOST',
-  'TOO_MANY_REQUESTS',
-];
-
-/** Whether a long poll should be repeated after this error. */
-export function isTransient(error: unknown): boolean {
-  return error instanceof MesozooError && TRANSIENT_ERRORS.includes(error.code);
-}
 
 export function submitTask(
   connection: Connection,
   request: SubmitInput,
   options = SUBMIT,
 ): Promise<TaskReplies['submit']> {
-  return connection.request(
-    connection.subjects.task('submit'),
+  return connection.call(
+    'task.submit',
     request.idempotencyKey === undefined ? { ...request, idempotencyKey: createRunKey() } : request,
     options,
   );
@@ -67,12 +52,12 @@ export function createRunKey(): string {
 }
 
 export async function killUnlessEnded(
-  { request, subjects }: Connection,
+  { call }: Connection,
   taskId: string,
   options: { readonly graceSeconds?: number } = {},
 ): Promise<void> {
   try {
-    await request(subjects.task('kill'), { ...options, taskId }, { idempotent: true });
+    await call('task.kill', { ...options, taskId });
   } catch (error) {
     if ((error as MesozooError).code !== 'TASK_ENDED') throw error;
   }
@@ -108,30 +93,34 @@ export async function waitForResults(
 
 /** Long-polls. Keeps trying while no master leads, because tasks keep running then. */
 export async function waitForTasks(
-  { request, subjects, ports: { clock } }: Connection,
+  connection: Connection,
   ids: readonly string[],
   { any = false, timeoutSeconds = Number.POSITIVE_INFINITY, onNoAnswer }: WaitOptions,
 ): Promise<WaitReply> {
+  const { clock } = connection.ports;
   const untilMs = clock.monotonicMs() + timeoutSeconds * 1000;
   const tasks: TaskSummary[] = [];
   let ended = true;
   let hasWarned = false;
+  const warnOnce = () => {
+    if (!hasWarned) onNoAnswer?.();
+    hasWarned = true;
+  };
   for (let from = 0; from < ids.length; from += limits.tasksPerWait) {
     const taskIds = ids.slice(from, from + limits.tasksPerWait);
+    const wait = (once: RequestOptions) => {
+      const roundMs = Math.max(0, Math.min(LONG_POLL_MS, untilMs - clock.monotonicMs()));
+      const request = { taskIds, any, timeoutSeconds: roundMs / 1000 };
+      return connection.call('task.wait', request, { ...once, deadlineMs: roundMs + SLACK_MS });
+    };
     let reply: WaitReply = { ended: false, tasks: [] };
     do {
-      const roundMs = Math.max(0, Math.min(LONG_POLL_MS, untilMs - clock.monotonicMs()));
       try {
-        reply = await request<WaitReply>(
-          subjects.task('wait'),
-          { taskIds, any, timeoutSeconds: roundMs / 1000 },
-          { deadlineMs: roundMs + SLACK_MS, retryTimeoutMs: 0, isLongRunning: true },
-        );
+        const timeoutMs = untilMs - clock.monotonicMs();
+        reply = await poll(connection, wait, { timeoutMs, onNoAnswer: warnOnce });
       } catch (error) {
+        // A transient error means that the time is up, and the last reply stands.
         if (!isTransient(error)) throw error;
-        if (!hasWarned) onNoAnswer?.();
-        hasWarned = true;
-        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
       }
     } while (!reply.ended && clock.monotonicMs() < untilMs);
     tasks.push(...reply.tasks);

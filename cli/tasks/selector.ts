@@ -8,7 +8,7 @@ import {
 } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { findTask, listTaskPages, resolveElements } from './lookup.ts';
+import { findTask, listTaskPages, resolveElements, type TaskFilter } from './lookup.ts';
 
 export interface Selection {
   readonly task: TaskView;
@@ -106,7 +106,7 @@ function rethrowUnlessNotFound(error: unknown): undefined {
 export async function* listElements(
   connection: Connection,
   { task, indices }: Selection,
-  filter: object,
+  filter: TaskFilter,
 ): AsyncGenerator<TaskView> {
   const last = indices?.at(indices.count - 1) ?? Number.POSITIVE_INFINITY;
   for await (const { tasks } of listTaskPages(connection, {

@@ -9,9 +9,9 @@
 import { decodeEvent } from '#actors/client/request-client.ts';
 import type { Timer } from '#actors/ports/actor.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { type ErrorCode, isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { createSubjects, outputTopic } from '#protocol/nats/subjects.ts';
-import type { TaskReplies, TaskRequestName } from '#protocol/tasks/task-api.ts';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { OutputChunk, TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -59,6 +59,8 @@ const STATE_TIMEOUT_MS = 60_000;
 const FOLLOW_TIMEOUT_MS = 310_000;
 /** Long enough for an agent to restart. */
 const OUTPUT_TIMEOUT_MS = 30_000;
+/** Output can be read later, but following cannot continue without the task's state. */
+const ONCE = { retryTimeoutMs: 0 };
 const TAIL_BLOCK_BYTES = 16 * 1024;
 /** Bounds the tail of output that has few line breaks. */
 const TAIL_BYTES_PER_LINE = 4096;
@@ -164,7 +166,12 @@ class TaskStream {
   async run(): Promise<TaskView> {
     for (;;) {
       this.isWakePending = false;
-      const task = await this.send('get', {});
+      const retryTimeoutMs = this.attemptId === undefined ? STATE_TIMEOUT_MS : FOLLOW_TIMEOUT_MS;
+      const task = await this.connection.call(
+        'task.get',
+        { taskId: this.taskId },
+        { retryTimeoutMs },
+      );
       this.trackAttempt(task);
       if (task.attempt === undefined) this.skipped.clear();
       const ended = isFinal(task.state);
@@ -205,7 +212,8 @@ class TaskStream {
   private async holdLease(): Promise<void> {
     const { clock } = this.connection.ports;
     if (this.options.streams.length === 0 || clock.monotonicMs() < this.leaseUntilMs) return;
-    const lease = await this.send('follow', { rank: this.rank }).catch(ignoreNoOutput);
+    const request = { taskId: this.taskId, rank: this.rank };
+    const lease = await this.connection.call('task.follow', request, ONCE).catch(ignoreNoOutput);
     if (lease) this.leaseUntilMs = clock.monotonicMs() + lease.leaseMs / 3;
   }
 
@@ -252,13 +260,15 @@ class TaskStream {
 
   private read(stream: Stream, offset: number, length?: number): Promise<TaskReplies['output']> {
     const { attempt } = this.options;
-    return this.send('output', {
+    const request = {
+      taskId: this.taskId,
       stream,
       offset,
       rank: this.rank,
       ...(length && { length }),
       ...(attempt !== undefined && { attempt }),
-    });
+    };
+    return this.connection.call('task.output', request, ONCE);
   }
 
   /**
@@ -317,22 +327,6 @@ class TaskStream {
       this.wake = done;
     });
   }
-
-  private send<Name extends TaskRequestName & keyof TaskReplies>(
-    name: Name,
-    request: object,
-  ): Promise<TaskReplies[Name]> {
-    const stateTimeoutMs = this.attemptId === undefined ? STATE_TIMEOUT_MS : FOLLOW_TIMEOUT_MS;
-    return this.connection.request(
-      this.connection.subjects.task(name),
-      { taskId: this.taskId, ...request },
-      {
-        idempotent: true,
-        // Output can be read later, but following cannot continue without the task's state.
-        retryTimeoutMs: name === 'get' ? stateTimeoutMs : 0,
-      },
-    );
-  }
 }
 
 /**
@@ -340,22 +334,15 @@ class TaskStream {
  * is unreachable.
  */
 export function hasNoOutput(error: unknown): error is MesozooError {
-  return error instanceof MesozooError && noOutput.has(error.code);
+  if (!(error instanceof MesozooError) || error.code === 'TOO_MANY_REQUESTS') return false;
+  return isTransient(error) || noOutput.has(error.code);
 }
 
 function ignoreNoOutput(error: unknown): undefined {
   if (!hasNoOutput(error)) throw error;
 }
 
-const noOutput: ReadonlySet<ErrorCode> = new Set([
-  'NO_OUTPUT',
-  'NO_AGENT',
-  'TASK_ENDED',
-  'UNAVAILABLE',
-  'NOT_LEADER',
-  'TIMEOUT',
-  'CONNECTION_LOST',
-]);
+const noOutput: ReadonlySet<ErrorCode> = new Set(['NO_OUTPUT', 'NO_AGENT', 'TASK_ENDED']);
 
 /**
  * Subscribes to the state changes of one task or of all tasks. Covers only the caller's own tasks,

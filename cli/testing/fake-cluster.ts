@@ -137,12 +137,11 @@ export class FakeCluster {
           },
         },
       },
-      request: async (subject, request) => {
-        const name = subject.slice(cluster.length + 1);
+      call: async (name, request) => {
         this.requests.push({ subject: name, request: request as Record<string, unknown> });
         const respond = this.replies[name];
         if (respond === undefined)
-          throw new MesozooError('UNAVAILABLE', `no responders on ${subject}`);
+          throw new MesozooError('UNAVAILABLE', `no responders on ${cluster}.${name}`);
         return (await respond(request as Record<string, unknown>)) as never;
       },
       close: async () => undefined,

@@ -1,5 +1,3 @@
-/** Reads one sample of the cluster: all data that a frame of `mesozoo top` shows. */
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -31,7 +29,7 @@ export interface Sample extends Status {
 
 /** Short, because a frame that reports no response is better than a frozen screen. */
 const DEADLINE_MS = 1_500;
-const options = { deadlineMs: DEADLINE_MS, retryTimeoutMs: 0, idempotent: true };
+const options = { deadlineMs: DEADLINE_MS, retryTimeoutMs: 0 };
 
 export async function readSample(connection: Connection, query: TaskQuery): Promise<Sample> {
   const { clock, transport } = connection.ports;
@@ -54,8 +52,7 @@ export async function readSample(connection: Connection, query: TaskQuery): Prom
 async function readTasks(connection: Connection, query: TaskQuery): Promise<TaskView[]> {
   const page = async (states: readonly TaskState[] | undefined) => {
     const request = { order: query.order, limit: query.limit, ...(states && { states }) };
-    const subject = connection.subjects.task('list');
-    return (await connection.request<TaskReplies['list']>(subject, request, options)).tasks;
+    return (await connection.call('task.list', request, options)).tasks;
   };
   const states = taskFilters[query.filter];
   if (states !== 'live') return page(states);

@@ -6,7 +6,6 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { type Connection, connectCluster } from '#runtime/nats/client-connection.ts';
 import type { NatsAddress } from '#runtime/nats/login/address.ts';
@@ -44,10 +43,7 @@ async function runExample(
   try {
     const run = `example-${randomBytes(4).toString('hex')}`;
     const submitted = await submitJob(job, run, {
-      submit: (request) =>
-        connection.request<TaskReplies['submit']>(connection.subjects.task('submit'), request, {
-          idempotent: true,
-        }),
+      submit: (request) => connection.call('task.submit', request),
     });
     const finished = await Promise.all(
       submitted.map((task) => followAndPrint(task, connection, width, terminal)),

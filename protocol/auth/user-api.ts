@@ -197,7 +197,6 @@ export const userEndpoints = {
 
 export const userRequests = requestSchemas(userEndpoints);
 export type UserReplies = EndpointReplies<typeof userEndpoints>;
-export type UserRequestName = keyof typeof userRequests;
 
 export interface UserView {
   readonly name: string;

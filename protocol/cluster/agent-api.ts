@@ -110,7 +110,6 @@ export const agentEndpoints = {
 
 export const agentRequests = requestSchemas(agentEndpoints);
 export type AgentReplies = EndpointReplies<typeof agentEndpoints>;
-export type AgentRequestName = keyof typeof agentRequests;
 
 /**
  * `draining`: still runs tasks, or accepts short ones. `drained`: runs none, and will start none.

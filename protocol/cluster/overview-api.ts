@@ -103,7 +103,6 @@ export const overviewEndpoints = {
 
 export const overviewRequests = requestSchemas(overviewEndpoints);
 export type OverviewReplies = EndpointReplies<typeof overviewEndpoints>;
-export type OverviewRequestName = keyof typeof overviewRequests;
 
 /** `allocated`: to tasks and offers. `used`: measured usage of cpus and mem. */
 export interface ResourceSummary {

@@ -164,7 +164,6 @@ export const policyEndpoints = {
 
 export const policyRequests = requestSchemas(policyEndpoints);
 export type PolicyReplies = EndpointReplies<typeof policyEndpoints>;
-export type PolicyRequestName = keyof typeof policyRequests;
 
 const setRole = z.strictObject({
   role: settableRole.describe('A path: `team/a` is a child of `team`'),
@@ -248,7 +247,6 @@ export const roleEndpoints = {
 
 export const roleRequests = requestSchemas(roleEndpoints);
 export type RoleReplies = EndpointReplies<typeof roleEndpoints>;
-export type RoleRequestName = keyof typeof roleRequests;
 export type SetRole = z.output<typeof roleRequests.set>;
 
 /** The guarantee and the maxima are in the format that `role.set` accepts. */

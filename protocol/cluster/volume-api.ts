@@ -91,7 +91,6 @@ export const volumeEndpoints = {
 
 export const volumeRequests = requestSchemas(volumeEndpoints);
 export type VolumeReplies = EndpointReplies<typeof volumeEndpoints>;
-export type VolumeRequestName = keyof typeof volumeRequests;
 
 export interface VolumeView {
   /** Never reused. The volume's directory is `volumes/<id>` in the agent's data directory. */

@@ -6,6 +6,8 @@
  */
 export interface ErrorKind {
   readonly definite: boolean;
+  /** The same request may succeed later, for example after an election. */
+  readonly transient?: true;
   readonly meaning: string;
   readonly zookeeper?: number;
 }
@@ -27,22 +29,30 @@ export const errorCatalogue = {
     meaning: 'the request or its reply exceeds the size limit',
     zookeeper: -8,
   },
-  TOO_MANY_REQUESTS: { definite: true, meaning: 'a request queue is full; retry later' },
+  TOO_MANY_REQUESTS: {
+    definite: true,
+    transient: true,
+    meaning: 'a request queue is full; retry later',
+  },
   NOT_LEADER: {
     definite: true,
+    transient: true,
     meaning: 'this coord or master is not the leader; retry the request',
   },
   UNAVAILABLE: {
     definite: true,
+    transient: true,
     meaning: 'there is currently no quorum of coords or no leading master; retry later',
   },
   TIMEOUT: {
     definite: false,
+    transient: true,
     meaning: 'no reply before the deadline; the request may have been applied',
     zookeeper: -7,
   },
   CONNECTION_LOST: {
     definite: false,
+    transient: true,
     meaning: 'the connection was lost before the reply; the request may have been applied',
     zookeeper: -4,
   },
@@ -402,6 +412,10 @@ export class AbortedError extends IndefiniteError {
       idempotencyKey,
     });
   }
+}
+
+export function isTransient(error: unknown): boolean {
+  return error instanceof MesozooError && 'transient' in errorCatalogue[error.code];
 }
 
 /** Returns the error with which a call fails after one of its attempts had an unknown outcome. */

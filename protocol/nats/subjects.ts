@@ -5,17 +5,9 @@
 
 import { parseJoinedHost } from '../agents/agent-ids.ts';
 import { escapeToken, LOCAL_USER } from '../auth/owners.ts';
-import type { UserRequestName } from '../auth/user-api.ts';
-import type { AgentRequestName } from '../cluster/agent-api.ts';
-import type { HostRequestName } from '../cluster/host-api.ts';
-import type { OverviewRequestName } from '../cluster/overview-api.ts';
-import type { PolicyRequestName, RoleRequestName } from '../cluster/role-api.ts';
-import type { VolumeRequestName } from '../cluster/volume-api.ts';
 import type { AgentId, Epoch, MasterId, MemberId, SessionId, TaskId } from '../core/ids.ts';
-import type { CronRequestName } from '../tasks/cron-api.ts';
-import type { TaskRequestName } from '../tasks/task-api.ts';
 import type { SessionReplies, ZnodeRequestName } from '../znodes/znode-api.ts';
-import type { EndpointName } from './endpoints.ts';
+import type { CallName } from './calls.ts';
 
 export type Role = 'coord' | 'master' | 'agent' | 'client';
 
@@ -145,6 +137,8 @@ export function outputTopic(taskId: string, rank: number): string {
   return rank === 0 ? taskId : `${taskId}_${rank}`;
 }
 
+const FILES_CALL = 'task.at.files-';
+
 function hostToken(agentId: string): string {
   const host = parseJoinedHost(agentId);
   return host === undefined ? '' : `${host}.`;
@@ -160,18 +154,19 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
   const fromHost = (host: string) => `${cluster}.agent.of.${host}`;
   const taskAt = (agentId: string, token: string) =>
     `${cluster}.task.at.${hostToken(agentId)}${token}`;
+  const filesAt = (agentId: string) => taskAt(agentId, `files-${agentId}`);
   return {
     /** Matches every request to the master; each has two tokens. */
     requests: () => `${owned}.*.*`,
-    endpoint: (name: EndpointName) => `${owned}.${name}`,
-    user: (name: UserRequestName) => `${owned}.user.${name}`,
-    task: (name: TaskRequestName) => `${owned}.task.${name}`,
+    endpoint: (name: CallName) => {
+      if (name.startsWith(FILES_CALL)) return filesAt(name.slice(FILES_CALL.length));
+      return `${name.startsWith('znode.') ? cluster : owned}.${name}`;
+    },
     taskEvents: (id: TaskId | '*') => `${owned}.task.events.${id}`,
     taskLogs: (id: TaskId | '*', stream: 'stdout' | 'stderr') =>
       `${owned}.task.logs.${id}.${stream}`,
-    filesAt: (agentId: string) => taskAt(agentId, `files-${agentId}`),
+    filesAt,
     taskAt,
-    cron: (name: CronRequestName) => `${owned}.cron.${name}`,
     znode: (name: ZnodeRequestName) => `${cluster}.znode.${name}`,
     session: (name: keyof SessionReplies) => `${cluster}.session.${name}`,
     /**
@@ -195,13 +190,6 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
      */
     sessionExtension: (session: SessionId, step: number) =>
       `${inboxPrefixes.master}.extension.${session}.${step}`,
-    clusterState: () => `${owned}.cluster.state`,
-    agents: (name: AgentRequestName) => `${owned}.cluster.${name}`,
-    overview: (name: OverviewRequestName) => `${owned}.cluster.${name}`,
-    metrics: () => `${owned}.metrics.get`,
-    role: (name: RoleRequestName) => `${owned}.role.${name}`,
-    policy: (name: PolicyRequestName) => `${owned}.policy.${name}`,
-    volume: (name: VolumeRequestName) => `${owned}.volume.${name}`,
     frameworkCall: () => `${owned}.framework.call`,
     frameworkAlive: (streamId: string) => `${owned}.framework.alive.${streamId}`,
     logLevel: () => `${cluster}.log.level`,
@@ -234,7 +222,6 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     relayFromHost: (host: string, subject: string) => `${fromHost(host)}.pass.${subject}`,
     leaderAnnouncement: () => `${cluster}.agent.all`,
     agentRequest: (name: 'inputs' | 'login' | 'task' | '*') => `${cluster}.agent.request.${name}`,
-    host: (name: HostRequestName) => `${owned}.host.${name}`,
     supervisors: (which: 'any' | 'all' | 'heard' | 'unheard') => `${cluster}.supervisors.${which}`,
     secrets: () => `${cluster}.secrets.all`,
     submissions: () => `${cluster}.submissions.all`,

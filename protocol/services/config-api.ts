@@ -3,7 +3,7 @@
  * also as the znodes `/config/<key>`. A key belongs to the user who first set it.
  */
 import { z } from 'zod';
-import { defineEndpoint, type EndpointReplies, replyType } from '../core/endpoint.ts';
+import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
 
 export const configKey = z
@@ -117,5 +117,3 @@ export const configEndpoints = {
     ...write,
   }),
 };
-
-export type ConfigReplies = EndpointReplies<typeof configEndpoints>;

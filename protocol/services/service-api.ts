@@ -3,7 +3,7 @@
  * `service.status` for the outcome of its deployment.
  */
 import { z } from 'zod';
-import { defineEndpoint, type EndpointReplies, replyType } from '../core/endpoint.ts';
+import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
 import { serviceName } from './application/names.ts';
 import { idempotencyKey } from './config-api.ts';
@@ -174,5 +174,3 @@ export const serviceEndpoints = {
     request: z.strictObject({ name }),
   }),
 };
-
-export type ServiceReplies = EndpointReplies<typeof serviceEndpoints>;

@@ -1,13 +1,7 @@
 /** The public endpoints `mz.cron.<name>`. A schedule submits the same task or job periodically. */
 import { z } from 'zod';
 import { parseQualifiedName } from '../auth/owned-names.ts';
-import {
-  auditName,
-  defineEndpoint,
-  type EndpointReplies,
-  replyType,
-  requestSchemas,
-} from '../core/endpoint.ts';
+import { auditName, defineEndpoint, type EndpointReplies, replyType } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
 import { jobDependencies } from './job-file.ts';
 import { submitRequest, type TaskRequest } from './task-request.ts';
@@ -196,9 +190,7 @@ export const cronEndpoints = {
   }),
 };
 
-export const cronRequests = requestSchemas(cronEndpoints);
 export type CronReplies = EndpointReplies<typeof cronEndpoints>;
-export type CronRequestName = keyof typeof cronRequests;
 
 /** Times are milliseconds since 1970. */
 export interface ScheduleView

@@ -149,16 +149,16 @@ function formatLimit(value: number | undefined, word: string): string {
 function errorsPage(): string {
   const rows = Object.entries(errorCatalogue).map(([code, kind]) => {
     const number = 'zookeeper' in kind ? String(kind.zookeeper) : '';
-    return `| \`${code}\` | ${kind.definite ? 'yes' : 'no'} | ${number} | ${kind.meaning} |`;
+    return `| \`${code}\` | ${kind.definite ? 'yes' : 'no'} | ${'transient' in kind ? 'yes' : ''} | ${number} | ${kind.meaning} |`;
   });
   return [
     '# Errors',
     generated,
     '',
-    'After a definite error nothing was changed. After any other error the request may have been applied.',
+    'After a definite error nothing was changed. After any other error the request may have been applied. After a transient error the same request may succeed later.',
     '',
-    '| code | definite | ZooKeeper | meaning |',
-    '| --- | --- | --- | --- |',
+    '| code | definite | transient | ZooKeeper | meaning |',
+    '| --- | --- | --- | --- | --- |',
     ...rows,
     '',
   ].join('\n');

@@ -36,7 +36,8 @@ test('notifies once that a reply is late, and keeps waiting', () => {
     async () => undefined,
     (text) => told.push(text),
   );
-  for (const subject of ['mz.task.list', 'mz.task.get']) void connection.request(subject, {});
+  void connection.call('task.list', {});
+  void connection.call('task.get', { taskId: 'a' });
   expect(told).toEqual([]);
   for (const { run } of timers.filter(({ delayMs }) => delayMs === 2_000)) run();
   expect(told).toEqual(['no answer yet on mz.task.list; still trying']);

@@ -5,15 +5,16 @@
 
 import { type Abortable, awaitAbortable, isAbortOf } from '#actors/client/abort.ts';
 import {
+  type Caller,
   createRequestClient,
-  type RequestClient,
   type SendOptions,
 } from '#actors/client/request-client.ts';
 import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import type { Ports, Timer } from '#actors/ports/actor.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { AbortedError, MesozooError, toIndefinite } from '#protocol/core/errors.ts';
+import { AbortedError, isTransient, MesozooError, toIndefinite } from '#protocol/core/errors.ts';
+import { mayRepeat } from '#protocol/nats/calls.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
@@ -42,14 +43,15 @@ export interface Connection {
   readonly login?: Login | undefined;
   /**
    * Resolves with the error when the server stops accepting the login, or the application closes a
-   * shared connection. From then on, `request` rejects with that error.
+   * shared connection. From then on, `call` rejects with that error.
    */
   readonly loginRevoked?: Promise<MesozooError>;
   /**
-   * Sends a request, and retries while there is no leader. Rejects with MesozooError. After an
-   * attempt with an unknown outcome, the error is indefinite and has the request's key.
+   * Sends a request, and retries while there is no leader; after a lost reply, only if `mayRepeat`
+   * allows it. Rejects with MesozooError. After an attempt with an unknown outcome, the error is
+   * indefinite and has the request's key.
    */
-  request<Reply>(subject: string, request: object, options?: RequestOptions): Promise<Reply>;
+  readonly call: Caller<RequestOptions>;
   close(): Promise<void>;
 }
 
@@ -65,7 +67,7 @@ export interface RequestOptions extends SendOptions {
   readonly failIfBusy?: boolean;
   /** While NATS is disconnected, an attempt fails at once with UNAVAILABLE instead of timing out. */
   readonly failIfDisconnected?: boolean;
-  /** The request is idempotent, so it is also retried after a timeout or a lost connection. */
+  /** Overrides `mayRepeat`, for a caller that knows more than the request shows. */
   readonly idempotent?: boolean;
   /** The reply is expected to take long, so the "no answer yet" notice is suppressed. */
   readonly isLongRunning?: boolean;
@@ -151,14 +153,14 @@ export async function connectCluster(
     loginRevoked,
     // `Promise.race` with `loginRevoked` would retain every reply for the lifetime of the
     // connection.
-    request: (subject, request, requestOptions) =>
+    call: (name, request, requestOptions) =>
       new Promise((resolve, reject) => {
         if (authError !== undefined) return reject(authError);
         // The server may have passed the request on before it rejected the login.
         const fail = (error: MesozooError) =>
           reject(requestOptions?.isLongRunning ? error : toIndefinite(error, readKey(request)));
         pendingRejects.add(fail);
-        const reply = connection.request<never>(subject, request, requestOptions);
+        const reply = connection.call(name, request, requestOptions);
         void reply.then(resolve, reject).finally(() => pendingRejects.delete(fail));
       }),
   };
@@ -171,10 +173,11 @@ export function createConnection(
   close: () => Promise<void>,
   notify: (text: string) => void = noop,
 ): Connection {
-  const client = createRequestClient(ports);
   const selector = followLeadingMaster(ports);
   selector.mayBeHidden = true;
   const { owner = LOCAL_USER } = ports.transport;
+  const subjects = createSubjects(cluster, owner);
+  const client = createRequestClient(ports, subjects);
   let hasNotified = false;
   /**
    * Timers of pending requests. `close` cancels them so that they do not keep the process alive.
@@ -188,16 +191,25 @@ export function createConnection(
     ports,
     cluster,
     owner,
-    subjects: createSubjects(cluster, owner),
-    request: async (subject, request, options = {}) => {
+    subjects,
+    call: async (name, request, options = {}) => {
+      const { deadlineMs = DEADLINE_MS, idempotent = mayRepeat(name, request) } = options;
+      const subject = subjects.endpoint(name);
       const noticeTimer = ports.clock.after(
         SLOW_NOTICE_MS,
         () => options.isLongRunning || notifySlow(subject),
       );
       noticeTimers.add(noticeTimer);
+      const send = () => {
+        if (options.failIfDisconnected && !ports.transport.isConnected())
+          throw new MesozooError(
+            'UNAVAILABLE',
+            `no connection to NATS for a request on ${subject}`,
+          );
+        return client.call(name, request, { ...options, deadlineMs });
+      };
       try {
-        const send = () => requestOnce(client, ports, subject, request, options);
-        return (await requestWithRetries(send, ports.clock, request, options)) as never;
+        return await requestWithRetries(send, ports.clock, request, { ...options, idempotent });
       } finally {
         noticeTimer.cancel();
         noticeTimers.delete(noticeTimer);
@@ -212,26 +224,13 @@ export function createConnection(
   };
 }
 
-function requestOnce(
-  client: RequestClient,
-  ports: Ports,
-  subject: string,
-  request: object,
-  options: RequestOptions,
-): Promise<Record<string, unknown>> {
-  const { deadlineMs = DEADLINE_MS, signal, trace, hasLongReply } = options;
-  if (options.failIfDisconnected && !ports.transport.isConnected())
-    throw new MesozooError('UNAVAILABLE', `no connection to NATS for a request on ${subject}`);
-  return client.request(subject, request, { deadlineMs, signal, trace, hasLongReply });
-}
-
-/** Repeats `send` as `Connection.request` describes. */
-export async function requestWithRetries(
-  send: () => Promise<Record<string, unknown>>,
+/** Repeats `send` as `Connection.call` describes. */
+export async function requestWithRetries<Reply>(
+  send: () => Promise<Reply>,
   clock: Ports['clock'],
   request: object,
   options: RequestOptions,
-): Promise<Record<string, unknown>> {
+): Promise<Reply> {
   const { retryTimeoutMs = RETRY_TIMEOUT_MS, signal } = options;
   const untilMs = clock.monotonicMs() + retryTimeoutMs;
   let mayHaveEffect = false;
@@ -258,14 +257,13 @@ export async function requestWithRetries(
   }
 }
 
-function readKey(request: { readonly idempotencyKey?: string }): string | undefined {
-  return request.idempotencyKey;
+function readKey(request: object): string | undefined {
+  return (request as { readonly idempotencyKey?: string }).idempotencyKey;
 }
 
-function mayRetry({ code }: MesozooError, { idempotent, failIfBusy }: RequestOptions): boolean {
-  if (code === 'TOO_MANY_REQUESTS') return failIfBusy !== true;
-  if (code === 'UNAVAILABLE' || code === 'NOT_LEADER') return true;
-  return idempotent === true && (code === 'TIMEOUT' || code === 'CONNECTION_LOST');
+function mayRetry(error: MesozooError, { idempotent, failIfBusy }: RequestOptions): boolean {
+  if (error.code === 'TOO_MANY_REQUESTS' && failIfBusy) return false;
+  return isTransient(error) && (error.definite || idempotent === true);
 }
 
 const noop = () => undefined;

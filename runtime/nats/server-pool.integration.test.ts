@@ -26,12 +26,12 @@ test('a client follows the leader to a server that was down at first, and back',
       }),
     );
     await leader.flush();
-    const options = { retryTimeoutMs: 50_000, deadlineMs: 20_000 };
-    expect(await client.request('mz.task.kill', {}, options)).toEqual({ url });
+    const options = { retryTimeoutMs: 50_000, deadlineMs: 20_000, idempotent: false };
+    expect(await client.call('task.kill', { taskId: 'a' }, options)).toEqual({ url });
     expect(kills!.getReceived()).toBe(1);
     // A request is not lost in the midst of a switch either.
     client.ports.transport.servers!.switchTo(new URL(url).host);
-    expect(await client.request('mz.task.kill', {}, options)).toEqual({ url });
+    expect(await client.call('task.kill', { taskId: 'a' }, options)).toEqual({ url });
     await leader.drain();
   }
 });

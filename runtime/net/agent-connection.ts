@@ -5,6 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { RELAY_TIMEOUT_MS, relayedRequests, TASK_RELAY_PATH } from '#protocol/agents/task-relay.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import { mayRepeat } from '#protocol/nats/calls.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
@@ -38,17 +39,17 @@ export function connectThroughAgent(address: AgentAddress, refusal: Error): Conn
         throw refusal;
       },
     },
-    async request(subject, request, options = {}) {
-      const name = relayedRequests.find((one) => subjects.task(one) === subject);
-      if (name === undefined) throw refusal;
+    async call(name, request, options = {}) {
+      const verb = relayedRequests.find((one) => name === `task.${one}`);
+      if (verb === undefined) throw refusal;
       const signal = AbortSignal.any([closed.signal, options.signal ?? closed.signal]);
-      const send = () => post(address, name, request, signal);
+      const send = () => post(address, verb, request, signal);
       return (await requestWithRetries(send, systemClock, request, {
         retryTimeoutMs: RETRY_TIMEOUT_MS,
         ...options,
         signal,
         // A requeue can be repeated, because it applies only to the calling attempt.
-        idempotent: name !== 'signal',
+        idempotent: name === 'task.requeue' || mayRepeat(name, request),
       })) as never;
     },
     close: async () => closed.abort(),

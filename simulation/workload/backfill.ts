@@ -164,7 +164,7 @@ export class BackfillWorkload implements Workload {
     }
     this.checker.checkReservations(state);
     this.borrowing.clear();
-    const subject = createSubjects(CLUSTER).task('explain');
+    const subject = createSubjects(CLUSTER).endpoint('task.explain');
     for (const { taskId } of this.checker.listFitting(state))
       this.connection.publish(subject, encode({ taskId }, 'json'), { reply: EXPLAIN_INBOX });
   }

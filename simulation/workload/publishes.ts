@@ -84,7 +84,7 @@ export class PublishWorkload implements Workload {
       }
     });
     world.server.intercept = ({ subject, to, payload }) =>
-      subject === subjects.task('submit') ? this.route(to, payload) : 'deliver';
+      subject === subjects.endpoint('task.submit') ? this.route(to, payload) : 'deliver';
     this.recordDeliveries();
     this.excuseLeadersWithoutReceipts(logOracle);
     world.events.listen((name, event) => {
@@ -123,7 +123,7 @@ export class PublishWorkload implements Workload {
     const { world } = this;
     const publishes = new Map<Message, Publish>();
     world.server.onSent = (_, message) => {
-      if (message.subject !== subjects.task('submit')) return;
+      if (message.subject !== subjects.endpoint('task.submit')) return;
       const record = this.records.get(decode(message.payload).value.name as string)!;
       record.publishedAtMs.push(world.nowMs);
       publishes.set(message, { record, atMs: world.nowMs });
@@ -218,7 +218,7 @@ export class PublishWorkload implements Workload {
     const { name, kind, isInvalid, answers } = record;
     const key = kind === 'repeated' ? { idempotencyKey: name } : {};
     const payload = encode({ name, [isInvalid ? 'comand' : 'command']: 'true', ...key }, 'json');
-    connection.publish(subjects.task('submit'), payload, {
+    connection.publish(subjects.endpoint('task.submit'), payload, {
       reply: kind === 'asked' || kind === 'repeated' ? `${connection.inbox}.${name}` : undefined,
       messageId: kind === 'keyed' ? name : undefined,
     });

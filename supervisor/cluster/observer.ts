@@ -44,7 +44,7 @@ export class ClusterObserver {
     const subjects = createSubjects(this.cluster);
     const [coord, state] = await Promise.all([
       this.request(subjects.quorumState(), isLeadingCoord),
-      this.request(subjects.clusterState(), isClusterState),
+      this.request(subjects.endpoint('cluster.state'), isClusterState),
     ]);
     return {
       ...(coord && { leadingCoord: { member: coord.id, ballot: coord.ballot } }),
@@ -62,7 +62,8 @@ export class ClusterObserver {
     const active = agents.filter(({ state }) => state === 'active').length;
     if (active >= count) return true;
     if (leadingMaster === undefined) return false;
-    const list = await this.request(createSubjects(this.cluster).agents('agents'), isAgentList);
+    const subject = createSubjects(this.cluster).endpoint('cluster.agents');
+    const list = await this.request(subject, isAgentList);
     return active + countGone(list?.agents ?? [], count) >= count;
   }
 

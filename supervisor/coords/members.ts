@@ -65,11 +65,7 @@ export function decodeConfiguration(reply: ZnodeReplies['get']): ConfiguredCoord
 }
 
 export async function fetchConfiguration(connection: Connection): Promise<ConfiguredCoord[]> {
-  const reply = await connection.request<ZnodeReplies['get']>(
-    connection.subjects.znode('get'),
-    { path: CONFIG_PATH },
-    { idempotent: true },
-  );
+  const reply = await connection.call('znode.get', { path: CONFIG_PATH });
   return decodeConfiguration(reply);
 }
 
@@ -113,11 +109,7 @@ export async function fetchCoordStatuses(
   const [configured, state] = await Promise.all([
     fetchConfiguration(connection),
     connection
-      .request<ClusterState>(
-        connection.subjects.clusterState(),
-        {},
-        { retryTimeoutMs: timeoutMs, deadlineMs: timeoutMs, idempotent: true },
-      )
+      .call('cluster.state', {}, { retryTimeoutMs: timeoutMs, deadlineMs: timeoutMs })
       .catch((error: unknown) => {
         if (error instanceof MesozooError) return undefined;
         throw error;

@@ -1,7 +1,7 @@
 /** Sends a reconfiguration request to the quorum, retrying after transient errors. */
 
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
-import type { ZnodeReplies, ZnodeRequest } from '#protocol/znodes/znode-api.ts';
+import type { ZnodeRequest } from '#protocol/znodes/znode-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { type ConfiguredCoord, decodeConfiguration } from './members.ts';
 
@@ -30,11 +30,7 @@ export async function reconfigure(
   let indefiniteError: MesozooError | undefined;
   for (;;) {
     try {
-      const reply = await connection.request<ZnodeReplies['reconfig']>(
-        connection.subjects.znode('reconfig'),
-        change,
-        { deadlineMs: DEADLINE_MS },
-      );
+      const reply = await connection.call('znode.reconfig', change, { deadlineMs: DEADLINE_MS });
       return decodeConfiguration(reply);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;

@@ -188,7 +188,8 @@ export class LoginManager {
   private async addUser(name: string): Promise<void> {
     const connection = createConnection(this.tree!.ports, DEFAULT_CLUSTER, async () => undefined);
     try {
-      await connection.request(connection.subjects.user('add'), { name }, { idempotent: true });
+      // Only the first reply has the password, which is not needed here.
+      await connection.call('user.add', { name }, { idempotent: true });
     } finally {
       await connection.close();
     }

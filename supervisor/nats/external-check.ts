@@ -35,7 +35,7 @@ export async function inspectNats(address: NatsAddress, cluster: string): Promis
   });
   try {
     const isEncrypted = readCertificateExpiryMs(connection) !== undefined;
-    const asOther = createSubjects(cluster, NOBODY).user('get');
+    const asOther = createSubjects(cluster, NOBODY).endpoint('user.get');
     const denied = await listDenied(connection, cluster, asOther);
     // The limit of an account or a JWT is announced only after the login.
     const { version, max_payload: maxPayloadBytes } = connection.info!;
@@ -43,7 +43,7 @@ export async function inspectNats(address: NatsAddress, cluster: string): Promis
     const actsAsAnyUser =
       !denied.includes(`publish to ${asOther}`) &&
       ((await ask(connection, asOther)) !== undefined ||
-        (await ask(connection, createSubjects(cluster).task('get'))) === undefined);
+        (await ask(connection, createSubjects(cluster).endpoint('task.get'))) === undefined);
     const deniedToServers = denied.map((action) => action.replace(NOBODY, '*'));
     const warning = actsAsAnyUser
       ? `${address.url} does not tell users apart: ${formatIdentity(address)} can act as any user of mesozoo, and run commands on its hosts; see "Whom mesozoo trusts" in ${EXTERNAL_NATS_GUIDE}`

@@ -3,7 +3,6 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth } from '#protocol/cluster/health.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -178,9 +177,7 @@ export class ClusterUpgrader {
         return 'the secrets are being rotated: see "mesozoo rotate --wait", or add --force';
       const [coords, state] = await Promise.all([
         queryCoords(connection, QUERY_MS),
-        connection
-          .request<ClusterState>(connection.subjects.clusterState(), {}, { retryTimeoutMs: 0 })
-          .catch(() => undefined),
+        connection.call('cluster.state', {}, { retryTimeoutMs: 0 }).catch(() => undefined),
       ]);
       const [problem] = assessHealth({ coords, hasQuorum: true, state }).problems;
       return (

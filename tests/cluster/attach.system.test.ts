@@ -59,7 +59,7 @@ it(
       command: 'true',
       lease: (await findTask('tied')).request.lease,
     };
-    await connection.request(connection.subjects.task('plan'), request, { idempotent: true });
+    await connection.call('task.plan', request);
     const submitWorker = () =>
       mesozoo('ignore', 'submit', '-d', '--hold', '--lease', 'tied', '-n', 'worker', '--', 'true');
     expect(await submitWorker().exit).toBe(0);

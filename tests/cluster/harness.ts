@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type NatsConnection } from 'nats';
 import { createTerminal } from '#cli/up/terminal.ts';
-import { type Login, toLoginName } from '#protocol/auth/logins.ts';
+import { toLoginName } from '#protocol/auth/logins.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { assert } from '#protocol/core/errors.ts';
 import { createLogger } from '#runtime/basics/log.ts';
@@ -284,8 +284,8 @@ export async function startCluster(
     },
     async connectAs(name, account) {
       const local = await connectCluster({ url: cluster.natsUrl, cluster: 'mz' });
-      await local.request(local.subjects.user('add'), { name, account });
-      const { password } = await local.request<Login>(local.subjects.user('password'), { name });
+      await local.call('user.add', { name, account });
+      const { password } = await local.call('user.password', { name });
       await local.close();
       const credentials = { kind: 'user', user: toLoginName(name), password } as const;
       const connection = await connectCluster({ url: cluster.natsUrl, cluster: 'mz', credentials });

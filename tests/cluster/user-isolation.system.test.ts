@@ -19,7 +19,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { openTaskDirectory } from '#cli/tasks/files/task-directory.ts';
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { type Connection, connectCluster } from '#runtime/nats/client-connection.ts';
 import { createCommandRunners } from './command-runner.ts';
 import { startCluster, type TestCluster } from './harness.ts';
@@ -68,9 +67,9 @@ function submitFromHome(name: string) {
   mkdirSync(cwd, { mode: 0o700, recursive: true });
   if (isRoot) chownSync(cwd, DAEMON, DAEMON);
   writeFileSync(join(cwd, cwdMarker), '');
-  const { request: ask, subjects } = users[name]!;
+  const { call } = users[name]!;
   const request = { name: 'home', command: 'id -un', cwd, cwdMarker, output: { stdout: 'out' } };
-  return ask<TaskReplies['submit']>(subjects.task('submit'), request);
+  return call('task.submit', request);
 }
 
 it("a task is rejected with the reason when the agent cannot switch to its owner's account", async () => {
@@ -144,8 +143,8 @@ it.runIf(isRoot)(
 it.runIf(isRoot)('each user has a separate volume of the same name', async () => {
   const script = 'id -un >> "$MESOZOO_VOLUME_DATA/who"; cat "$MESOZOO_VOLUME_DATA/who"';
   for (const name of ['daemon', 'nobody']) {
-    const { request, subjects } = users[name]!;
-    await request(subjects.volume('create'), { name: 'data', sizeMiB: 1 });
+    const { call } = users[name]!;
+    await call('volume.create', { name: 'data', sizeMiB: 1 });
     const { output } = await commands[name]!(
       'submit',
       '--no-cwd',
@@ -163,16 +162,16 @@ it.runIf(isRoot)('each user has a separate volume of the same name', async () =>
 it.runIf(isRoot)(
   "a user who is no longer an operator is disconnected from another user's task",
   async () => {
-    const { request: ask, subjects } = users.daemon!;
-    const request = { name: 'reader', command: 'cat', stdin: 'stream' };
-    const { taskId } = await ask<TaskReplies['submit']>(subjects.task('submit'), request);
+    const { call } = users.daemon!;
+    const request = { name: 'reader', command: 'cat', stdin: 'stream' } as const;
+    const { taskId } = await call('task.submit', request);
     await expect.poll(async () => (await daemon('ps')).output).toMatch(/reader .*running/);
     const local = await connectCluster({ url: cluster.natsUrl, cluster: 'mz' });
     onTestFinished(() => local.close());
-    const change = (verb: 'grant' | 'revoke', right: string) =>
-      local.request(local.subjects.user(verb), { to: 'nobody', right });
+    const change = (verb: 'grant' | 'revoke', right: 'manage' | 'operate') =>
+      local.call(`user.${verb}`, { to: 'nobody', right });
     // The manage permission remains, so the user may still read the task's output.
-    for (const right of ['manage', 'operate']) await change('grant', right);
+    for (const right of ['manage', 'operate'] as const) await change('grant', right);
     const shell = (name: string) => starters[name]!('pipe', 'exec', '-i', taskId, '--', 'cat');
     const [own, foreign] = [shell('daemon'), shell('nobody')];
     const attached = starters.nobody!('pipe', 'attach', taskId);
@@ -181,7 +180,7 @@ it.runIf(isRoot)(
       await run.waitForOutput('before');
     }
     const bufferedExec = users
-      .nobody!.request(users.nobody!.subjects.task('exec'), {
+      .nobody!.call('task.exec', {
         taskId,
         command: 'touch begun; sleep 50',
       })
@@ -216,11 +215,13 @@ it.runIf(isRoot)(
     expect((await daemon('ps')).output).toMatch(/reader .*running/);
     await change('revoke', 'manage');
 
-    const { subject, grant } = await ask<TaskReplies['files']>(subjects.task('files'), { taskId });
+    const { agentId, grant } = await call('task.files', { taskId });
     const listAsOwner = () =>
-      local.request(subject, { do: 'list', path: '.', grant }).then(() => 'listed', String);
+      local
+        .call(`task.at.files-${agentId}`, { do: 'list', path: '.', grant })
+        .then(() => 'listed', String);
     expect(await listAsOwner()).toBe('listed');
-    await local.request(local.subjects.user('password'), { name: 'daemon', renew: true });
+    await local.call('user.password', { name: 'daemon', renew: true });
     await expect.poll(listAsOwner).toMatch(/the password of daemon has changed/);
   },
 );

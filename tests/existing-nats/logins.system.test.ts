@@ -181,7 +181,7 @@ test('the answer of a JetStream stream does not pass for a reply, and causes a w
   const client = await connectCluster({ url: host, cluster: 'mz' });
   onTestFinished(client.close);
   for (const taskId of ['stored', 'refused'.repeat(100)])
-    expect(await client.request('mz.task.kill', { taskId }, { idempotent: true })).toEqual({
+    expect(await client.call('task.kill', { taskId })).toEqual({
       isReal: true,
     });
 });

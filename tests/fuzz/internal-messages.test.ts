@@ -102,7 +102,7 @@ fuzz({
       new RequestMultiplexer(ports).request('mz.task.get', pack({}), 100, (outcome) => {
         if (outcome.kind === 'error') expect(outcome.error.definite).toBeTypeOf('boolean');
       });
-      const webReply = new RequestClient(ports).read('mz.task.get', {}, 100);
+      const webReply = new RequestClient(ports).call('task.get', { taskId: 'a' }, 100);
       world.run(10);
       await webReply;
     },

@@ -18,7 +18,6 @@ import { formatReport, parseReport } from '#cli/slurm/records/report.ts';
 import { MultiProgram } from '#cli/slurm/steps/multi-prog.ts';
 import { parseJob } from '#cli/tasks/jobs/job.ts';
 import { formatJoinToken, parseJoinToken } from '#protocol/cluster/join-token.ts';
-import { createSubjects } from '#protocol/nats/subjects.ts';
 import { readCredentials } from '#runtime/auth/credentials.ts';
 import { buildTlsServerOptions } from '#runtime/net/tls/server-options.ts';
 import { formatSubjectName } from '#runtime/net/tls/subject-name.ts';
@@ -74,10 +73,7 @@ async function buildBatchRequest(script: Buffer): Promise<void> {
   const call = {
     platform: { env: {}, readStdin: async () => script, workingDirectory },
     commandLine: ['sbatch'],
-    connect: async () => ({
-      subjects: createSubjects('mz'),
-      request: async () => ({ agents, tasks: [] }),
-    }),
+    connect: async () => ({ call: async () => ({ agents, tasks: [] }) }),
     report: () => undefined,
   } as unknown as SlurmContext;
   await sbatch.run(call, new Options([]), []).catch((error) => {

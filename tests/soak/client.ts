@@ -79,8 +79,8 @@ async function submit(): Promise<void> {
   const mayRetry = submitted % 2 === 0;
   const line = `{"kind":"run","atMs":%s,"key":"${key}","taskId":"%s","attemptId":"%s"}\\n`;
   const record = `printf '${line}' $(date +%s%3N) $MESOZOO_TASK_ID $MESOZOO_ATTEMPT_ID`;
-  const { taskId } = await connection.request<{ taskId: string }>(
-    'mz.task.submit',
+  const { taskId } = await connection.call(
+    'task.submit',
     {
       name: key,
       idempotencyKey: key,
@@ -88,7 +88,7 @@ async function submit(): Promise<void> {
       resources: { cpus: 0.1, mem: 16 },
       ...(mayRetry ? { retry: { attempts: 50, delaySeconds: 5 } } : { requeue: false }),
     },
-    { idempotent: true, retryTimeoutMs: REQUEST_TIMEOUT_MS },
+    { retryTimeoutMs: REQUEST_TIMEOUT_MS },
   );
   journal.append('task', { host, key, taskId, mayRetry });
   submitted += 1;

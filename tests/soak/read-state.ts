@@ -1,7 +1,6 @@
 /** `read-state.ts ZOOKEEPER_PORT`: prints the `ClusterState` as this host's servers report it. */
 import { promisify } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
-import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import type { ClusterState } from './checks.ts';
 
@@ -27,10 +26,10 @@ const connection = await connectCluster(
 const result: ClusterState = { nextToken: Number(czxid.readBigInt64BE()), znodes, tasks: {} };
 let after: string | undefined;
 do {
-  const { tasks } = await connection.request<{ tasks: TaskView[] }>(
-    'mz.task.list',
+  const { tasks } = await connection.call(
+    'task.list',
     { after, limit: 200 },
-    { idempotent: true, deadlineMs: TIMEOUT_MS, retryTimeoutMs: 2 * TIMEOUT_MS },
+    { deadlineMs: TIMEOUT_MS, retryTimeoutMs: 2 * TIMEOUT_MS },
   );
   for (const { taskId, state, attempts, reason, message } of tasks)
     result.tasks[taskId] = {

@@ -6,16 +6,13 @@
 import { decodeMasterAddress, type MasterAddress } from '../../actors/master/config/master-info.ts';
 import type { Clock } from '../../actors/ports/actor.ts';
 import { isLoopback } from '../../actors/shared/http/server.ts';
-import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { treePaths } from '../../protocol/znodes/paths.ts';
-import type { ZnodeReplies } from '../../protocol/znodes/znode-api.ts';
 import type { Session } from '../model/relay-protocol.ts';
 import type { RequestClient } from './request-client.ts';
 
 export interface MasterDirectoryDeps {
   readonly requests: RequestClient;
   readonly clock: Clock;
-  readonly cluster: string;
   readonly masterId: string;
 }
 
@@ -62,19 +59,15 @@ export class MasterDirectory {
   }
 
   private async read(): Promise<void> {
-    const { requests, cluster } = this.deps;
-    const requestZnode = <Name extends 'children' | 'get.bulk'>(name: Name, body: object) =>
-      requests.read<ZnodeReplies[Name]>(
-        createSubjects(cluster).znode(name),
-        { ...body, linearizable: false },
-        TIMEOUT_MS,
-      );
-    const { children = [] } = (await requestZnode('children', { path: treePaths.masters })) ?? {};
+    const { requests } = this.deps;
+    const request = { path: treePaths.masters, linearizable: false };
+    const { children = [] } = (await requests.call('znode.children', request, TIMEOUT_MS)) ?? {};
     const paths = children
       .filter((name) => name.startsWith(treePaths.masterPrefix))
       .slice(0, MASTERS_MAX)
       .map((name) => `${treePaths.masters}/${name}`);
-    const read = paths.length === 0 ? undefined : await requestZnode('get.bulk', { paths });
+    if (paths.length === 0) return;
+    const read = await requests.call('znode.get.bulk', { paths, linearizable: false }, TIMEOUT_MS);
     if (read === undefined) return;
     this.masters = read.found.flatMap((text) => {
       const address = typeof text === 'string' && decodeMasterAddress(Buffer.from(text));

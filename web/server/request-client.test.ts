@@ -43,13 +43,13 @@ test('a joined host cannot derive the inboxes of other requests', async () => {
   transport.subscribe(subjects.filesAt('gpu1-M0123abcd-S0'), ({ reply }) => {
     guessed = reply!.replace('.at.gpu1.', '.').replace('.0-from=', '.1-from=');
   });
-  transport.subscribe(subjects.metrics(), ({ reply }) => {
+  transport.subscribe(subjects.endpoint('metrics.get'), ({ reply }) => {
     transport.publish(guessed, Buffer.from('{"by":"another"}'));
     ports.clock.after(100, () => transport.publish(reply!, Buffer.from('{"by":"the leader"}')));
   });
   void requests.send(subjects.filesAt('gpu1-M0123abcd-S0'), {}, 1_000);
   world.run(500);
-  const read = requests.read(subjects.metrics(), {}, 1_000);
+  const read = requests.call('metrics.get', {}, 1_000);
   world.run(2_000);
   expect(await read).toEqual({ by: 'the leader' });
 });

@@ -5,9 +5,9 @@
 import { NO_RESPONDERS, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
 import type { Clock, Delivery, Random, Transport } from '../../actors/ports/actor.ts';
 import { LOCAL_USER, originToken } from '../../protocol/auth/owners.ts';
-import type { UserView } from '../../protocol/auth/user-api.ts';
 import { isMap } from '../../protocol/core/checks.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
+import type { CallName, CallReply, CallRequest } from '../../protocol/nats/calls.ts';
 import { createSubjects, parseSubjectHost } from '../../protocol/nats/subjects.ts';
 import { parseJson } from './authentication.ts';
 
@@ -53,16 +53,21 @@ export class RequestClient {
   }
 
   /** Returns the parsed reply, or undefined on an error. */
-  async read<Reply>(subject: string, body: object, timeoutMs: number): Promise<Reply | undefined> {
-    const reply = parseJson(await this.send(subject, body, timeoutMs));
-    return isMap(reply) && !('error' in reply) ? (reply as Reply) : undefined;
+  async call<Name extends CallName>(
+    name: Name,
+    request: CallRequest<Name>,
+    timeoutMs: number,
+    owner?: string,
+  ): Promise<CallReply<Name> | undefined> {
+    const subject = createSubjects(this.deps.cluster, owner).endpoint(name);
+    const reply = parseJson(await this.send(subject, request, timeoutMs));
+    return isMap(reply) && !('error' in reply) ? (reply as CallReply<Name>) : undefined;
   }
 
   /** Returns undefined while there is no leader to decide. */
   async mayOperate(owner: string): Promise<boolean | undefined> {
     if (owner === LOCAL_USER) return true;
-    const subject = createSubjects(this.deps.cluster, owner).user('get');
-    return (await this.read<UserView>(subject, {}, TIMEOUT_MS))?.isOperator;
+    return (await this.call('user.get', {}, TIMEOUT_MS, owner))?.isOperator;
   }
 }
 

@@ -127,8 +127,7 @@ export class WebUiServer {
    * the page.
    */
   private warmSearchIndex(): void {
-    const subject = createSubjects(this.options.cluster).task('search');
-    this.firstSearch ??= this.requests.send(subject, { limit: 0 }, RECHECK_MS);
+    this.firstSearch ??= this.requests.call('task.search', { limit: 0 }, RECHECK_MS);
   }
 
   /**
@@ -197,7 +196,7 @@ export class WebUiServer {
         masterId,
         owner: principal.owner,
         nowMs: clock.wallMs(),
-        submitSubject: createSubjects(cluster, principal.owner).task('submit'),
+        submitSubject: createSubjects(cluster, principal.owner).endpoint('task.submit'),
         masters: this.masters.listAddresses(peer.host, peer.isLocal),
         pass: this.createOriginToken(peer.origin ?? `http://${peer.host}`),
       };

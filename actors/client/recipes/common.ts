@@ -1,13 +1,11 @@
 /**
  * Dependencies and znode operations shared by all recipes. The operations retry transient errors.
  */
-import { MesozooError } from '#protocol/core/errors.ts';
+import { isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { parentPath } from '#protocol/znodes/paths.ts';
 import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { CoordClient, Result } from '../contract.ts';
-import { isTransient } from '../session/request-queue.ts';
-
 export interface RecipeDeps {
   readonly client: CoordClient;
   readonly clock: Ports['clock'];

@@ -5,7 +5,7 @@
  */
 import { readKeyring } from '#protocol/auth/keyring.ts';
 import { pack } from '#protocol/core/codec.ts';
-import type { MesozooError } from '#protocol/core/errors.ts';
+import { isTransient, type MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
@@ -18,7 +18,7 @@ import { parseOpenReply, toError, undecodableReply } from './decode.ts';
 import { SessionExtension } from './extension.ts';
 import { InterimPinger } from './lease.ts';
 import type { Attachment, OwnerConnectionDeps } from './owner-contract.ts';
-import { backoffMs, isSessionGone, isTransient } from './request-queue.ts';
+import { backoffMs, isSessionGone } from './request-queue.ts';
 import { computeTiming } from './timing.ts';
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import Denque from 'denque';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
@@ -14,7 +14,6 @@ import type { NodeEvent } from '../watches/watch-table.ts';
 import {
   backoffMs,
   isSessionGone,
-  isTransient,
   type QueueSession,
   READS_IN_FLIGHT_MAX,
   RETRY_MIN_MS,

@@ -27,19 +27,7 @@ export interface QueueSession {
   onOwnerLost(reason: string): void;
 }
 
-/** Errors after which a retry at the same coord may succeed. */
-const transientErrors: ReadonlySet<ErrorCode> = new Set([
-  'UNAVAILABLE',
-  'NOT_LEADER',
-  'TOO_MANY_REQUESTS',
-  'TIMEOUT',
-  'CONNECTION_LOST',
-]);
 const sessionGoneErrors: ReadonlySet<ErrorCode> = new Set(['SESSION_MOVED', 'SESSION_EXPIRED']);
-
-export function isTransient(error: MesozooError): boolean {
-  return transientErrors.has(error.code);
-}
 
 export function isSessionGone(error: MesozooError): boolean {
   return sessionGoneErrors.has(error.code);

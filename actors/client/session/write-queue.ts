@@ -11,7 +11,7 @@
  */
 
 import Denque from 'denque';
-import { assert, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { assert, type ErrorCode, isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
@@ -19,7 +19,6 @@ import type { Call, Outcome } from '../request-multiplexer.ts';
 import {
   backoffMs,
   isSessionGone,
-  isTransient,
   type QueueSession,
   READS_IN_FLIGHT_MAX,
   RETRY_MIN_MS,

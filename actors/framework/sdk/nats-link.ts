@@ -32,8 +32,8 @@ import { PendingCalls } from './pending-calls.ts';
 import {
   type End,
   endByError,
+  mayRetrySubscribe,
   readOnlyCalls,
-  retryableErrors,
   subscriptionLostErrors,
 } from './retry-policy.ts';
 
@@ -263,7 +263,7 @@ export class NatsLink implements SchedulerLink {
       for (const event of early) if (this.isOpen(attempt)) this.deliver(event);
       return;
     }
-    if (outcome.kind !== 'error' || retryableErrors.has(outcome.error.code)) {
+    if (outcome.kind !== 'error' || mayRetrySubscribe(outcome.error)) {
       this.log.debug('subscription failed; will retry', {
         reason: outcome.kind === 'error' ? outcome.error.code : outcome.kind,
       });

@@ -1,6 +1,6 @@
 /** Classifies failed scheduler calls: which errors cause a resubscription, and which end the subscription. */
 
-import type { ErrorCode } from '#protocol/core/errors.ts';
+import { type ErrorCode, isTransient, type MesozooError } from '#protocol/core/errors.ts';
 import type { CallBody } from '../../shared/scheduler/scheduler-link.ts';
 
 /**
@@ -21,15 +21,9 @@ export const subscriptionLostErrors: ReadonlySet<ErrorCode> = new Set([
   'NOT_LEADER',
 ]);
 
-/** Errors after which SUBSCRIBE is retried. */
-export const retryableErrors: ReadonlySet<ErrorCode> = new Set([
-  ...subscriptionLostErrors,
-  'UNAVAILABLE',
-  'TOO_MANY_REQUESTS',
-  'TIMEOUT',
-  'CONNECTION_LOST',
-  'INTERNAL',
-]);
+export function mayRetrySubscribe(error: MesozooError): boolean {
+  return isTransient(error) || error.code === 'NOT_SUBSCRIBED' || error.code === 'INTERNAL';
+}
 
 export type End = 'TORN_DOWN' | 'REJECTED' | 'DISMISSED';
 

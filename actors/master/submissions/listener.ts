@@ -174,7 +174,7 @@ export class SubmissionListener {
     // NATS may still have the permissions of release 1.0 while there are no receipts.
     if (this.hasReceipts) subscribe(this.peerSubject, ({ payload }) => this.receive(payload));
     for (const subjects of [createSubjects(cluster), createSubjects(cluster, '*')])
-      subscribe(subjects.task('submit'), (delivery) => this.hear(delivery));
+      subscribe(subjects.endpoint('task.submit'), (delivery) => this.hear(delivery));
   }
 
   private stopListening(): void {

@@ -58,9 +58,13 @@ async function connectUser(login: Login, userIndex: number) {
     while (nextIndex < options.requests) {
       const request = load.buildRequest(nextIndex, random);
       nextIndex += options.logins.length;
-      const reply = await connection.request(subjects.task('submit'), JSON.stringify(request), {
-        timeout: REPLY_TIMEOUT_MS,
-      });
+      const reply = await connection.request(
+        subjects.endpoint('task.submit'),
+        JSON.stringify(request),
+        {
+          timeout: REPLY_TIMEOUT_MS,
+        },
+      );
       const { taskId } = reply.json<{ taskId?: string }>();
       if (taskId === undefined) throw new Error(`a request was refused: ${reply.string()}`);
       const state = await getEnd(taskId).promise;

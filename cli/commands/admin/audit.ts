@@ -1,8 +1,9 @@
 /** `mesozoo audit`: prints the audit log. */
 import type { Command } from 'commander';
-import type { AuditEntry, UserReplies } from '#protocol/auth/user-api.ts';
+import type { AuditEntry } from '#protocol/auth/user-api.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { pages } from '#runtime/nats/pages.ts';
 import { parseCount } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
@@ -53,23 +54,16 @@ Examples:
   );
 }
 
-async function readNewestEntries(
-  { request, subjects }: Connection,
-  options: Options,
-): Promise<AuditEntry[]> {
+async function readNewestEntries(connection: Connection, options: Options): Promise<AuditEntry[]> {
   const { user, action, since: sinceMs } = options;
   const { last = sinceMs === undefined ? DEFAULT_ENTRIES : Number.POSITIVE_INFINITY } = options;
   const all: AuditEntry[] = [];
-  for (;;) {
-    const limit = Math.min(limits.listPage, last - all.length);
-    const page = await request<UserReplies['audit']>(
-      subjects.user('audit'),
-      { user, action, sinceMs, limit, before: all.at(-1)?.id },
-      { idempotent: true },
-    );
+  const limit = Math.min(limits.listPage, last);
+  for await (const page of pages(connection, 'user.audit', { user, action, sinceMs, limit })) {
     all.push(...page.entries);
-    if (!page.more || all.length >= last) return all;
+    if (all.length >= last) break;
   }
+  return all.slice(0, last);
 }
 
 function formatAuditTable(entries: readonly AuditEntry[]): string {

@@ -1,7 +1,8 @@
 /** `mesozoo grant` and `mesozoo revoke`: manage the permissions of users and groups. */
 import type { Command } from 'commander';
-import type { Grant, UserReplies } from '#protocol/auth/user-api.ts';
+import type { Grant } from '#protocol/auth/user-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
@@ -39,14 +40,20 @@ Examples:
   mesozoo grant bob manage --role lab/teaching`,
     );
   addClusterOptions(command).action(
-    async (to: string | undefined, right: string | undefined, { role }: { role?: string }) => {
+    async (
+      to: string | undefined,
+      right: Grant['right'] | undefined,
+      { role }: { role?: string },
+    ) => {
       if (right === undefined && (to ?? role) !== undefined)
         throw new MesozooError(
           'BAD_ARGUMENT',
           `specify ${GRANTEE_HELP}, and a permission: ${PERMISSION_HELP}`,
         );
       await runWithCluster(deps, command, (context) =>
-        to === undefined ? listGrants(context) : changeGrant(context, 'grant', { to, right, role }),
+        to === undefined || right === undefined
+          ? listGrants(context)
+          : changeGrant(context, 'grant', { to, right, role }),
       );
     },
   );
@@ -61,7 +68,7 @@ export function addRevoke(program: Command, deps: CommandDeps): void {
     .option(...ROLE_OPTION)
     .addHelpText('after', '\nExamples:\n  mesozoo revoke bob manage --role lab/teaching');
   addClusterOptions(command).action(
-    async (to: string, right: string, { role }: { role?: string }) =>
+    async (to: string, right: Grant['right'], { role }: { role?: string }) =>
       runWithCluster(deps, command, (context) =>
         changeGrant(context, 'revoke', { to, right, role }),
       ),
@@ -80,13 +87,9 @@ export function formatGrants(grants: readonly Grant[]): string {
 async function changeGrant(
   context: Context,
   action: 'grant' | 'revoke',
-  grant: object,
+  grant: CallRequest<'user.grant'>,
 ): Promise<number> {
-  const { request, subjects } = context.connection;
-  const idempotent = action === 'grant';
-  const reply = await request<UserReplies[typeof action]>(subjects.user(action), grant, {
-    idempotent,
-  });
+  const reply = await context.connection.call(`user.${action}`, grant);
   if (context.json) context.printJson(reply);
   else {
     const summary = `${action === 'grant' ? 'Granted to' : 'Revoked from'} ${reply.to}`;
@@ -97,9 +100,7 @@ async function changeGrant(
 }
 
 async function listGrants(context: Context): Promise<number> {
-  const { request, subjects } = context.connection;
-  const options = { idempotent: true };
-  const { grants } = await request<UserReplies['grants']>(subjects.user('grants'), {}, options);
+  const { grants } = await context.connection.call('user.grants', {});
   if (context.json) context.printJson(grants);
   else if (grants.length > 0) context.print(formatGrantsTable(grants));
   else context.print('There are no grants: only "local" may submit.\n');

@@ -58,15 +58,15 @@ Examples:
       });
       if (error !== undefined) throw new MesozooError('BAD_ARGUMENT', error.issues[0]!.message);
       await runWithCluster(deps, command, async (context) => {
-        const { subjects, request: send } = context.connection;
-        const ask = (name: 'get' | 'set', request: object) =>
-          send<PolicySetting>(subjects.policy(name), request, { idempotent: true });
+        const { call } = context.connection;
         const base =
-          policy === undefined ? await ask('get', {}) : { policy: policy as PolicyName, strict };
+          policy === undefined
+            ? await call('policy.get', {})
+            : { policy: policy as PolicyName, strict };
         const reply: PolicySetting =
           (policy ?? halfLife) === undefined
             ? base
-            : await ask('set', { policy: base.policy, strict: base.strict, ...decay });
+            : await call('policy.set', { policy: base.policy, strict: base.strict, ...decay });
         if (context.json) context.printJson(reply);
         else context.print(`${formatPolicy(reply)}\n`);
         return exitCodes.ok;

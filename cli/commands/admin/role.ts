@@ -136,15 +136,11 @@ Examples:
       options.timeoutSecondsMax = options.timeoutMax;
       const fields = Object.keys(roleSettingFields) as Field[];
       const changed = fields.filter((field) => options[field] !== undefined);
-      const reply = await connection.request<RoleReplies['set']>(
-        connection.subjects.role('set'),
-        {
-          role: name,
-          ...Object.fromEntries(changed.map((field) => [field, toRequestValue(options[field])])),
-          ...(options.force === true && { force: true }),
-        },
-        { idempotent: true },
-      );
+      const reply = await connection.call('role.set', {
+        role: name,
+        ...Object.fromEntries(changed.map((field) => [field, toRequestValue(options[field])])),
+        ...(options.force === true && { force: true }),
+      });
       if (context.json) context.printJson(reply);
       else context.print(`${sanitize(reply.role)}: ${formatSettings(reply)}\n`);
       for (const report of reply.notes) context.report(`mesozoo: ${report}`);
@@ -162,8 +158,7 @@ function addRemove(role: Command, deps: CommandDeps): void {
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
-      const subject = connection.subjects.role('remove');
-      const reply = await connection.request<RoleReplies['remove']>(subject, { role: name });
+      const reply = await connection.call('role.remove', { role: name });
       if (context.json) context.printJson(reply);
       else context.print(`Removed the settings of ${sanitize(reply.role)}\n`);
       return exitCodes.ok;

@@ -2,12 +2,13 @@
 import { type Command, Option } from 'commander';
 import { toLoginName } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import type { UserReplies, UserView } from '#protocol/auth/user-api.ts';
+import type { UserView } from '#protocol/auth/user-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { formatStandaloneNatsConfig, type NatsLogin } from '#protocol/nats/nats-config.ts';
 import { userPermissions } from '#protocol/nats/permissions.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 import { collectList } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -57,9 +58,8 @@ function addAdd(user: Command, deps: CommandDeps): void {
   addClusterOptions(command).action(
     async (name: string, { account, group }: { account?: string; group?: string[] | false }) =>
       runWithCluster(deps, command, async (context) => {
-        const { request: send, subjects } = context.connection;
         const request = { name, account, groups: group === false ? [] : group };
-        const added = await send<UserReplies['add']>(subjects.user('add'), request);
+        const added = await context.connection.call('user.add', request);
         if (added.password !== undefined)
           await waitUntilNatsAccepts(context, command, name, added.password);
         if (context.json) context.printJson(added);
@@ -116,11 +116,7 @@ function addPassword(user: Command, deps: CommandDeps): void {
   addClusterOptions(command).action(
     async (name: string | undefined, { renew, next }: { renew?: boolean; next?: boolean }) =>
       runWithCluster(deps, command, async (context) => {
-        const { request, subjects } = context.connection;
-        const reply = await request<UserReplies['password']>(subjects.user('password'), {
-          name,
-          renew,
-        });
+        const reply = await context.connection.call('user.password', { name, renew });
         if (renew) await waitUntilNatsAccepts(context, command, reply.name, reply.password);
         if (next && reply.next === undefined)
           throw new MesozooError(
@@ -147,8 +143,7 @@ function addRemove(user: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo user rm ada && mesozoo kill --user ada');
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { request, subjects } = context.connection;
-      const removed = await request<UserReplies['remove']>(subjects.user('remove'), { name });
+      const removed = await context.connection.call('user.remove', { name });
       if (context.json) context.printJson(removed);
       else
         context.print(
@@ -171,15 +166,11 @@ function addNatsConfig(user: Command, deps: CommandDeps): void {
     );
   addClusterOptions(command).action(async () =>
     runWithCluster(deps, command, async (context) => {
-      const { request, subjects, cluster } = context.connection;
+      const { call, cluster } = context.connection;
       const logins: NatsLogin[] = [];
       for (const { name, isOperator } of await listUsers(context.connection)) {
         if (name === LOCAL_USER) continue;
-        const { password } = await request<UserReplies['password']>(
-          subjects.user('password'),
-          { name },
-          { idempotent: true },
-        );
+        const { password } = await call('user.password', { name });
         const permissions = userPermissions(cluster, name, isOperator);
         logins.push({ user: toLoginName(name), password, permissions });
       }
@@ -213,17 +204,8 @@ async function waitUntilNatsAccepts(
   }
 }
 
-async function listUsers({ request, subjects }: Connection): Promise<readonly UserView[]> {
-  const all: UserView[] = [];
-  for (;;) {
-    const page = await request<UserReplies['list']>(
-      subjects.user('list'),
-      { limit: limits.listPage, after: all.at(-1)?.name },
-      { idempotent: true },
-    );
-    all.push(...page.users);
-    if (!page.more) return all;
-  }
+async function listUsers(connection: Connection): Promise<readonly UserView[]> {
+  return (await readAllPages(connection, 'user.list', { limit: limits.listPage })).users;
 }
 
 function formatUsersTable(users: readonly UserView[]): string {

@@ -64,10 +64,7 @@ function addCreate(volume: Command, deps: CommandDeps): void {
           ...(size !== undefined && { sizeMiB: size }),
           ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
         };
-        const subject = connection.subjects.volume('create');
-        const created = await connection.request<VolumeView>(subject, request, {
-          idempotent: true,
-        });
+        const created = await connection.call('volume.create', request);
         if (context.json) context.printJson(created);
         else context.print(`${formatPlace(created)}\n`);
         return exitCodes.ok;
@@ -100,9 +97,7 @@ function addGrow(volume: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo volume grow cache --size 20G');
   addClusterOptions(command).action(async (name: string, { size }: { size: number }) =>
     runWithCluster(deps, command, async (context) => {
-      const { request, subjects } = context.connection;
-      const body = { name, sizeMiB: size };
-      const grown = await request<VolumeView>(subjects.volume('grow'), body, { idempotent: true });
+      const grown = await context.connection.call('volume.grow', { name, sizeMiB: size });
       if (context.json) context.printJson(grown);
       else context.print(`${formatPlace(grown)}\n`);
       return exitCodes.ok;
@@ -126,12 +121,7 @@ Examples:
     );
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { request, subjects } = context.connection;
-      const view = await request<VolumeView>(
-        subjects.volume('accept'),
-        { name },
-        { idempotent: false },
-      );
+      const view = await context.connection.call('volume.accept', { name });
       if (context.json) context.printJson(view);
       else if (view.state === 'lost')
         context.print(`${sanitize(view.name)}: its instance will start with an empty volume\n`);
@@ -149,12 +139,7 @@ function addRemove(volume: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo volume rm cache');
   addClusterOptions(command).action(async (name: string) =>
     runWithCluster(deps, command, async (context) => {
-      const { request, subjects } = context.connection;
-      const removed = await request<VolumeView>(
-        subjects.volume('remove'),
-        { name },
-        { idempotent: false },
-      );
+      const removed = await context.connection.call('volume.remove', { name });
       if (context.json) context.printJson(removed);
       else context.print(formatDeletion(removed));
       return exitCodes.ok;

@@ -6,8 +6,6 @@
 import { type Command, Option } from 'commander';
 import type { Login } from '#protocol/auth/logins.ts';
 import { getInboxPrefix } from '#protocol/auth/owners.ts';
-import type { UserReplies } from '#protocol/auth/user-api.ts';
-import type { HostReplies } from '#protocol/cluster/host-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { addCredentials } from '#runtime/nats/login/servers.ts';
@@ -55,8 +53,7 @@ export function addWhoami(program: Command, deps: CommandDeps): void {
 }
 
 async function printUser(context: Context): Promise<void> {
-  const { request, subjects } = context.connection;
-  const user = await request<UserReplies['get']>(subjects.user('get'), {}, { idempotent: true });
+  const user = await context.connection.call('user.get', {});
   if (context.json) context.printJson(user);
   else {
     const groups = user.groups.length === 0 ? '' : `, groups: ${user.groups.join(', ')}`;
@@ -73,7 +70,8 @@ function printCredentials(context: Context, url: string): void {
   if (context.json && context.connection.login === undefined) context.printJson({ url });
   const login = requireLogin(context.connection, url);
   const details = { ...login, url: withLogin(url, login), inboxPrefix: getInboxPrefix(owner) };
-  if (context.json) context.printJson({ ...details, submitSubject: subjects.task('submit') });
+  if (context.json)
+    context.printJson({ ...details, submitSubject: subjects.endpoint('task.submit') });
   else
     context.print(
       formatPairs([
@@ -81,7 +79,7 @@ function printCredentials(context: Context, url: string): void {
         ['password', details.password],
         ['address', details.url],
         ['inbox prefix', details.inboxPrefix],
-        ['subjects', `${subjects.task('submit')}, ${subjects.taskEvents('*')}, …`],
+        ['subjects', `${subjects.endpoint('task.submit')}, ${subjects.taskEvents('*')}, …`],
       ]),
     );
 }
@@ -105,10 +103,10 @@ async function printVariables(context: Context, url: string): Promise<void> {
 }
 
 /** Returns the address and CA certificate for other hosts, or undefined if none has joined. */
-export async function readExternalAddress({ request, subjects }: Connection) {
+export async function readExternalAddress({ call }: Connection) {
   try {
-    const options = { idempotent: true, retryTimeoutMs: 2_000 };
-    return (await request<HostReplies['list']>(subjects.host('list'), {}, options)).outside;
+    const options = { retryTimeoutMs: 2_000 };
+    return (await call('host.list', {}, options)).outside;
   } catch (error) {
     // No supervisor serves this request when the cluster runs in containers or on an external NATS
     // server.

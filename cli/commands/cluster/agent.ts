@@ -5,7 +5,6 @@ import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import {
   type AgentEntry,
   type AgentLosses,
-  type AgentReplies,
   formatAgentReason,
 } from '#protocol/cluster/agent-api.ts';
 import { formatVolumeName } from '#protocol/cluster/volume-usage.ts';
@@ -183,20 +182,15 @@ Examples:
   );
 }
 
-/** Sends one of the agent requests, all of which are idempotent. */
 async function changeAgent(
   context: Context,
   name: 'drain' | 'undrain' | 'gone' | 'unreserve',
   word: string,
-  more: object = {},
+  more: { withinSeconds?: number; role?: string } = {},
 ): Promise<AgentEntry & AgentLosses> {
   const { connection } = context;
   const { agentId } = await findAgent(connection, word);
-  const reply = await connection.request<AgentReplies[typeof name]>(
-    connection.subjects.agents(name),
-    { agentId, ...more },
-    { idempotent: true },
-  );
+  const reply = await connection.call(`cluster.${name}`, { agentId, ...more });
   if (context.json) context.printJson(reply);
   return reply;
 }

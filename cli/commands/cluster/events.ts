@@ -5,7 +5,7 @@ import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatHealth } from '#protocol/tasks/check-results.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import type { TaskEvent } from '#protocol/tasks/task-views.ts';
 import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
@@ -108,11 +108,7 @@ function pollForEnd(connection: Connection, taskId: string, onEnded: (event: Tas
   let isStopped = false;
   const poll = async () => {
     const task = await connection
-      .request<TaskView>(
-        connection.subjects.task('get'),
-        { taskId },
-        { retryTimeoutMs: 0, isLongRunning: true },
-      )
+      .call('task.get', { taskId }, { retryTimeoutMs: 0, isLongRunning: true })
       // The next poll tries again.
       .catch(() => undefined);
     if (isStopped) return;

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { HostReplies, HostView } from '#protocol/cluster/host-api.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { RequestOptions } from '#runtime/nats/client-connection.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -42,11 +43,11 @@ Examples:
   mesozoo host invite --coord --master
   ssh gpu-1 "$(mesozoo host invite)"`,
     );
-  invite.action(({ coord, master, address }: Record<string, unknown>) =>
+  invite.action(({ coord, master, address }: CallRequest<'host.invite'>) =>
     runWithCluster(deps, invite, async (context) => {
       const { connection } = context;
-      const reply = await connection.request<HostReplies['invite']>(
-        connection.subjects.host('invite'),
+      const reply = await connection.call(
+        'host.invite',
         { coord, master, address },
         { deadlineMs: limits.inviteDeadlineMs + 1_000, isLongRunning: true },
       );
@@ -75,7 +76,7 @@ export function listHosts(
   { connection }: Context,
   options: RequestOptions = {},
 ): Promise<HostReplies['list']> {
-  return connection.request(connection.subjects.host('list'), {}, { ...options, idempotent: true });
+  return connection.call('host.list', {}, options);
 }
 
 async function printHosts(context: Context): Promise<number> {

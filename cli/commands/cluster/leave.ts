@@ -112,11 +112,7 @@ async function decommissionHost(
   const findHost = async (options = {}) =>
     (await listHosts(context, options)).hosts.find((each) => each.name === name);
   const { coords = [], masters = 0 } = (await findHost()) ?? {};
-  await connection.request(
-    connection.subjects.host('leave'),
-    { name, now, rotate },
-    { idempotent: true },
-  );
+  await connection.call('host.leave', { name, now, rotate });
   if (rotate && coords.length + masters > 0) context.report(ROTATION_NOTICE);
   const reportProgress = onlyChanges((text) => context.report(`${name}: ${text}`));
   for (;;) {

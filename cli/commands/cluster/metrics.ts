@@ -47,8 +47,7 @@ Examples:
       if (role !== undefined && roles !== undefined)
         throw new MesozooError('BAD_ARGUMENT', 'specify either one role or --roles, not both');
       await runWithCluster(deps, command, async (context) => {
-        const { subjects, request } = context.connection;
-        const metrics = await request<Metrics>(subjects.metrics(), {}, { idempotent: true });
+        const metrics = await context.connection.call('metrics.get', {});
         const series = role === undefined ? metrics : getRoleMetrics(metrics, role);
         if (context.json) context.printJson(series);
         else

@@ -25,7 +25,6 @@ import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatPairs, formatPercent, formatTable } from '../../format/table.ts';
 import { formatMessage, formatState as formatServiceState } from '../../services/format.ts';
 import { type ClusterAlert, listAlerts } from '../../services/health.ts';
-import { send } from '../../services/requests.ts';
 import { defineHistory } from '../tasks/history.ts';
 import { formatLogFailure, queryProcesses } from './process-query.ts';
 
@@ -68,7 +67,7 @@ Examples:
           ? []
           : orUndefined(queryProcesses(context.connection, { onlyFailing: true }, reading));
       const listing = orUndefined(
-        send(context, 'service.list', {}, { retryTimeoutMs: 0, deadlineMs: TIMEOUT_MS }),
+        context.connection.call('service.list', {}, { retryTimeoutMs: 0, deadlineMs: TIMEOUT_MS }),
       );
       const status = { ...(await reading), services: (await listing)?.services };
       const nowMs = context.connection.ports.clock.wallMs();

@@ -26,7 +26,7 @@ Examples:
   addClusterOptions(command).action(() =>
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
-      const masters = await readMasters(connection, { idempotent: true });
+      const masters = await readMasters(connection, {});
       const master = masters.find(({ isLeader }) => isLeader) ?? masters[0];
       if (master === undefined)
         throw new MesozooError('UNAVAILABLE', 'no master is running: see "mesozoo status"');

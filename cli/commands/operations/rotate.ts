@@ -54,7 +54,7 @@ async function runRotation(context: Context, { prepare, wait }: RotateOptions): 
     await listHosts(context).catch((error: Error) => {
       if (error instanceof MesozooError && error.missing === 'supervisor') throw error;
     });
-  else await connection.request(connection.subjects.host('rotate'), request, { idempotent: true });
+  else await connection.call('host.rotate', request);
   const rotation = await waitForRotation(context);
   if (rotation.stale.length > 0)
     context.report(

@@ -1,7 +1,6 @@
 /** `mesozoo upgrade …`: moves all hosts to another release, one at a time. */
 
 import type { Command } from 'commander';
-import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { listSilentCoords } from '#protocol/cluster/health.ts';
 import { isOlderMinorRelease, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { listIncompatibleFormats } from '#protocol/core/formats.ts';
@@ -93,11 +92,11 @@ Examples:
 
 /** Includes silent coords, because one of an older release could not follow the quorum later. */
 async function listProcesses({ connection }: ClusterUpgrader): Promise<ProcessRelease[]> {
-  const options = { retryTimeoutMs: QUERY_MS, idempotent: true };
+  const options = { retryTimeoutMs: QUERY_MS };
   const [coords, masters, state] = await Promise.all([
     queryCoords(connection, QUERY_MS),
     readMasters(connection, options),
-    connection.request<ClusterState>(connection.subjects.clusterState(), {}, options),
+    connection.call('cluster.state', {}, options),
   ]);
   return [
     ...listSilentCoords(coords).map((id) => ({ name: `coord ${id}`, version: undefined })),

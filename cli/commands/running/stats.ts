@@ -7,12 +7,13 @@ import type { Command } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import { formatHealth } from '#protocol/tasks/check-results.ts';
 import type { TaskStats } from '#protocol/tasks/exec-api.ts';
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
@@ -88,17 +89,9 @@ async function resolveTaskId(connection: Connection, word: string): Promise<stri
   return isId ? word : (await findLiveTask(connection, word)).taskId;
 }
 
-async function listStats(connection: Connection, filter: object): Promise<TaskStats[]> {
-  const tasks: TaskStats[] = [];
-  for (;;) {
-    const page = await connection.request<TaskReplies['stats']>(
-      connection.subjects.task('stats'),
-      { ...filter, after: tasks.at(-1)?.attemptId, limit: limits.listPage },
-      { idempotent: true },
-    );
-    tasks.push(...page.tasks);
-    if (!page.more) return tasks;
-  }
+async function listStats(connection: Connection, filter: CallRequest<'task.stats'>) {
+  const request = { ...filter, limit: limits.listPage };
+  return (await readAllPages(connection, 'task.stats', request)).tasks;
 }
 
 /** Task numbers by id. Statistics come from the agents, which do not know the numbers. */

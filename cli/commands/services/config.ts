@@ -137,7 +137,7 @@ function addRemove(config: Command, deps: CommandDeps): void {
     command,
     async (context, key: string, options: ChangeOptions & { force?: boolean }) => {
       const request = { key, ifVersion: options.ifVersion, force: options.force };
-      const reply = await send(context, 'config.remove', request, { idempotent: false });
+      const reply = await context.connection.call('config.remove', request);
       return printResult(context, reply, `${reply.key} is removed\n`);
     },
   );

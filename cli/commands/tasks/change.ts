@@ -4,6 +4,7 @@
  */
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import {
   parseCount,
@@ -97,14 +98,16 @@ export function addChangeOptions(command: Command): Command {
   return addHostOptions(command).option('--anywhere', 'remove all placement constraints');
 }
 
+type Changes = CallRequest<'task.change'>['changes'];
+
 /** Resolves with undefined if the options ask for no change. */
 export async function buildChanges(
   options: ChangeOptions,
   connection: Connection,
-): Promise<object | undefined> {
+): Promise<Changes | undefined> {
   const { toQueue, priority, cpus, mem, disk, gpus, atOnce } = options;
   const orNull = (value: number | 'none' | undefined) => (value === 'none' ? null : value);
-  return omitUndefined({
+  return omitUndefined<Changes>({
     queue: toQueue,
     priority,
     atOnce,
@@ -118,7 +121,7 @@ export async function buildChanges(
 }
 
 /** Drops undefined fields. Returns undefined if none remain. */
-function omitUndefined(values: object): object | undefined {
+function omitUndefined<Values extends object>(values: Values): Values | undefined {
   const entries = Object.entries(values).filter(([, value]) => value !== undefined);
-  return entries.length === 0 ? undefined : Object.fromEntries(entries);
+  return entries.length === 0 ? undefined : (Object.fromEntries(entries) as Values);
 }

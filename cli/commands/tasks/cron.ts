@@ -3,9 +3,10 @@
 import { parse } from 'node:path';
 import { Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { CronReplies, ScheduleInput, ScheduleView } from '#protocol/tasks/cron-api.ts';
+import type { ScheduleInput, ScheduleView } from '#protocol/tasks/cron-api.ts';
 import { deriveTaskName } from '#protocol/tasks/text/parse-values.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 import { abbreviateTaskIds } from '../../core/abbreviate.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -77,13 +78,8 @@ Examples:
     const command = addWithName(word);
     return command.action((name: string) =>
       runWithCluster(deps, command, async (context) => {
-        const { request: send, subjects } = context.connection;
-        const idempotent = request !== 'remove';
-        return printSchedule(
-          context,
-          await send(subjects.cron(request), { name }, { idempotent }),
-          text,
-        );
+        const view = await context.connection.call(`cron.${request}`, { name });
+        return printSchedule(context, view, text);
       }),
     );
   };
@@ -155,7 +151,6 @@ Examples:
     }
     const { tz: timeZone = getLocalTimeZone(), missed, overlap, replace } = options;
     await runWithCluster(deps, command, async (context) => {
-      const { request: send, subjects } = context.connection;
       const submitEnvironment = createSubmitEnvironment(context, options);
       const tasks =
         file === undefined
@@ -174,7 +169,7 @@ Examples:
         ...(overlap && { overlap }),
         ...(replace && { replace }),
       };
-      const adding = send<ScheduleView>(subjects.cron('add'), request, { idempotent: true });
+      const adding = context.connection.call('cron.add', request);
       return printSchedule(context, await adding.finally(submitEnvironment.cleanUp), formatStatus);
     });
   });
@@ -198,8 +193,7 @@ async function readScheduledJob(
 }
 
 async function runNow(context: Context, name: string): Promise<number> {
-  const { request: send, subjects } = context.connection;
-  const { tasks } = await send<CronReplies['run']>(subjects.cron('run'), { name });
+  const { tasks } = await context.connection.call('cron.run', { name });
   if (context.json) context.printJson(tasks);
   else
     for (const task of tasks)
@@ -227,17 +221,7 @@ function getLocalTimeZone(): string {
 }
 
 async function listSchedules(context: Context): Promise<number> {
-  const { request: send, subjects } = context.connection;
-  const all: ScheduleView[] = [];
-  for (let more = true; more; ) {
-    const last = all.at(-1);
-    const request = last === undefined ? {} : { after: last.id };
-    const page = await send<CronReplies['list']>(subjects.cron('list'), request, {
-      idempotent: true,
-    });
-    all.push(...page.schedules);
-    more = page.more;
-  }
+  const { schedules: all } = await readAllPages(context.connection, 'cron.list', {});
   if (context.json) context.printJson(all);
   else if (all.length === 0) context.report('There are no schedules. See: mesozoo cron add --help');
   else

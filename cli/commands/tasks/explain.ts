@@ -33,11 +33,7 @@ export function addExplain(program: Command, deps: CommandDeps): void {
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
       const task = await findTask(connection, word);
-      const reply = await connection.request<ExplainReply>(
-        connection.subjects.task('explain'),
-        { taskId: task.taskId },
-        { idempotent: true },
-      );
+      const reply = await connection.call('task.explain', { taskId: task.taskId });
       const nowMs = connection.ports.clock.wallMs();
       if (context.json)
         context.printJson({

@@ -26,11 +26,7 @@ export function defineHistory(command: Command, deps: CommandDeps): void {
   addClusterOptions(command).action(async ({ acceptLoss = false }: { acceptLoss?: boolean }) =>
     runWithCluster(deps, command, async (context) => {
       const { connection } = context;
-      const view = await connection.request<HistoryView>(
-        connection.subjects.task('history'),
-        { acceptLoss },
-        { idempotent: true },
-      );
+      const view = await connection.call('task.history', { acceptLoss });
       if (context.json) context.printJson(view);
       else context.print(formatHistory(view));
       for (const warning of view.warnings) context.report(`mesozoo: ${warning}`);

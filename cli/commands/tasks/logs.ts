@@ -13,7 +13,7 @@ import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { findTask } from '../../tasks/lookup.ts';
+import { findTask, type TaskFilter } from '../../tasks/lookup.ts';
 import { listElements, type Selection, selectTasks } from '../../tasks/selector.ts';
 import {
   followTask,
@@ -94,7 +94,7 @@ async function* iterateSelectedTasks(
     if (options.state?.includes(task.state) !== false) yield task;
     return;
   }
-  let filter: object = { ...(options.state && { states: options.state }) };
+  let filter: TaskFilter = { ...(options.state && { states: options.state }) };
   for (let count = 0; ; task = await findTask(connection, task.taskId)) {
     for await (const element of listElements(connection, selection, filter)) {
       filter = { ...filter, after: element.taskId };

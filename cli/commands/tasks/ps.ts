@@ -27,6 +27,7 @@ import {
   isArrayTask,
   listProjectedPages,
   listTaskPages,
+  type TaskFilter,
   type TaskPage,
 } from '../../tasks/lookup.ts';
 import { listElements, selectTasks } from '../../tasks/selector.ts';
@@ -160,7 +161,7 @@ async function printTasks(
   else await printTable((filter) => listProjectedPages(connection, filter, FIELDS));
 }
 
-type ListPages<Task> = (filter: object) => AsyncIterable<TaskPage<Task>>;
+type ListPages<Task> = (filter: TaskFilter) => AsyncIterable<TaskPage<Task>>;
 
 /** Returns the selected tasks, oldest first. */
 async function findTasks<Task extends Row>(
@@ -182,7 +183,7 @@ async function findTasks<Task extends Row>(
   };
   const found: (Task | TaskView)[] = [];
   const warnings = new Set<string>();
-  const list = async (more: object) => {
+  const list = async (more: TaskFilter) => {
     let count = 0;
     for await (const page of listPages({
       ...filter,

@@ -6,7 +6,6 @@ import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { MPI_ADVICE, needsMpiGuard, OPEN_MPI_GUARD_EXIT_CODE } from '#protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
-import type { PlanReply } from '#protocol/tasks/task-views.ts';
 import { deriveTaskName } from '#protocol/tasks/text/parse-values.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -327,8 +326,7 @@ async function submitAndFollow(
 /** Implements --dry-run. Exits with 0 even if the task would have to wait. */
 async function runDryRun(context: Context, request: SubmitInput): Promise<number> {
   const { connection } = context;
-  const subject = connection.subjects.task('plan');
-  const reply = await connection.request<PlanReply>(subject, request, { idempotent: true });
+  const reply = await connection.call('task.plan', request);
   if (context.json) context.printJson(reply);
   else context.print(formatPlan(await abbreviateExplanation(connection, reply)));
   return exitCodes.ok;

@@ -3,8 +3,8 @@
 import { type Command, Option } from 'commander';
 import { formatDuration } from '#protocol/core/format.ts';
 import { addUsageRecords, DAY_MS, type Usage, type UsageRow } from '#protocol/tasks/history-api.ts';
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
@@ -78,20 +78,12 @@ async function readUsage(
   connection: Connection,
   { since = 0, until, user }: Options,
 ): Promise<UsageRow[]> {
-  const rows: UsageRow[] = [];
-  for (let sinceMs = since; ; sinceMs = rows.at(-1)!.dayMs + DAY_MS) {
-    const { usage, more } = await connection.request<TaskReplies['usage']>(
-      connection.subjects.task('usage'),
-      {
-        sinceMs,
-        ...(until !== undefined && { untilMs: until + DAY_MS }),
-        ...(user !== undefined && { owner: user }),
-      },
-      { idempotent: true },
-    );
-    rows.push(...usage);
-    if (!more) return rows;
-  }
+  const { usage } = await readAllPages(connection, 'task.usage', {
+    sinceMs: since,
+    ...(until !== undefined && { untilMs: until + DAY_MS }),
+    ...(user !== undefined && { owner: user }),
+  });
+  return usage;
 }
 
 function sumByPeriod(days: readonly UsageRow[], by: Options['by']): Row[] {

@@ -3,12 +3,9 @@
 import type { Command } from 'commander';
 import { toJsonData } from '#protocol/core/codec.ts';
 import { MesozooError, rewordError } from '#protocol/core/errors.ts';
-import type {
-  StatBody,
-  ZnodeReplies,
-  ZnodeRequest,
-  ZnodeRequestName,
-} from '#protocol/znodes/znode-api.ts';
+import type { CallReply, CallRequest } from '#protocol/nats/calls.ts';
+import type { StatBody, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -157,25 +154,19 @@ function withVersion(command: Command): Command {
 }
 
 /** Sends one znode request without a session. */
-export function requestZnode<Name extends ZnodeRequestName>(
-  context: Context,
+export function requestZnode<Name extends `znode.${ZnodeRequestName}`>(
+  { connection }: Context,
   options: ZkOptions,
   name: Name,
-  request: ZnodeRequest<Name>,
-): Promise<ZnodeReplies[Name]> {
-  const auth =
-    options.auth === undefined ? {} : { auth: [{ scheme: 'digest' as const, auth: options.auth }] };
-  const isRead = ['get', 'exists', 'children', 'acl.get', 'sync'].includes(name);
-  const { connection } = context;
-  return connection
-    .request<ZnodeReplies[Name]>(
-      connection.subjects.znode(name),
-      { ...request, ...auth },
-      { idempotent: isRead },
-    )
-    .catch((error: unknown) => {
-      throw addPathToError(error, (request as { path?: string }).path);
-    });
+  request: CallRequest<Name>,
+): Promise<CallReply<Name>> {
+  return connection.call<Name>(name, { ...request, ...toAuthFields(options) }).catch((error) => {
+    throw addPathToError(error, (request as { path?: string }).path);
+  });
+}
+
+function toAuthFields({ auth }: ZkOptions) {
+  return auth === undefined ? {} : { auth: [{ scheme: 'digest' as const, auth }] };
 }
 
 /** Adds the path to errors such as "the znode does not exist". */
@@ -193,20 +184,16 @@ async function list(context: Context, options: ZkOptions, path = '/'): Promise<n
 }
 
 async function listChildren(context: Context, options: ZkOptions, path: string): Promise<string[]> {
-  const names: string[] = [];
-  for (;;) {
-    const after = names.at(-1);
-    const page = await requestZnode(context, options, 'children', {
-      path,
-      ...(after !== undefined && { after }),
-    });
-    names.push(...page.children);
-    if (!page.more || page.children.length === 0) return names;
+  const request = { path, ...toAuthFields(options) };
+  try {
+    return (await readAllPages(context.connection, 'znode.children', request)).children;
+  } catch (error) {
+    throw addPathToError(error, path);
   }
 }
 
 async function get(context: Context, options: ZkOptions, path = ''): Promise<number> {
-  const reply = await requestZnode(context, options, 'get', { path });
+  const reply = await requestZnode(context, options, 'znode.get', { path });
   const data = decodeReplyData(reply);
   if (context.json) context.printJson({ path, ...toJsonData(data), stat: reply.stat });
   else {
@@ -218,7 +205,7 @@ async function get(context: Context, options: ZkOptions, path = ''): Promise<num
 }
 
 async function stat(context: Context, options: ZkOptions, path = ''): Promise<number> {
-  const { exists, stat: found } = await requestZnode(context, options, 'exists', { path });
+  const { exists, stat: found } = await requestZnode(context, options, 'znode.exists', { path });
   if (!exists || found === undefined) {
     context.report(`mesozoo: ${path} does not exist`);
     return exitCodes.failed;
@@ -251,7 +238,7 @@ async function set(
   path = '',
   data = '',
 ): Promise<number> {
-  const reply = await requestZnode(context, options, 'set', {
+  const reply = await requestZnode(context, options, 'znode.set', {
     path,
     data: await readData(context, data),
     version: options.version ?? -1,
@@ -273,7 +260,7 @@ async function create(
     sequential: options.sequential === true,
   };
   if (options.ephemeral === true) return holdEphemeral(context, options, request);
-  const reply = await requestZnode(context, options, 'create', request);
+  const reply = await requestZnode(context, options, 'znode.create', request);
   if (context.json) context.printJson(reply);
   else context.print(`${reply.path}\n`);
   return exitCodes.ok;
@@ -285,7 +272,7 @@ async function createParents(context: Context, options: ZkOptions, path: string)
     const parent = `/${names.slice(0, depth).join('/')}`;
     if (await znodeExists(context, options, parent)) continue;
     try {
-      await requestZnode(context, options, 'create', { path: parent });
+      await requestZnode(context, options, 'znode.create', { path: parent });
     } catch (error) {
       // Another client created it first, which is fine.
       if (!(error instanceof MesozooError) || error.code !== 'NODE_EXISTS') throw error;
@@ -296,7 +283,7 @@ async function createParents(context: Context, options: ZkOptions, path: string)
 /** A znode that the caller may not read exists, and may still allow creating children. */
 async function znodeExists(context: Context, options: ZkOptions, path: string): Promise<boolean> {
   try {
-    return (await requestZnode(context, options, 'exists', { path })).exists;
+    return (await requestZnode(context, options, 'znode.exists', { path })).exists;
   } catch (error) {
     if (!(error instanceof MesozooError) || error.code !== 'NO_AUTH') throw error;
     return true;
@@ -311,9 +298,11 @@ async function remove(
   const { recursive, version = -1 } = options;
   // Check the version before deleting any descendant.
   if (recursive === true && version !== -1)
-    await requestZnode(context, options, 'multi', { operations: [{ op: 'check', path, version }] });
+    await requestZnode(context, options, 'znode.multi', {
+      operations: [{ op: 'check', path, version }],
+    });
   if (recursive === true) await removeDescendants(context, options, path);
-  await requestZnode(context, options, 'delete', { path, version });
+  await requestZnode(context, options, 'znode.delete', { path, version });
   return exitCodes.ok;
 }
 
@@ -323,12 +312,12 @@ async function removeDescendants(context: Context, options: ZkOptions, top: stri
     const batch = paths.slice(start, start + BATCH_SIZE);
     const operations = batch.map((path) => ({ op: 'delete', path }) as const);
     try {
-      await requestZnode(context, options, 'multi', { operations });
+      await requestZnode(context, options, 'znode.multi', { operations });
     } catch (error) {
       if (!(error instanceof MesozooError && error.definite)) throw error;
       // The multi failed as a whole. Delete one by one, so that the error names the znode.
       for (const path of batch)
-        await requestZnode(context, options, 'delete', { path }).catch(ignoreNoNode);
+        await requestZnode(context, options, 'znode.delete', { path }).catch(ignoreNoNode);
     }
   }
 }
@@ -366,14 +355,14 @@ async function acl(
 ): Promise<number> {
   const entries = words as readonly string[];
   if (entries.length > 0) {
-    await requestZnode(context, options, 'acl.set', {
+    await requestZnode(context, options, 'znode.acl.set', {
       path,
       acl: entries.map(parseAcl),
       version: options.version ?? -1,
     });
     return exitCodes.ok;
   }
-  const reply = await requestZnode(context, options, 'acl.get', { path });
+  const reply = await requestZnode(context, options, 'znode.acl.get', { path });
   if (context.json) context.printJson(reply);
   else for (const entry of reply.acl) context.print(`${formatAcl(entry)}\n`);
   return exitCodes.ok;

@@ -32,7 +32,7 @@ test.each([
 test('srun starts no step in a suspended job', async () => {
   const request = async () => ({ tasks: [suspended], more: false });
   const call = {
-    connect: async () => ({ subjects: { task: () => '' }, request }),
+    connect: async () => ({ call: request }),
   } as unknown as SlurmContext;
   await expect(runStepInJob(call, '1', new Options([]), ['true'], {} as Caller)).rejects.toThrow(
     'it is suspended',

@@ -147,7 +147,8 @@ async function buildEnvironment(call: SlurmContext, { taskId }: TaskView): Promi
   const { env } = call.platform;
   const print = 'print "$_=$ENV{$_}\\0" for grep /^SLURM_/, keys %ENV';
   const request = buildEntryRequest(taskId, ['perl', '-e', print]);
-  const { stdout, stderr, exitCode } = (await requestTask(call, 'exec', request)) as ExecResult;
+  const reply = await requestTask(call, 'task.exec', request, { idempotent: true });
+  const { stdout, stderr, exitCode } = reply as ExecResult;
   if (exitCode !== 0)
     throw new MesozooError('LAUNCH_FAILED', `the job's variables cannot be read: ${stderr.trim()}`);
   const variables = [...stdout.matchAll(/([^=]+)=([^\0]*)\0/g)]
@@ -176,7 +177,7 @@ async function release(call: SlurmContext, { taskId }: TaskView, exitCode: numbe
   const how = { streams: [], untilEnd: true, signal: following.signal };
   const ended = followTask(await call.connect(), taskId, how, {}).catch(() => undefined);
   // The job may end, and thereby kill the exec command, before that has replied.
-  requestTask(call, 'exec', request).catch(() => undefined);
+  requestTask(call, 'task.exec', request, { idempotent: true }).catch(() => undefined);
   const late = once(AbortSignal.timeout(RELEASE_SECONDS * 1000), 'abort').then(() => undefined);
   const task = await Promise.race([ended, late]);
   following.abort();

@@ -40,14 +40,14 @@ export const scancel: SlurmCommand = {
       const elements = array && job.elements;
       try {
         if (cancels)
-          await requestTask(call, 'kill', {
+          await requestTask(call, 'task.kill', {
             taskId,
             ...(elements && { elements }),
             ...(signal && { graceSeconds: 0 }),
           });
         // A task that was not submitted through sbatch has no steps, so it gets the default.
         else if (!elements)
-          await requestTask(call, 'signal', {
+          await requestTask(call, 'task.signal', {
             taskId,
             signal,
             to: to === 'steps' && !job.label('name') ? undefined : to,
@@ -78,7 +78,7 @@ async function signalStep(call: SlurmContext, id: string, signal: TaskSignal): P
   for (const { task, step } of steps)
     try {
       const to = step === 'batch' ? 'command' : step;
-      await requestTask(call, 'signal', { taskId: task.taskId, signal, to });
+      await requestTask(call, 'task.signal', { taskId: task.taskId, signal, to });
       isSignalled = true;
     } catch (error) {
       if (!(error instanceof MesozooError && /^(NOT_RUNNING|TASK_ENDED)$/.test(error.code)))

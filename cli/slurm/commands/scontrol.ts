@@ -49,7 +49,7 @@ export const scontrol: SlurmCommand = {
       await requeue(call, words, verb === 'requeuehold');
     else if (verb === 'hold' || verb === 'release')
       for (const { taskId } of await findTargets(call, words))
-        await requestTask(call, verb, {
+        await requestTask(call, `task.${verb}`, {
           taskId,
           ...(/^uhold$/i.test(input) && { ownerMayRelease: true }),
         });
@@ -86,7 +86,7 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
       [task, ...(attempt?.ranks ?? [])].some(({ state }) => state === 'TASK_UNREACHABLE');
     const request = { taskId, held, evenIfEnded: true, ...(waits && { waitsForAgents: true }) };
     if (task.array === undefined && (held || hasEnded || attempt !== undefined))
-      await requestTask(call, 'requeue', request);
+      await requestTask(call, 'task.requeue', request);
   }
   const uncreated = jobs.find(({ task, hasEnded }) => hasEnded && task.array !== undefined);
   if (uncreated !== undefined)
@@ -106,7 +106,7 @@ async function suspend(
     if (!suspended && job.state === 'RUNNING' && job.task.array === undefined)
       failUsage(`Job is not suspended for job ${job.id}`);
   }
-  for (const { taskId } of targets) await requestTask(call, 'suspend', { taskId, suspended });
+  for (const { taskId } of targets) await requestTask(call, 'task.suspend', { taskId, suspended });
 }
 
 async function show(

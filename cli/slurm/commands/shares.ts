@@ -1,7 +1,7 @@
 /** sshare(1) and sprio(1): the users' shares of each role, and the priorities of pending jobs. */
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import type { RoleReplies } from '#protocol/cluster/role-api.ts';
 import type { UserShare } from '#protocol/resources/user-share.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 import { DEFAULT_PARTITION, type SlurmCommand, type SlurmContext } from '../command.ts';
 import {
   ACCOUNTING_OPTIONS,
@@ -18,18 +18,7 @@ import { findJobs, parseJobIds } from '../jobs.ts';
 import { explainWaiting } from '../waiting.ts';
 
 async function listShares(call: SlurmContext) {
-  const { request, subjects } = await call.connect();
-  const shares: UserShare[] = [];
-  for (;;) {
-    const last = shares.at(-1);
-    const page = await request<RoleReplies['shares']>(
-      subjects.role('shares'),
-      last === undefined ? {} : { after: { role: last.role, user: last.user } },
-      { idempotent: true },
-    );
-    shares.push(...page.shares);
-    if (!page.more) return { shares, isEnabled: page.isEnabled };
-  }
+  return readAllPages(await call.connect(), 'role.shares', {});
 }
 
 /** A role, which sshare shows as an account, or one of its users. */

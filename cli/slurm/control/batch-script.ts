@@ -13,7 +13,7 @@ export async function writeBatchScript(
     failUsage('expected: scontrol write batch_script JOB [FILE]');
   const { ids, tasks } = await resolveJobIds(call, [parseJobId(id)]);
   const { taskId } = tasks.get(ids[0]!.number) ?? failUsage(`Invalid job id specified: ${id}`);
-  const { dataBase64 } = await requestTask(call, 'payload', { taskId, path: SCRIPT_PATH });
+  const { dataBase64 } = await requestTask(call, 'task.payload', { taskId, path: SCRIPT_PATH });
   const script = Buffer.from(dataBase64, 'base64');
   if (path === '-') {
     call.platform.stdout.write(script);

@@ -28,13 +28,9 @@ export async function updateNodes(call: SlurmContext, words: readonly string[]):
     return found.map(({ agentId }) => agentId);
   });
   const connection = await call.connect();
-  const subject = connection.subjects.agents(isDrain ? 'drain' : 'undrain');
   for (const agentId of agentIds)
-    await connection.request(
-      subject,
-      { agentId, ...(isDrain && { reason }) },
-      { idempotent: true },
-    );
+    if (isDrain) await connection.call('cluster.drain', { agentId, reason });
+    else await connection.call('cluster.undrain', { agentId });
 }
 
 function parseSetting(word: string): [name: string, value: string] {

@@ -90,7 +90,7 @@ export async function updateJobs(call: SlurmContext, words: readonly string[]): 
   const requests = [];
   for (const { taskId, job } of await findTargets(call, selection ? [selection] : ids))
     requests.push({ taskId, changes: await buildChanges(call, job, parsed) });
-  for (const request of requests) await requestTask(call, 'change', request);
+  for (const request of requests) await requestTask(call, 'task.change', request);
 }
 
 /** As in Slurm, a name may be abbreviated, and `TimeLimit+=5` means `TimeLimit=+5`. */

@@ -91,8 +91,7 @@ test.each([
   const call = {
     platform: { env: {} },
     connect: async () => ({
-      subjects: { agents: () => '', role: () => '' },
-      request: async () => ({ agents, roles }),
+      call: async () => ({ agents, roles }),
     }),
     print: (lines: string[]) => printed.push(...lines),
   } as unknown as SlurmContext;

@@ -28,7 +28,7 @@ export async function waitForStart(
   /** Asks the master, because an event that a busy client has not handled yet may say otherwise. */
   const ifPendingAfter = (delayMs: number, act: () => void) =>
     setTimeout(() => {
-      requestTask(call, 'get', { taskId }).then((task) => {
+      requestTask(call, 'task.get', { taskId }).then((task) => {
         if (!following.signal.aborted && toJobState(task) === 'PENDING') act();
       }, reject);
     }, delayMs);
@@ -66,7 +66,7 @@ export async function waitForStart(
 
 /** Does nothing if the job has ended. */
 export async function cancelJob(call: SlurmContext, taskId: string): Promise<void> {
-  await requestTask(call, 'kill', { taskId }).catch((error) => {
+  await requestTask(call, 'task.kill', { taskId }).catch((error) => {
     if (!(error instanceof MesozooError && error.code === 'TASK_ENDED')) throw error;
   });
 }

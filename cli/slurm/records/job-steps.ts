@@ -99,7 +99,10 @@ export async function readReports(call: SlurmContext, jobs: readonly Job[]): Pro
     if (attempt === undefined || attempt.endedAtMs !== undefined || !job.label('kind'))
       return parseReport(attempt?.report);
     try {
-      const reply = await requestTask(call, 'output', { taskId: task.taskId, stream: 'report' });
+      const reply = await requestTask(call, 'task.output', {
+        taskId: task.taskId,
+        stream: 'report',
+      });
       return parseReport(Buffer.from(decodeReplyData(reply)).toString());
     } catch (error) {
       // The agent is away, or does not know the job yet.

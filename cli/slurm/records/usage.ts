@@ -36,7 +36,8 @@ export function measureSteps(call: SlurmContext, steps: readonly JobStep[]): Pro
   const nodes = new Map<string, Promise<TaskUsage[]>>();
   const measureNode = async ({ job }: JobStep, rank: number) => {
     const request = { taskId: job.task.taskId, rank, argv: ['perl', '-e', script] };
-    const { stdout, stderr, exitCode } = (await requestTask(call, 'exec', request)) as ExecResult;
+    const reply = await requestTask(call, 'task.exec', request, { idempotent: true });
+    const { stdout, stderr, exitCode } = reply as ExecResult;
     const { hostname, nodeName = hostname } = job.attempt!.ranks?.[rank] ?? job.attempt!;
     if (exitCode !== 0)
       throw new MesozooError('LAUNCH_FAILED', `job ${job.id} on ${hostname}: ${stderr.trim()}`);

@@ -1,5 +1,3 @@
-/** Release 1.0 lacks `gang.mpi`. Until an upgrade is finalized, the command line replaces that field. */
-import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { MPI_GUARD_VARIABLES, STEP_PORTS } from '#protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
@@ -10,15 +8,13 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
  * supports `gang.mpi` or does not answer, or if the master must refuse it anyway.
  */
 export async function toSupportedGang(
-  { request: send, subjects, cluster }: Connection,
+  { call, cluster }: Connection,
   request: SubmitInput,
 ): Promise<SubmitInput> {
   if (request.gang?.mpi === undefined) return request;
   // These modules are loaded lazily, because they would slow down every other `submit`.
   const { orUndefined } = await import('../../core/cluster-status.ts');
-  const state = await orUndefined(
-    send<ClusterState>(subjects.clusterState(), {}, { idempotent: true }),
-  );
+  const state = await orUndefined(call('cluster.state', {}));
   if (state === undefined) return request;
   const { clusterVersion } = state;
   const { mpi, ...gang } = request.gang;

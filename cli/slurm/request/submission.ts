@@ -68,11 +68,11 @@ export async function submitJob(
     // directory.
     const complete = submitEnvironment.apply({ ...submitEnvironment.apply({}), ...request });
     if (options.has('test-only')) {
-      call.report(formatPlan(await requestTask(call, 'plan', complete), request));
+      call.report(formatPlan(await requestTask(call, 'task.plan', complete), request));
       return undefined;
     }
     const { taskId, number } = await submitTask(await call.connect(), complete);
-    return await requestTask(call, 'get', { taskId }).catch((error) => {
+    return await requestTask(call, 'task.get', { taskId }).catch((error) => {
       if (!(error instanceof MesozooError)) throw error;
       throw rewordError(error, `job ${number} was submitted, but cannot be read: ${error.message}`);
     });

@@ -93,10 +93,10 @@ export class RemoteNodes {
   private async forwardPorts(node: number, failed: (reason: string) => void): Promise<Route[]> {
     const { call, job } = this;
     const connection = await call.connect();
-    this.task ??= connection.request(
-      connection.subjects.task('get'),
+    this.task ??= connection.call(
+      'task.get',
       { taskId: job.taskId },
-      { idempotent: true, retryTimeoutMs: CONNECT_TIMEOUT_MS },
+      { retryTimeoutMs: CONNECT_TIMEOUT_MS },
     );
     const ranges = (await this.task).attempt?.ranks?.[node]?.resources.ports ?? [];
     const forwarder = new PortForwarder(connection, job.taskId, node, failed, {

@@ -38,7 +38,7 @@ export async function waitForArray(context: Context, array: TaskRef): Promise<nu
     }
     context.report(`mesozoo: killing task ${number}; press Ctrl-C again to detach`);
     connection
-      .request(connection.subjects.task('kill'), { taskId }, { idempotent: true })
+      .call('task.kill', { taskId })
       .catch((error: Error) => context.report(`mesozoo: ${error.message}`));
   });
   try {

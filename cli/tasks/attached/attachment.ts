@@ -49,11 +49,7 @@ export async function attach(
   options: AttachmentOptions = {},
 ): Promise<Attachment> {
   const { rank = 0 } = options;
-  const reply = await connection.request<TaskReplies['attach']>(
-    connection.subjects.task('attach'),
-    { taskId, rank },
-    { idempotent: true },
-  );
+  const reply = await connection.call('task.attach', { taskId, rank });
   return new Attachment(connection, reply, options);
 }
 

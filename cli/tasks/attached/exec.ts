@@ -12,6 +12,7 @@ import {
   type TerminalSize,
 } from '#protocol/agents/attachment.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { Context, InputSource, Output } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { Attachment } from './attachment.ts';
@@ -105,15 +106,15 @@ function forwardOutput(attachment: Attachment, number: number, output: Output): 
 }
 
 /** Requests a streamed exec command. Rejects with MesozooError. */
-export async function requestExec({ connection }: Context, request: object): Promise<ExecTarget> {
+export async function requestExec(
+  { connection }: Context,
+  request: CallRequest<'task.exec'> & { stream: true },
+): Promise<ExecTarget> {
   const { clock } = connection.ports;
   const untilMs = clock.monotonicMs() + START_TIMEOUT_MS;
   for (;;) {
     try {
-      // Safe to resend: the command starts only after this client has attached.
-      return await connection.request(connection.subjects.task('exec'), request, {
-        idempotent: true,
-      });
+      return (await connection.call('task.exec', request)) as ExecTarget;
     } catch (error) {
       const isEarly = error instanceof MesozooError && error.code === 'NOT_RUNNING';
       if (!isEarly || clock.monotonicMs() > untilMs) throw error;

@@ -1,6 +1,5 @@
 /** Finds out through the master why the agent of an attachment is silent. */
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { hasNoOutput } from '../stream.ts';
 
@@ -10,19 +9,14 @@ export async function probeAgent(
   attemptId: string,
   rank: number,
 ): Promise<'reachable' | 'unreachable' | 'ended'> {
-  const { subjects } = connection;
   const taskId = attemptId.slice(0, attemptId.indexOf('.'));
-  const options = { idempotent: true, retryTimeoutMs: 0 };
+  const options = { retryTimeoutMs: 0 };
   try {
-    const { attempt } = await connection.request<TaskView>(
-      subjects.task('get'),
-      { taskId },
-      options,
-    );
+    const { attempt } = await connection.call('task.get', { taskId }, options);
     const current = attempt?.ranks?.[rank] ?? attempt;
     if (current?.attemptId !== attemptId || current.endedAtMs !== undefined) return 'ended';
     // The master relays this request to the agent, which drops the unused session after a while.
-    await connection.request(subjects.task('attach'), { taskId, rank }, options);
+    await connection.call('task.attach', { taskId, rank }, options);
     return 'reachable';
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;

@@ -5,7 +5,7 @@
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import type { ExplainReply, TaskView } from '#protocol/tasks/task-views.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
 import { abbreviateIds } from '../../core/abbreviate.ts';
 import type { Context, InputSource, Interrupt } from '../../core/context.ts';
@@ -227,22 +227,18 @@ class Session {
     const { context, taskId } = this;
     const { connection } = context;
     this.isKilled = true;
-    connection
-      .request(connection.subjects.task('kill'), { taskId }, { idempotent: true })
-      .catch((error: Error) => {
-        if (!(error instanceof MesozooError && error.code === 'TASK_ENDED'))
-          context.report(`mesozoo: ${error.message}`);
-      });
+    connection.call('task.kill', { taskId }).catch((error: Error) => {
+      if (!(error instanceof MesozooError && error.code === 'TASK_ENDED'))
+        context.report(`mesozoo: ${error.message}`);
+    });
   }
 
   private async explain(): Promise<void> {
     const { connection, report } = this.context;
     try {
-      const { summary: reason, state } = await connection.request<ExplainReply>(
-        connection.subjects.task('explain'),
-        { taskId: this.taskId },
-        { idempotent: true },
-      );
+      const { summary: reason, state } = await connection.call('task.explain', {
+        taskId: this.taskId,
+      });
       if (!isFinal(state))
         report(
           `mesozoo: task ${this.number} is waiting: ${await abbreviateIds(connection, reason)}`,

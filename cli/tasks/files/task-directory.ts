@@ -5,12 +5,11 @@
 
 import { hostname } from 'node:os';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
-import type { FileAccess, FileReplies } from '#protocol/tasks/spec/task-files.ts';
+import { isTransient, MesozooError } from '#protocol/core/errors.ts';
+import type { FileReplies, FileRequestBody } from '#protocol/tasks/spec/task-files.ts';
 import {
   type AgentLocation,
   type FileRequester,
-  isTransient,
   post,
   RETRY_TIMEOUT_MS,
   withRetries,
@@ -32,16 +31,12 @@ export async function openTaskDirectory(
   taskId: string,
   rank = 0,
 ): Promise<FileRequester> {
-  const access = await connection.request<FileAccess>(
-    connection.subjects.task('files'),
-    { taskId, rank },
-    { idempotent: true },
-  );
-  const { subject, grant } = access;
-  const overNats = (request: object) =>
-    connection.request<object>(subject, request, { retryTimeoutMs: 0 });
+  const access = await connection.call('task.files', { taskId, rank });
+  const { agentId, grant } = access;
+  const overNats = (query: FileRequestBody) =>
+    connection.call(`task.at.files-${agentId}`, { ...query, grant }, { retryTimeoutMs: 0 });
   const locate = async () => {
-    const { url, fingerprint }: FileReplies['locate'] = await overNats({ do: 'locate', grant });
+    const { url, fingerprint } = (await overNats({ do: 'locate' })) as FileReplies['locate'];
     // Never send the grant to a loopback URL of another host: here it would reach an unrelated
     // process.
     if (url === undefined || (isLoopback(url) && access.hostname !== hostname())) return undefined;
@@ -51,25 +46,24 @@ export async function openTaskDirectory(
   let direct: Promise<AgentLocation | undefined> | undefined;
   let timeoutMs = FIRST_TIMEOUT_MS;
   return async (query) => {
-    const request = { ...query, grant };
     const send = async () => {
       if ('length' in query && Number(query.length) > DIRECT_FROM_BYTES)
         direct ??= locate().catch(() => undefined);
       const location = await direct;
-      if (location === undefined) return overNats(request);
-      return post(location, request).catch((error: MesozooError) => {
+      if (location === undefined) return overNats(query);
+      return post(location, { ...query, grant }).catch((error: MesozooError) => {
         // The agent may have another certificate by now. While it restarts, nothing answers.
         if (error.code === 'CONNECTION_LOST') direct = locate().catch(() => location);
         throw error;
       });
     };
     try {
-      return await withRetries<never>(send, timeoutMs);
+      return (await withRetries(send, timeoutMs)) as never;
     } catch (cause) {
       if (!isTransient(cause)) throw cause;
       throw new MesozooError(
         'NO_AGENT',
-        `agent ${getAgentName(access.agentId)} on ${access.hostname}, which has the files, does not answer; try again when it is back`,
+        `agent ${getAgentName(agentId)} on ${access.hostname}, which has the files, does not answer; try again when it is back`,
         { cause },
       );
     } finally {

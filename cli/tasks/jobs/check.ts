@@ -4,7 +4,6 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
-import type { PlanReply } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { toSupportedGang } from '../../slurm/request/mpi-gang-v1-0.ts';
 import type { SubmitEnvironment } from '../options/submit-environment.ts';
@@ -60,10 +59,8 @@ function isLarge({ request }: JobTask): boolean {
   );
 }
 
-async function plan({ request: send, subjects }: Connection, { request }: JobTask): Promise<void> {
-  const { never, summary } = await send<PlanReply>(subjects.task('plan'), request, {
-    idempotent: true,
-  });
+async function plan({ call }: Connection, { request }: JobTask): Promise<void> {
+  const { never, summary } = await call('task.plan', request);
   if (never === true && request.gang !== undefined)
     throw new MesozooError('GANG_TOO_LARGE', `gang: ${summary}`);
 }

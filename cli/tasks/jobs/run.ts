@@ -32,7 +32,6 @@ export interface JobListener {
  * resending a request that is merely slow adds load. Requests lost in a failover are still resent.
  */
 const SUBMIT_PIPELINED: RequestOptions = {
-  idempotent: true,
   retryTimeoutMs: 120_000,
   deadlineMs: 30_000,
   failIfBusy: true,

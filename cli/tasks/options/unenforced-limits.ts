@@ -1,6 +1,6 @@
 /** Warns a user who asks for a limit, or for idle priority, that agents cannot enforce. */
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
-import type { AgentEntry, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { Context } from '../../core/context.ts';
@@ -19,10 +19,8 @@ export async function warnOfUnenforcedLimits(
   const asked = [...new Set(requests.flatMap(listAskedLimits))];
   const borrowers = requests.filter(({ revocable }) => revocable === true);
   if (asked.length === 0 && borrowers.length === 0) return;
-  const { request, subjects } = context.connection;
   try {
-    const subject = subjects.agents('agents');
-    const page = await request<AgentReplies['agents']>(subject, {}, { idempotent: true });
+    const page = await context.connection.call('cluster.agents', {});
     const agents = page.agents.filter(({ state }) => state !== 'gone');
     const ofLending = page.more ? undefined : formatLendingWarning(borrowers, agents);
     for (const warning of [formatWarning(asked, agents), ofLending])

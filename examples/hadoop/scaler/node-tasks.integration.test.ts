@@ -16,7 +16,7 @@ test("a NodeManager's obstacle is temporary only while batch work holds resource
     const client = await connect({ nats: cluster.natsUrl.replace('//', `//${user}:${password}@`) });
     onTestFinished(() => client.close());
     const applyService = (name: string, cpus: number, env = {}) =>
-      connection.request(connection.subjects.endpoint('service.apply'), {
+      connection.call('service.apply', {
         name,
         argv: ['sleep', '1000'],
         env,

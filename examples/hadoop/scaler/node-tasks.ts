@@ -78,7 +78,7 @@ export class NodeTaskClient {
     this.refusal = undefined;
     if (count === 0) return [];
     const filter = { name: TASK_NAME, owner: this.owner, order: 'newest', limit: 1 } as const;
-    const [newest] = (await this.client.request('list', filter, { idempotent: true })).tasks;
+    const [newest] = (await this.client.request('list', filter)).tasks;
     const started: string[] = [];
     try {
       while (started.length < count) {
@@ -103,7 +103,7 @@ export class NodeTaskClient {
     const queued = live.find(({ state }) => state === 'TASK_QUEUED');
     if (queued === undefined) return undefined;
     const { taskId, request } = queued;
-    const reply = await this.client.request('explain', { taskId }, { idempotent: true });
+    const reply = await this.client.request('explain', { taskId });
     const { summary, remedy, waitingFor, expectedStartMs, tooLarge, quotaRole } = reply;
     if (waitingFor === 'constraints' && failures[0] !== undefined)
       return { kind: 'permanent', description: await this.describeFailure(failures[0]) };

@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { crc32 } from 'node:zlib';
 import { decode, encode } from '#protocol/core/codec.ts';
-import { type ErrorBody, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { type ErrorBody, isTransient, MesozooError } from '#protocol/core/errors.ts';
 import type { FileChunk, FileReplies, FileRequestBody } from '#protocol/tasks/spec/task-files.ts';
 
 /** Sends a request to one agent under one grant. */
@@ -22,24 +22,13 @@ export const RETRY_TIMEOUT_MS = 30_000;
 const RETRY_MS = 250;
 const IDLE_TIMEOUT_MS = 15_000;
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
-const TRANSIENT_CODES: readonly ErrorCode[] = [
-  'UNAVAILABLE',
-  'TIMEOUT',
-  'CONNECTION_LOST',
-  'NOT_LEADER',
-  'TOO_MANY_REQUESTS',
-];
-
-export function isTransient(error: unknown): error is MesozooError {
-  return error instanceof MesozooError && TRANSIENT_CODES.includes(error.code);
-}
 
 /**
  * Retries transient errors for up to `timeoutMs`. A chunk with a wrong CRC counts as a transient
  * error.
  */
-export async function withRetries<Reply>(
-  send: () => Promise<object>,
+export async function withRetries<Reply extends object>(
+  send: () => Promise<Reply>,
   timeoutMs: number,
   signal?: AbortSignal,
 ): Promise<Reply> {
@@ -53,7 +42,7 @@ export async function withRetries<Reply>(
         return reply as Reply;
       throw new MesozooError('CONNECTION_LOST', 'chunks were corrupted in transit');
     } catch (error) {
-      if (!isTransient(error)) throw error;
+      if (!(error instanceof MesozooError && isTransient(error))) throw error;
       if (sinceMs === undefined || error.code === 'TOO_MANY_REQUESTS') sinceMs = performance.now();
       if (performance.now() - sinceMs > timeoutMs) throw error;
     }

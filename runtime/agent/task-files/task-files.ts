@@ -15,7 +15,8 @@ import type { Seal } from '#actors/shared/auth/seal.ts';
 import { publishReply } from '#actors/shared/replies.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { detectFormat } from '#protocol/core/codec.ts';
-import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { type ErrorCode, isTransient, MesozooError } from '#protocol/core/errors.ts';
+import type { CallReply } from '#protocol/nats/calls.ts';
 import { isReplySubject, type Subjects } from '#protocol/nats/subjects.ts';
 import { finishPattern } from '#protocol/tasks/spec/file-patterns.ts';
 import {
@@ -26,7 +27,6 @@ import {
   type InputSource,
 } from '#protocol/tasks/spec/task-files.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { systemClock } from '../../basics/clock.ts';
 import type { HttpTls } from '../../net/http/tls-port.ts';
@@ -40,7 +40,7 @@ import { OutputRotator } from '../rotation/rotation.ts';
 import { adjustReserve } from '../sandbox/disk-reserve.ts';
 import { getWorkDirectory } from '../sandbox/layout.ts';
 import { ArtifactStore } from './artifact-store.ts';
-import { type FileRequester, isTransient, post, RETRY_TIMEOUT_MS, withRetries } from './client.ts';
+import { type FileRequester, post, RETRY_TIMEOUT_MS, withRetries } from './client.ts';
 import { formatEndReport } from './end-report.ts';
 import { fetchInputs, PARTIAL_SUFFIX } from './inputs.ts';
 import { RevocationChecker } from './revocation-checker.ts';
@@ -102,7 +102,7 @@ export class LocalTaskFiles implements TaskFiles {
     this.inputs = resolve(options.data, 'inputs');
     makeTraversable(this.inputs);
     this.store = new ArtifactStore(resolve(options.data, 'artifacts'));
-    this.requests = createRequestClient(ports);
+    this.requests = createRequestClient(ports, options.subjects);
     const { sandboxes, discard, limits } = options;
     this.sandboxes = createSandboxFiles(sandboxes, this.readers, ports.log);
     this.rotation = new OutputRotator({
@@ -130,11 +130,7 @@ export class LocalTaskFiles implements TaskFiles {
     const url = this.options.url?.replace(/\/?$/, FILES_PATH);
     const revocations = new RevocationChecker(
       (name) =>
-        this.requests.request(
-          subjects.agentRequest('login'),
-          { name },
-          { deadlineMs: LOGIN_QUERY_TIMEOUT_MS },
-        ),
+        this.requests.call('agent.request.login', { name }, { deadlineMs: LOGIN_QUERY_TIMEOUT_MS }),
       this.ports.log,
     );
     const server = new FileServer({
@@ -275,20 +271,16 @@ export class LocalTaskFiles implements TaskFiles {
   /** Reads anonymously, without the system's digest. */
   private async readZnode(path: string, signal: AbortSignal): Promise<Uint8Array> {
     const send = async () => ({
-      znode: await this.requests.request(this.options.subjects.znode('get'), { path }),
+      znode: await this.requests.call('znode.get', { path }),
     });
-    const { znode } = await withRetries<{ znode: { data?: Uint8Array } }>(
-      send,
-      RETRY_TIMEOUT_MS,
-      signal,
-    ).catch((error) => {
+    const { znode } = await withRetries(send, RETRY_TIMEOUT_MS, signal).catch((error) => {
       if (error.code !== 'NO_AUTH') throw error;
       throw new MesozooError(
         'NO_AUTH',
         'only world-readable znodes can be fetched; change its ACL',
       );
     });
-    return znode.data ?? new Uint8Array(0);
+    return Buffer.from(znode.data ?? '');
   }
 
   /** A file that cannot be written is reported by `checkOutput`, or was removed by the task. */
@@ -329,26 +321,29 @@ export class LocalTaskFiles implements TaskFiles {
 
   /** Retries indefinitely while there is no leading master. */
   private async *fetchSources(taskId: string, signal: AbortSignal): AsyncGenerator<InputSource> {
-    const { subjects } = this.options;
     const isJoined = parseJoinedHost(this.opened!.agentId) !== undefined;
-    const subject = isJoined ? subjects.agentRequest('inputs') : subjects.task('inputs');
+    const name = isJoined ? 'agent.request.inputs' : 'task.inputs';
     for (let from: number | undefined = 0; from !== undefined; ) {
-      const send = () => this.requests.request(subject, { taskId, from });
-      const page: TaskReplies['inputs'] = await withRetries(send, Number.POSITIVE_INFINITY, signal);
+      const send = () => this.requests.call(name, { taskId, from });
+      const page: CallReply<typeof name> = await withRetries(
+        send,
+        Number.POSITIVE_INFINITY,
+        signal,
+      );
       yield* page.sources;
       from = page.next;
     }
   }
 
   private createRequester(
-    { agentId, hostname, subject, grant }: FileAccess,
+    { agentId, hostname, grant }: FileAccess,
     signal: AbortSignal,
   ): FileRequester {
     const source = `agent ${agentId} on ${hostname}, which stores them,`;
     let location: FileReplies['locate'] | undefined;
     const once = async (request: object) => {
       if (agentId === this.opened!.agentId) return this.opened!.server.handle(request, 'direct');
-      location ??= (await this.requests.request(subject, {
+      location ??= (await this.requests.call(`task.at.files-${agentId}`, {
         do: 'locate',
         grant,
       })) as FileReplies['locate'];
@@ -362,8 +357,8 @@ export class LocalTaskFiles implements TaskFiles {
       });
     };
     return (body) =>
-      withRetries<never>(
-        () => once({ ...body, grant }),
+      withRetries(
+        () => once({ ...body, grant }) as Promise<never>,
         this.options.timeoutMs ?? RETRY_TIMEOUT_MS,
         signal,
       ).catch((error) => {

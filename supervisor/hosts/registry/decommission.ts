@@ -4,27 +4,20 @@
  * continues if one of them dies.
  */
 
-import type { AgentEntry, AgentReplies } from '#protocol/cluster/agent-api.ts';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import type { HostView } from '#protocol/cluster/host-api.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { readAllPages } from '#runtime/nats/pages.ts';
 import { removeMember } from '../../coords/change.ts';
 import { type Host, isAgentOnHost } from '../model/registry.ts';
 
-const REQUEST_OPTIONS = { idempotent: true, deadlineMs: 2_000 } as const;
+const REQUEST_OPTIONS = { deadlineMs: 2_000 } as const;
 
 /** Returns all agents that are not marked as gone. */
 export async function fetchAgents(connection: Connection): Promise<AgentEntry[]> {
-  const agents: AgentEntry[] = [];
-  for (let more = true; more; ) {
-    const page = await connection.request<AgentReplies['agents']>(
-      connection.subjects.agents('agents'),
-      { limit: limits.listPage, after: agents.at(-1)?.agentId ?? '' },
-      REQUEST_OPTIONS,
-    );
-    agents.push(...page.agents);
-    more = page.more;
-  }
+  const request = { limit: limits.listPage };
+  const { agents } = await readAllPages(connection, 'cluster.agents', request, REQUEST_OPTIONS);
   return agents.filter(({ state }) => state !== 'gone');
 }
 
@@ -74,9 +67,9 @@ export async function advanceDecommission(
   for (const { agentId, drain, attempts } of agents) {
     const isDrained = drain !== undefined && !drain.acceptsTasks && attempts === 0;
     if (host.leaving?.now === true || isDrained)
-      await connection.request(connection.subjects.agents('gone'), { agentId }, REQUEST_OPTIONS);
+      await connection.call('cluster.gone', { agentId }, REQUEST_OPTIONS);
     else if (drain === undefined)
-      await connection.request(connection.subjects.agents('drain'), { agentId }, REQUEST_OPTIONS);
+      await connection.call('cluster.drain', { agentId }, REQUEST_OPTIONS);
     else if (drain.acceptsTasks) {
       // Keeps the operator's deadline, but lets no more tasks start before it.
       const leftMs = drain.untilMs! - connection.ports.clock.wallMs();
@@ -85,7 +78,7 @@ export async function advanceDecommission(
         withinSeconds: Math.max(1, Math.ceil(leftMs / 1000)),
         thenGone: true,
       };
-      await connection.request(connection.subjects.agents('drain'), request, REQUEST_OPTIONS);
+      await connection.call('cluster.drain', request, REQUEST_OPTIONS);
     }
   }
   if (agents.length > 0) return false;

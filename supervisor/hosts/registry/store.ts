@@ -8,8 +8,9 @@ import { systemAcl } from '#actors/client/system-acl.ts';
 import { type Keyring, type SecretSource, toSystemDigest } from '#protocol/auth/keyring.ts';
 import { decodeClusterVersion, isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
+import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { Reporter } from '../../core/reporter.ts';
 import { type HostRegistry, registrySchema } from '../model/registry.ts';
@@ -76,7 +77,7 @@ export class HostRegistryStore {
 
   /** A linearizable read. Rejects with MesozooError. */
   async read(): Promise<VersionedRegistry> {
-    const found = await this.request('get', { path: treePaths.hostRegistry }).catch(
+    const found = await this.call('znode.get', { path: treePaths.hostRegistry }).catch(
       ignoreCodes('NO_NODE'),
     );
     return found === undefined
@@ -102,7 +103,7 @@ export class HostRegistryStore {
     for (;;) {
       const { clusterVersion, version } = await this.readRoot();
       if (!isOlderMinorRelease(clusterVersion, finalized)) return;
-      await this.request('set', { path: treePaths.root, data: finalized, version }).catch(
+      await this.call('znode.set', { path: treePaths.root, data: finalized, version }).catch(
         ignoreCodes('BAD_VERSION'),
       );
     }
@@ -111,8 +112,8 @@ export class HostRegistryStore {
   /** Writes an empty system znode, and creates it if necessary. */
   async touch(path: string): Promise<ZnodeReplies['set']['stat']> {
     const written =
-      (await this.request('set', { path, data: '' }).catch(ignoreCodes('NO_NODE'))) ??
-      (await this.request('create', { path, acl: systemAcl(this.digest) }).catch(
+      (await this.call('znode.set', { path, data: '' }).catch(ignoreCodes('NO_NODE'))) ??
+      (await this.call('znode.create', { path, acl: systemAcl(this.digest) }).catch(
         ignoreCodes('NODE_EXISTS'),
       ));
     return written?.stat ?? this.touch(path);
@@ -141,7 +142,7 @@ export class HostRegistryStore {
   }
 
   private async readRoot() {
-    const { data, stat } = await this.request('get', { path: treePaths.root });
+    const { data, stat } = await this.call('znode.get', { path: treePaths.root });
     return { clusterVersion: decodeClusterVersion(Buffer.from(data ?? '')), version: stat.version };
   }
 
@@ -154,8 +155,8 @@ export class HostRegistryStore {
       if (data === serialize(current)) return current;
       const path = treePaths.hostRegistry;
       const written = await (current.version < 0
-        ? this.request('create', { path, data, acl: systemAcl(this.digest) })
-        : this.request('set', { path, data, version: current.version })
+        ? this.call('znode.create', { path, data, acl: systemAcl(this.digest) })
+        : this.call('znode.set', { path, data, version: current.version })
       ).catch(ignoreCodes('BAD_VERSION', 'NODE_EXISTS'));
       if (written !== undefined) return parseRegistry(data, written.stat.version);
     }
@@ -165,9 +166,10 @@ export class HostRegistryStore {
     );
   }
 
-  private request<Name extends ZnodeRequestName>(name: Name, request: ZnodeRequest<Name>) {
-    return this.connection.request<ZnodeReplies[Name]>(
-      this.connection.subjects.znode(name),
+  /** Writes are repeated too: their callers expect BAD_VERSION and NODE_EXISTS. */
+  private call<Name extends `znode.${ZnodeRequestName}`>(name: Name, request: CallRequest<Name>) {
+    return this.connection.call<Name>(
+      name,
       { ...request, auth: [{ scheme: 'digest', auth: this.digest().current }] },
       { idempotent: true, deadlineMs: DEADLINE_MS },
     );

@@ -3,7 +3,6 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { commandsDirectory } from '#cli/slurm/command.ts';
-import type { Login } from '#protocol/auth/logins.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { startCluster, type TestCluster } from '../harness.ts';
 
@@ -33,16 +32,16 @@ beforeAll(async () => {
     auth: true,
     env: { MESOZOO_CPUS: '2', MESOZOO_MEM: '8192' },
   });
-  const { request, subjects, close } = await connectCluster({
+  const { call, close } = await connectCluster({
     url: cluster.natsUrl,
     cluster: 'mz',
   });
   for (const name of ['oli', 'ada', 'bob']) {
-    await request(subjects.user('add'), { name, account: String(process.getuid!()) });
-    const { password } = await request<Login>(subjects.user('password'), { name });
+    await call('user.add', { name, account: String(process.getuid!()) });
+    const { password } = await call('user.password', { name });
     addresses.set(name, cluster.natsUrl.replace('//', `//${name}:${password}@`));
   }
-  await request(subjects.user('grant'), { to: 'oli', right: 'operate' });
+  await call('user.grant', { to: 'oli', right: 'operate' });
   await close();
 }, 180_000);
 afterAll(() => cluster?.stop());

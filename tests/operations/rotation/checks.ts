@@ -53,8 +53,9 @@ export async function expectSecrets(
       .poll(async () => (await fetch(url, { headers })).status, { timeout: 30_000 })
       .toBe(outcome === 'accepted' ? 200 : 401);
   }
-  const request = { path: treePaths.agents, data: '', auth: [{ scheme: 'digest', auth: digest }] };
-  const write = (await connectTo(host)).request('mz.znode.set', request, { idempotent: true });
+  const auth = [{ scheme: 'digest', auth: digest }] as const;
+  const request = { path: treePaths.agents, data: '', auth };
+  const write = (await connectTo(host)).call('znode.set', request, { idempotent: true });
   expect(await judge(write, /AUTH_FAILED/)).toBe(outcome);
   const reader = new ZooKeeperReader(getZooKeeperAddress(host));
   expect(await judge(reader.open([digest]), /error -115/)).toBe(outcome);

@@ -1,6 +1,7 @@
 /** The commands of docs/guides/certificates-and-secrets.md, on one host under load. */
 import { expect, onTestFinished, test } from 'vitest';
 import { ZooKeeperReader } from '#supervisor/migration/zookeeper-reader.ts';
+import { requestSubject } from '../../support/any-subject.ts';
 import { openShell } from '../shell.ts';
 import {
   connectTo,
@@ -23,9 +24,9 @@ test('a rotation refuses all old secrets, restarts nothing, and fails no operati
   const [old, processes] = [data.loadSecrets(), data.readProcesses()];
   await expectSecrets(host, old, 'accepted');
   const connection = await connectTo(host);
-  const request = (subject: string, body: object) =>
-    connection.request<Record<string, string>>(subject, body, { idempotent: true });
-  const getPassword = async () => (await request('mz.user.password', { name: 'ada' })).password;
+  const request = (subject: string, body: object) => requestSubject(connection, subject, body);
+  const getPassword = async () =>
+    (await connection.call('user.password', { name: 'ada' })).password;
   const firstPassword = await getPassword();
   const stopLoad = await startLoad(host);
   const digest = `system:${old.system}`;

@@ -1,7 +1,6 @@
 /** The short form of the Spark tests; `npm run test:workloads` has the rest. */
 import { userInfo } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
-import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { startCluster } from '../../cluster/harness.ts';
 import { ensureSpark } from './distribution.ts';
 import { SUMS, startDriver } from './driver.ts';
@@ -22,8 +21,7 @@ test('Spark runs a shuffle on an executor that is a task of the submitting user'
     'spark.authenticate.secret': secret,
   });
   expect(await driver.call('shuffle')).toEqual(SUMS);
-  const list = () =>
-    ada.request<{ tasks: TaskView[] }>(ada.subjects.task('list'), {}, { idempotent: true });
+  const list = () => ada.call('task.list', {});
   const { tasks } = await list();
   expect(tasks.filter(({ state }) => state === 'TASK_RUNNING')).toMatchObject([
     { owner: 'ada.l', request: { labels: { application }, resources: { cpus: 1, mem: 1408 } } },

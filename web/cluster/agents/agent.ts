@@ -3,9 +3,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { AgentRow, OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
+import type { AgentRow } from '../../../protocol/cluster/overview-api.ts';
 import { formatMebibytes } from '../../../protocol/core/format.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import { type Content, html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
 import { denyUnlessOperator } from '../api/permissions.ts';
@@ -38,7 +37,7 @@ const drainDeadlines = [
 ] as const;
 
 export function Agent({ agentId }: { agentId: string }): VNode {
-  const result = useRequest<OverviewReplies['search']>('cluster.search', { agentId });
+  const result = useRequest('cluster.search', { agentId });
   const agent = result.value?.agents[0];
   useKeys(rowKeys);
   if (agent === undefined)
@@ -104,7 +103,7 @@ function DrainControls({ agent: { agentId, drain, attempts } }: { agent: AgentRo
   const [within, setWithin] = useState('');
   const isDrained = drain !== undefined;
   const withinSeconds = within === '' ? undefined : Number(within);
-  const run = (name: string, more?: object) => async () => {
+  const run = (name: 'drain' | 'undrain', more?: { withinSeconds?: number }) => async () => {
     await sendRequest(`cluster.${name}`, { agentId, ...more });
   };
   const evictsTasks = withinSeconds !== undefined && attempts > 0;
@@ -131,7 +130,7 @@ function DrainControls({ agent: { agentId, drain, attempts } }: { agent: AgentRo
 }
 
 function RunningTasks({ agentId }: { agentId: string }): Content {
-  const result = useRequest<TaskReplies['stats']>('task.stats', { agentId, limit: TASKS_SHOWN });
+  const result = useRequest('task.stats', { agentId, limit: TASKS_SHOWN });
   const { tasks = [], more } = result.value ?? {};
   const hasGpus = tasks.some(({ used }) => used && formatGpuUsage(used));
   const all = html`<a class="link" href=${buildHref('tasks', '', { q: `agent:${agentId}` })}>All tasks</a>`;

@@ -6,7 +6,7 @@ import type { VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { AgentState } from '../../../protocol/cluster/agent-api.ts';
-import type { AgentRow, OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
+import type { AgentRow } from '../../../protocol/cluster/overview-api.ts';
 import { html } from '../../ui/html.ts';
 import { useVisibleRange } from '../../ui/virtual-list.ts';
 import { sendRequest } from '../api/connection.ts';
@@ -43,7 +43,7 @@ export function Agents(): VNode {
 
 function AgentList(): VNode {
   const { q: search = '', state = '', sort: sortName = '' } = route.value.query;
-  const sort = Object.hasOwn(sorts, sortName) ? sortName : 'state';
+  const sort = Object.hasOwn(sorts, sortName) ? (sortName as keyof typeof sorts) : 'state';
   const selectedStates = allStates.filter((each) => state.split(',').includes(each));
   const scroller = useRef<HTMLDivElement>(null);
   const { first, end } = useVisibleRange(scroller, ROW_PX, Number.POSITIVE_INFINITY);
@@ -57,7 +57,7 @@ function AgentList(): VNode {
     limit,
   };
   const result = usePolling(JSON.stringify(body), async () => ({
-    ...(await sendRequest<OverviewReplies['search']>('cluster.search', body)),
+    ...(await sendRequest('cluster.search', body)),
     offset,
   }));
   useKeys(rowKeys);

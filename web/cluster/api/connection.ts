@@ -4,6 +4,7 @@
  * reloading the page.
  */
 import { batch, computed, signal } from '@preact/signals';
+import type { CallName, CallReply, ExactRequest } from '../../../protocol/nats/calls.ts';
 import { getBackoffMs } from '../../live/backoff.ts';
 import {
   closeCodes,
@@ -62,7 +63,15 @@ export const clusterNowMs = () => Date.now() + clockOffsetMs;
  * Calls an endpoint that server/relayed-endpoints.ts allows, such as `task.get`. Rejects with an
  * ApiError.
  */
-export function sendRequest<Reply>(
+export function sendRequest<Name extends CallName, Field extends PropertyKey = never>(
+  name: Name,
+  body: ExactRequest<Name, Field>,
+  options?: { timeoutMs?: number },
+): Promise<CallReply<Name>> {
+  return relay(name, body, options);
+}
+
+function relay<Reply>(
   name: string,
   body: object = {},
   { timeoutMs = TIMEOUT_MS } = {},
@@ -147,7 +156,7 @@ function sendHeartbeat(): void {
     return;
   }
   timer = setTimeout(handleConnectionLoss, HEARTBEAT_TIMEOUT_MS);
-  sendRequest<Session>(sessionRequest).then(updateSession, (error) => {
+  relay<Session>(sessionRequest).then(updateSession, (error) => {
     if (!asApiError(error).isTransient)
       heartbeatTimer = setTimeout(sendHeartbeat, HEARTBEAT_INTERVAL_MS);
   });

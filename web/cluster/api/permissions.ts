@@ -47,7 +47,7 @@ export function pollLeader(): void {
 async function pollUser(): Promise<void> {
   const sentAtMs = clusterNowMs();
   try {
-    const me = await sendRequest<UserView>('user.get', {}, { timeoutMs: TIMEOUT_MS });
+    const me = await sendRequest('user.get', {}, { timeoutMs: TIMEOUT_MS });
     if (JSON.stringify(me) !== JSON.stringify(currentUser.peek())) currentUser.value = me;
     if (leaderlessSinceMs.peek() !== undefined) refreshAll();
     leaderlessSinceMs.value = undefined;

@@ -1,6 +1,7 @@
 /** Hooks that poll the cluster for a view's data. Polling pauses while the tab is hidden. */
 import { signal } from '@preact/signals';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { CallName, CallReply, ExactRequest } from '../../../protocol/nats/calls.ts';
 import { type ApiError, asApiError } from './api-error.ts';
 import { connectionEpoch, isLive, sendRequest } from './connection.ts';
 
@@ -30,14 +31,14 @@ export function refreshAll(): void {
 }
 
 /** Polls an endpoint. No request is sent while `body` is undefined. */
-export function useRequest<Reply>(
-  name: string,
-  body: object | undefined,
+export function useRequest<Name extends CallName, Field extends PropertyKey = never>(
+  name: Name,
+  body: ExactRequest<Name, Field> | undefined,
   options?: PollOptions,
-): RequestState<Reply> {
+): RequestState<CallReply<Name>> {
   return usePolling(
     body && `${name} ${JSON.stringify(body)}`,
-    () => sendRequest<Reply>(name, body),
+    () => sendRequest<Name>(name, body!),
     options,
   );
 }

@@ -4,11 +4,7 @@
 
 import type { VNode } from 'preact';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type {
-  FrameworkDetails,
-  FrameworkRow,
-  OverviewReplies,
-} from '../../../protocol/cluster/overview-api.ts';
+import type { FrameworkDetails, FrameworkRow } from '../../../protocol/cluster/overview-api.ts';
 import { html } from '../../ui/html.ts';
 import { useRequest } from '../api/use-request.ts';
 import { ChartLink } from '../components/chart-link.ts';
@@ -32,7 +28,7 @@ function describeState({ state, isBundled }: FrameworkRow): readonly [StatusKind
 export function Frameworks(): VNode {
   const { id, query } = route.value;
   const body = { frameworkId: id || undefined, after: query.after, limit: SHOWN_MAX };
-  const result = useRequest<OverviewReplies['frameworks']>('cluster.frameworks', body);
+  const result = useRequest('cluster.frameworks', body);
   const { frameworks = [], more, details } = result.value ?? {};
   useKeys(rowKeys);
   if (details !== undefined && result.error?.code !== 'NO_FRAMEWORK')

@@ -2,9 +2,7 @@
 
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { Overview } from '../../../protocol/cluster/overview-api.ts';
 import type { Amounts, RoleView } from '../../../protocol/cluster/role-api.ts';
-import type { ServiceReplies } from '../../../protocol/services/service-api.ts';
 import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { html } from '../../ui/html.ts';
 import { AllocationColumns, AllocationLegend } from '../agents/allocation.ts';
@@ -36,10 +34,10 @@ const ROLES_SHOWN = 10;
 const MY_TASKS_SHOWN = 6;
 
 export function OverviewPage(): VNode {
-  const overview = useRequest<Overview>('cluster.overview', {});
+  const overview = useRequest('cluster.overview', {});
   const roles = useRoles();
   const members = useMembers(5_000);
-  const services = useRequest<ServiceReplies['list']>('service.list', {}, { everyMs: 3_000 });
+  const services = useRequest('service.list', {}, { everyMs: 3_000 });
   const waiting = useSearch({ search: 'state:waiting', reverse: true, limit: 1 });
   const failed = useSearch({
     search: RECENT_FAILURES_QUERY,
@@ -95,10 +93,10 @@ function useSearch(body: object | undefined): RequestState<SearchReply> {
   const listId = useRef<string | undefined>(undefined);
   const load = async () => {
     const request = { ...body, listId: listId.current, renew: true };
-    const reply = await sendRequest<SearchReply>('task.search', request).catch((error) => {
+    const reply = await sendRequest('task.search', request).catch((error) => {
       if (asApiError(error).code !== 'BAD_REQUEST') throw error;
       // During an upgrade, the leader may be of release 1.1, which refuses this field.
-      return sendRequest<SearchReply>('task.search', { ...request, withoutServices: undefined });
+      return sendRequest('task.search', { ...request, withoutServices: undefined });
     });
     listId.current = reply.listId;
     return reply;

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { AgentState } from '../../../protocol/cluster/agent-api.ts';
-import type { Metrics, Ratios } from '../../../protocol/cluster/cluster-api.ts';
+import type { Ratios } from '../../../protocol/cluster/cluster-api.ts';
 import type { Minute, Overview } from '../../../protocol/cluster/overview-api.ts';
 import { formatDuration } from '../../../protocol/core/format.ts';
 import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
@@ -126,7 +126,7 @@ const metrics: readonly Metric[] = [
 ];
 
 export function MetricsPanel({ minutes }: { minutes: readonly Minute[] | undefined }): VNode {
-  const result = useRequest<Metrics>('metrics.get', {}, { everyMs: 5_000 });
+  const result = useRequest('metrics.get', {}, { everyMs: 5_000 });
   const row = ([label, abbreviation, of, isTime]: Metric) => {
     const format = isTime ? formatSeconds : formatPercent;
     return html`<tr>

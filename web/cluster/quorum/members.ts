@@ -30,14 +30,14 @@ export function useMembers(everyMs: number): RequestState<Members> {
 
 async function load(): Promise<Members> {
   const [first, { data = '' }] = await Promise.all([
-    sendRequest<Quorum>('cluster.quorum'),
-    sendRequest<{ data?: string }>('znode.get', { path: '/zookeeper/config', linearizable: false }),
+    sendRequest('cluster.quorum', {}),
+    sendRequest('znode.get', { path: '/zookeeper/config', linearizable: false }),
   ]);
-  const listed = [...data.matchAll(/^server\.(\d+)=([^;\n]*);?(.*)$/gm)];
+  const listed = [...String(data).matchAll(/^server\.(\d+)=([^;\n]*);?(.*)$/gm)];
   // Replies are collected only briefly, so request them again before reporting a coord as
   // unreachable.
   const again =
-    first.coords.length < listed.length ? await sendRequest<Quorum>('cluster.quorum') : first;
+    first.coords.length < listed.length ? await sendRequest('cluster.quorum', {}) : first;
   const members = listed.map(([, id, peer, address]) => ({
     id: Number(id),
     address: address!,

@@ -22,17 +22,13 @@ export function Znodes(): VNode {
   const { id, query } = route.value;
   const segments = id.split('/').filter(Boolean);
   const path = `/${segments.join('/')}`;
-  const children = useRequest<ZnodeReplies['children']>('znode.children', {
+  const children = useRequest('znode.children', {
     path,
     after: query.after,
     limit: CHILDREN_SHOWN,
   });
-  const node = useRequest<ZnodeReplies['get']>('znode.get', { path });
-  const access = useRequest<ZnodeReplies['acl.get']>(
-    'znode.acl.get',
-    { path },
-    { everyMs: 10_000 },
-  );
+  const node = useRequest('znode.get', { path });
+  const access = useRequest('znode.acl.get', { path }, { everyMs: 10_000 });
   useKeys({
     ...rowKeys,
     ArrowLeft: ['Parent znode', () => navigate(buildZnodeHref(segments.slice(0, -1)))],

@@ -1,6 +1,6 @@
 /** Edits of roles and the policy, which are applied together after a confirmation. */
 import type { VNode } from 'preact';
-import type { PolicySetting, RoleReplies, RoleView } from '../../../protocol/cluster/role-api.ts';
+import type { PolicySetting, RoleView } from '../../../protocol/cluster/role-api.ts';
 import { html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
 import { denyUnlessOperator } from '../api/permissions.ts';
@@ -54,7 +54,7 @@ interface ConfirmationProps {
 export function Confirmation({ edits, current, onClose }: ConfirmationProps): VNode {
   const { changes, policy } = edits;
   const apply = async () => {
-    const { notes } = await sendRequest<RoleReplies['apply']>('role.apply', toRequest(edits));
+    const { notes } = await sendRequest('role.apply', toRequest(edits));
     onClose(notes);
   };
   return html`<${Panel} title="Apply these changes?" class="confirmation">
@@ -81,7 +81,7 @@ function formatPolicy({ policy, strict }: PolicySetting): string {
 }
 
 /** Non-numeric text is passed through for the master to validate. */
-function toRequest({ changes, policy }: Edits): object {
+function toRequest({ changes, policy }: Edits) {
   const valueFor = ({ setting, text }: Change) => {
     if (text === '' || text === 'none') return null;
     if (setting === 'revocable' && (text === 'yes' || text === 'no')) return text === 'yes';

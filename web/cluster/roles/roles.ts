@@ -1,7 +1,6 @@
 /** The Roles view: shares, role settings and the scheduling policy. */
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Overview } from '../../../protocol/cluster/overview-api.ts';
 import type { PolicyName, PolicySetting, RoleView } from '../../../protocol/cluster/role-api.ts';
 import { classes, html } from '../../ui/html.ts';
 import { useRequest } from '../api/use-request.ts';
@@ -29,7 +28,7 @@ type OnEdit = (change: Change, currentText?: string) => void;
 export function Roles(): VNode {
   const result = useRoles();
   const total =
-    useRequest<Overview>('cluster.overview', {}, { everyMs: 10_000 }).value?.resources.total ?? {};
+    useRequest('cluster.overview', {}, { everyMs: 10_000 }).value?.resources.total ?? {};
   const [edits, setEdits] = useState<Edits>({ changes: [] });
   const [notes, setNotes] = useState<readonly string[]>();
   const { q = '', role: highlighted } = route.value.query;

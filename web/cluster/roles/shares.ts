@@ -4,10 +4,8 @@ import type {
   Amounts,
   PolicyName,
   PolicySetting,
-  RoleReplies,
   RoleView,
 } from '../../../protocol/cluster/role-api.ts';
-import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { classes, html } from '../../ui/html.ts';
 import { asApiError } from '../api/api-error.ts';
 import { sendRequest } from '../api/connection.ts';
@@ -65,15 +63,15 @@ const PAGES_MAX = 4;
 export function useRoles(): RequestState<RolesState> {
   return usePolling('roles', async () => {
     const [{ policy, strict }, tasks] = await Promise.all([
-      sendRequest<PolicySetting>('policy.get'),
-      sendRequest<SearchReply>('task.search', { limit: 0, byRole: true }).catch(asApiError),
+      sendRequest('policy.get', {}),
+      sendRequest('task.search', { limit: 0, byRole: true }).catch(asApiError),
     ]);
     const counted = tasks instanceof Error ? [] : (tasks.waitingByRole ?? []);
     const tasksWaiting = new Map(counted.map(({ role, waiting }) => [role, waiting]));
     const roles: RoleStatus[] = [];
     let more = true;
     for (let page = 0; more && page < PAGES_MAX; page++) {
-      const reply = await sendRequest<RoleReplies['list']>('role.list', {
+      const reply = await sendRequest('role.list', {
         after: roles.at(-1)?.role,
         limit: 500,
       });

@@ -1,6 +1,6 @@
 /** The panel with the fields of a service's current version. */
 import type { VNode } from 'preact';
-import type { ServiceDefinition, ServiceStatus } from '../../../protocol/services/service-views.ts';
+import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
 import { html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
 import { usePolling } from '../api/use-request.ts';
@@ -15,7 +15,7 @@ export function Definition({
 }): VNode {
   const result = usePolling(
     `${name} ${version} ${count}`,
-    () => sendRequest<ServiceDefinition>('service.definition', { name }),
+    () => sendRequest('service.definition', { name }),
     { everyMs: 10_000 },
   );
   const rows = Object.entries(result.value?.fields ?? {}).flatMap(([field, value]) => {

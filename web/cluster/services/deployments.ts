@@ -1,7 +1,6 @@
 /** The panels of a service's latest deployment, with its progress, and of its history. */
 import type { VNode } from 'preact';
 import { listProxiedPorts } from '../../../protocol/services/ports.ts';
-import type { ServiceReplies } from '../../../protocol/services/service-api.ts';
 import type {
   DeploymentView,
   FieldChange,
@@ -133,7 +132,7 @@ export function History({ service }: { service: ServiceStatus }): VNode {
   // The key reloads the history as soon as it changes, so polling only has to repeat a failed request.
   const result = usePolling(
     JSON.stringify(latest),
-    () => sendRequest<ServiceReplies['history']>('service.history', { name }),
+    () => sendRequest('service.history', { name }),
     { everyMs: 10_000 },
   );
   const { deployments = [] } = result.value ?? {};

@@ -25,7 +25,7 @@ import { serviceStates } from './states.ts';
 const VOLUMES_MAX = 10;
 
 export function Service({ name }: { name: string }): VNode {
-  const result = useRequest<ServiceStatus>('service.status', { name }, { everyMs: 1_000 });
+  const result = useRequest('service.status', { name }, { everyMs: 1_000 });
   const { value: service, error } = result;
   if (error?.code === 'NO_SERVICE' || error?.code === 'BAD_REQUEST')
     return html`<p class="panel empty" role="status">

@@ -2,7 +2,6 @@
 import type { VNode } from 'preact';
 import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import { assessService, serviceConditions } from '../../../protocol/services/service-alerts.ts';
-import type { ServiceReplies } from '../../../protocol/services/service-api.ts';
 import type { ServiceSummary } from '../../../protocol/services/service-views.ts';
 import { html } from '../../ui/html.ts';
 import { clusterNowMs } from '../api/connection.ts';
@@ -31,7 +30,7 @@ export function Services(): VNode {
 
 function ServiceList(): VNode {
   const { q: search = '' } = route.value.query;
-  const result = useRequest<ServiceReplies['list']>('service.list', {});
+  const result = useRequest('service.list', {});
   const { services = [] } = result.value ?? {};
   if (services.length === 0)
     return html`<${Panel} title="Services" result=${result}>${result.value && html`<${EmptyList} />`}<//>`;

@@ -3,10 +3,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
-import type { OverviewReplies } from '../../../protocol/cluster/overview-api.ts';
-import type { RoleReplies } from '../../../protocol/cluster/role-api.ts';
-import type { ServiceReplies } from '../../../protocol/services/service-api.ts';
-import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { html } from '../../ui/html.ts';
 import { type RequestState, useRequest } from '../api/use-request.ts';
@@ -71,22 +67,20 @@ function useDestinations(text: string): readonly Destination[] {
     .map(([name, title]) => ({ kind: 'view', name: title, href: buildHref(name) }));
   const unlessEmpty = (body: object) => (text === '' ? undefined : body);
   const once = { everyMs: 0 };
-  const tasks = useRequest<SearchReply>(
+  const tasks = useRequest(
     'task.search',
     unlessEmpty({ search: text, limit: RESULTS_PER_KIND_MAX }),
     once,
   );
-  const agents = useRequest<OverviewReplies['search']>(
+  const agents = useRequest(
     'cluster.search',
     unlessEmpty({ search: text, limit: RESULTS_PER_KIND_MAX }),
     once,
   );
   const roles =
-    useRequest<RoleReplies['list']>('role.list', { limit: 500 }, once).value?.roles.filter(
-      ({ role }) => has(role),
-    ) ?? [];
-  const { services = [] } =
-    useRequest<ServiceReplies['list']>('service.list', {}, once).value ?? {};
+    useRequest('role.list', { limit: 500 }, once).value?.roles.filter(({ role }) => has(role)) ??
+    [];
+  const { services = [] } = useRequest('service.list', {}, once).value ?? {};
   if (text === '') return views;
   // Enter must not open a result of an earlier, shorter search text.
   const fresh = <Value>({ value, isStale }: RequestState<Value>) => (isStale ? undefined : value);

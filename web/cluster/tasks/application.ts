@@ -23,7 +23,7 @@ export function renderApplicationLinks({ request, owner }: TaskView): Content[] 
 
 /** A line above the task list that describes the application of one of its tasks, if it has one. */
 export function ApplicationHeader({ taskId }: { taskId: string }): Content {
-  const { value: task } = useRequest<TaskView>('task.get', { taskId }, { everyMs: 0 });
+  const { value: task } = useRequest('task.get', { taskId }, { everyMs: 0 });
   if (task === undefined || task.request.labels?.application !== task.name) return undefined;
   const properties = [...renderApplicationLinks(task), `owner ${task.owner}`];
   return html`<p class="task-properties">${properties.map((property) => html`<span>${property}</span>`)}</p>`;

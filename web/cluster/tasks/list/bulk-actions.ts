@@ -7,7 +7,6 @@ import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { quoteShellWordIfNeeded } from '../../../../protocol/core/shell-quote.ts';
 import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
-import type { SearchReply } from '../../../../protocol/tasks/task-search.ts';
 import { html } from '../../../ui/html.ts';
 import { asApiError } from '../../api/api-error.ts';
 import { sendRequest } from '../../api/connection.ts';
@@ -39,11 +38,11 @@ const BULK_OPTIONS = { timeoutMs: 60_000 };
 const UNCONFIRMED_MAX = 10;
 
 async function countAll(search: string): Promise<{ found: number; replies: readonly Reply[] }> {
-  const { found, counts } = await sendRequest<SearchReply>('task.search', { search, limit: 0 });
+  const { found, counts } = await sendRequest('task.search', { search, limit: 0 });
   const dryRun = async ({ name, of }: TaskAction): Promise<Reply> => {
     if (of.every((group) => counts[group] === 0)) return { count: 0, taskIds: [] };
     try {
-      return await sendRequest<Reply>('task.bulk', { do: name, search, dryRun: true });
+      return await sendRequest('task.bulk', { do: name, search, dryRun: true });
     } catch (error) {
       const { isTransient, message } = asApiError(error);
       if (isTransient) throw error;
@@ -66,7 +65,7 @@ export function BulkActions({ search, clear }: { search: string; clear: () => vo
       if (getReply(action).count > 0 || getReply(action).skipped) shown.add(action);
   const run = async ({ name, done }: TaskAction) => {
     const idempotencyKey = name === 'retry' ? key.current : undefined;
-    const reply = await sendRequest<Reply>(
+    const reply = await sendRequest(
       'task.bulk',
       { do: name, search, idempotencyKey },
       BULK_OPTIONS,

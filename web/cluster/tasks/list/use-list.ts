@@ -48,7 +48,7 @@ export function useList(
     const { listId, renew } = state;
     const { current } = latest;
     state.renew = false;
-    const reply = await sendRequest<SearchReply>('task.search', { ...current, listId, renew });
+    const reply = await sendRequest('task.search', { ...current, listId, renew });
     state.listId = reply.listId;
     state.renew ||= reply.changed !== undefined && (reply.rowCount === 0 || mayReorder());
     return state.renew ? fetchPage() : { ...current, ...reply };

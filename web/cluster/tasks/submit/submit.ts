@@ -2,8 +2,7 @@
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
-import type { PlanReply, TaskView } from '../../../../protocol/tasks/task-views.ts';
+import type { PlanReply } from '../../../../protocol/tasks/task-views.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import { type ApiError, asApiError } from '../../api/api-error.ts';
 import { sendRequest, session } from '../../api/connection.ts';
@@ -42,11 +41,9 @@ export function Submit(): VNode {
   const hasProgram = (request.command ?? request.image) !== undefined;
   const isValid = hasProgram && Object.keys(parseErrors).length === 0;
   const settled = useDebounced(body);
-  const plan = useRequest<PlanReply>(
-    'task.plan',
-    isValid && settled === body ? request : undefined,
-    { everyMs: 3_000 },
-  );
+  const plan = useRequest('task.plan', isValid && settled === body ? request : undefined, {
+    everyMs: 3_000,
+  });
   const [rejected, setRejected] = useState<{ body: string; apiError: ApiError }>();
   const [wasSubmitted, setSubmitted] = useState(false);
   // Resubmitting after a lost reply returns the same task.
@@ -70,7 +67,7 @@ export function Submit(): VNode {
     setSubmitted(true);
     try {
       if (isValid) {
-        const { taskId } = await sendRequest<TaskReplies['submit']>('task.submit', {
+        const { taskId } = await sendRequest('task.submit', {
           ...request,
           idempotencyKey,
         });
@@ -161,7 +158,7 @@ function useDebounced(text: string): string {
 
 /** Fills the form from an existing task, once. Returns a status message. */
 function useCopiedTask(taskId: string | undefined): string | undefined {
-  const { value: task, error } = useRequest<TaskView>('task.get', taskId ? { taskId } : undefined, {
+  const { value: task, error } = useRequest('task.get', taskId ? { taskId } : undefined, {
     everyMs: 0,
   });
   const [message, setMessage] = useState<string>();

@@ -2,7 +2,6 @@
 
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
@@ -32,7 +31,7 @@ export function TaskActions({ task, isHeld, denied }: TaskActionsProps): VNode {
   const actions = getActions(task, isHeld);
   const run = async (action: TaskAction) => {
     const more = action === 'retry' && { idempotencyKey: key.current };
-    const reply = await sendRequest<TaskReplies[TaskAction]>(`task.${action}`, { taskId, ...more });
+    const reply = await sendRequest(`task.${action}`, { taskId, ...more });
     if (action === 'retry') navigate(buildHref('task', reply.taskId));
   };
   const buttons = actions.map((action) => {

@@ -55,21 +55,18 @@ export function useDirectory(task: TaskView, rank: number): Directory {
   const reference = formatTaskNumber(task);
   return useMemo(() => {
     let granted: { access: FileAccess; atMs: number } | undefined;
-    const requestFromAgent = async <Reply>(request: FileRequestBody) => {
+    const requestFromAgent = async <Body extends FileRequestBody>(body: Body) => {
       if (granted === undefined || Date.now() - granted.atMs > GRANT_REUSE_MS)
         granted = { access: await sendRequest('task.files', { taskId, rank }), atMs: Date.now() };
       const { agentId, grant } = granted.access;
-      return sendRequest<Reply>(`task.at.files-${agentId}`, { ...request, grant });
+      const request: FileRequestBody = body;
+      const reply = await sendRequest(`task.at.files-${agentId}`, { ...request, grant });
+      return reply as FileReplies[Body['do']];
     };
     return {
       list: (path) => requestFromAgent({ do: 'list', path }),
       reader: (path) => async (offset, length) => {
-        const reply = await requestFromAgent<FileReplies['read']>({
-          do: 'read',
-          path,
-          offset,
-          length,
-        });
+        const reply = await requestFromAgent({ do: 'read', path, offset, length });
         return { offset, size: reply.size, bytes: decodeData(reply) };
       },
       command: (path) =>

@@ -2,7 +2,6 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
@@ -47,7 +46,7 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
     (stream: Stream): Read =>
     async (offset, length) => {
       const request = { taskId, attempt, rank, stream, offset, length };
-      const reply = await sendRequest<TaskReplies['output']>('task.output', request);
+      const reply = await sendRequest('task.output', request);
       return { offset: reply.offset, size: reply.size, bytes: decodeData(reply) };
     };
   const measure = async () => {

@@ -7,7 +7,6 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
 import { formatDuration } from '../../../../protocol/core/format.ts';
-import type { TaskReplies } from '../../../../protocol/tasks/task-api.ts';
 import { groupOfState, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
 import type { SearchReply, TaskRow } from '../../../../protocol/tasks/task-search.ts';
 import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
@@ -100,10 +99,7 @@ function getOutcome(task: TaskView, attempt: AttemptView): { state: TaskState; t
 export function ResourceUsage({ task }: Props): VNode {
   const { taskId, request, attempt, array, state } = task;
   const isRunning = state === 'TASK_RUNNING' && array === undefined;
-  const { value: stats } = useRequest<TaskReplies['stats']>(
-    'task.stats',
-    isRunning ? { taskId } : undefined,
-  );
+  const { value: stats } = useRequest('task.stats', isRunning ? { taskId } : undefined);
   const samples = isRunning ? (stats?.tasks.flatMap(({ used }) => used ?? []) ?? []) : [];
   const { startedAtMs, endedAtMs, used, resources: allocated } = attempt ?? {};
   const wallMs = startedAtMs && (endedAtMs ?? nowMs.value) - startedAtMs;
@@ -181,7 +177,7 @@ export function Dependencies({ task }: Props): VNode {
   );
   const named = all.slice(0, DEPENDENCIES_SHOWN);
   const search = `id:${named.map(({ taskId }) => taskId).join()}`;
-  const result = useRequest<SearchReply>(
+  const result = useRequest(
     'task.search',
     { search, sort: 'state', limit: ROWS_SHOWN },
     { everyMs: isFinal(task.state) ? 0 : 3_000 },
@@ -205,7 +201,7 @@ export function Elements({ task }: Props): VNode {
   const atOnce = array!.waiting > 0 ? request.array!.atOnce : undefined;
   const maxFails = array!.waiting + array!.running > 0 ? request.array!.maxFails : undefined;
   const search = `id:${taskId}`;
-  const result = useRequest<SearchReply>(
+  const result = useRequest(
     'task.search',
     { search, open: [taskId], offset: 1, limit: ROWS_SHOWN },
     { everyMs: 3_000 },

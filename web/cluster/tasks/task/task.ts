@@ -34,17 +34,17 @@ interface TaskDetails {
 }
 
 async function load(taskId: string): Promise<TaskDetails> {
-  const task = await sendRequest<TaskView>('task.get', { taskId });
+  const task = await sendRequest('task.get', { taskId });
   const { state, array } = task;
   const waits = groupOfState[state] === 'waiting' || (array?.waiting ?? 0) > 0;
   if (isFinal(state) || !(waits || state === 'TASK_UNREACHABLE')) return { task };
-  const explanation = await sendRequest<ExplainReply>('task.explain', { taskId });
+  const explanation = await sendRequest('task.explain', { taskId });
   // If an array only waits for its own elements, the Elements panel is explanation enough.
   if (explanation.waitingFor === 'end') return { task };
   const { summary, before, agents } = explanation;
   const named = await Promise.all(
     listTaskIds(JSON.stringify([summary, before, agents])).map((id) =>
-      sendRequest<TaskView>('task.get', { taskId: id }).catch(() => undefined),
+      sendRequest('task.get', { taskId: id }).catch(() => undefined),
     ),
   );
   return { task, explanation: replaceIdsInExplanation(explanation, named) };

@@ -1,0 +1,138 @@
+/**
+ * The requests that a client sends without a session: their types, and which may be repeated. This
+ * file loads no schemas, because every command imports it.
+ */
+import type { z } from 'zod';
+import type { FileReplies, fileRequest } from '../tasks/spec/task-files.ts';
+import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../znodes/znode-api.ts';
+import type { EndpointName, MasterReply, masterEndpoints } from './endpoints.ts';
+
+interface Signature<Request, Reply> {
+  request: { readonly [Field in keyof Request]: ReadonlyIfArray<Request[Field]> };
+  reply: Reply;
+}
+type ReadonlyIfArray<Value> = Value extends (infer Item)[] ? readonly Item[] : Value;
+
+type MasterInput<Name extends EndpointName> = z.input<(typeof masterEndpoints)[Name]['request']>;
+type MasterCalls = { [Name in EndpointName]: Signature<MasterInput<Name>, MasterReply<Name>> };
+type CoordCalls = {
+  [Name in ZnodeRequestName as `znode.${Name}`]: Signature<ZnodeRequest<Name>, ZnodeReplies[Name]>;
+};
+type FileCall = Signature<z.input<typeof fileRequest>, FileReplies[keyof FileReplies]>;
+
+interface Calls extends MasterCalls, CoordCalls {
+  /** The name ends with the id of the agent that has the files. */
+  [name: `task.at.files-${string}`]: FileCall;
+}
+
+export type CallName = keyof Calls;
+export type CallRequest<Name extends CallName> = Calls[Name]['request'];
+export type CallReply<Name extends CallName> = Calls[Name]['reply'];
+
+/**
+ * A request without unknown fields, where `Field` is inferred from the argument. TypeScript itself
+ * finds them only in a literal, and not in a variable or a spread.
+ */
+export type ExactRequest<Name extends CallName, Field extends PropertyKey> = CallRequest<Name> & {
+  readonly [Key in Field]?: Key extends FieldOf<CallRequest<Name>> ? unknown : never;
+};
+type FieldOf<Request> = Request extends unknown ? keyof Request : never;
+
+const hasKey = ({ idempotencyKey }: { readonly idempotencyKey?: string }) =>
+  idempotencyKey !== undefined;
+
+/** A removal is not listed, because its repetition would fail, or remove a successor. */
+const repeatable: {
+  readonly [Name in CallName]?: true | ((request: CallRequest<Name>) => boolean);
+} = {
+  'cluster.agents': true,
+  'cluster.drain': true,
+  'cluster.frameworks': true,
+  'cluster.gone': true,
+  'cluster.overview': true,
+  'cluster.quorum': true,
+  'cluster.search': true,
+  'cluster.state': true,
+  'cluster.undrain': true,
+  'cluster.unreserve': true,
+  'config.get': true,
+  'config.history': true,
+  'config.list': true,
+  'cron.add': true,
+  'cron.get': true,
+  'cron.list': true,
+  'cron.pause': true,
+  'cron.resume': true,
+  'host.leave': true,
+  'host.list': true,
+  'host.rotate': true,
+  'metrics.get': true,
+  'policy.get': true,
+  'policy.set': true,
+  'role.list': true,
+  'role.set': true,
+  'role.shares': true,
+  'service.apply': true,
+  'service.applyAll': true,
+  'service.definition': true,
+  'service.history': true,
+  'service.list': true,
+  'service.logs': true,
+  'service.plan': true,
+  'service.planAll': true,
+  'service.promote': true,
+  'service.scale': true,
+  'service.status': true,
+  'service.stop': true,
+  'task.attach': true,
+  'task.change': true,
+  'task.ends': true,
+  'task.explain': true,
+  'task.files': true,
+  'task.follow': true,
+  'task.get': true,
+  'task.history': true,
+  'task.hold': true,
+  'task.kill': true,
+  'task.list': true,
+  'task.output': true,
+  'task.payload': true,
+  'task.plan': true,
+  'task.release': true,
+  'task.search': true,
+  'task.stats': true,
+  'task.suspend': true,
+  'task.usage': true,
+  'task.wait': true,
+  'user.audit': true,
+  'user.get': true,
+  'user.grant': true,
+  'user.grants': true,
+  'user.list': true,
+  'volume.create': true,
+  'volume.grow': true,
+  'volume.list': true,
+  'znode.acl.get': true,
+  'znode.children': true,
+  'znode.exists': true,
+  'znode.get': true,
+  'znode.get.bulk': true,
+  'znode.sync': true,
+
+  'config.rollback': hasKey,
+  'config.set': hasKey,
+  'service.restart': hasKey,
+  'service.rollback': hasKey,
+  'task.retry': hasKey,
+  'task.submit': hasKey,
+  'task.bulk': (request) => request.do !== 'retry' || hasKey(request),
+  // A streamed command starts only after its client has attached.
+  'task.exec': ({ stream }) => stream === true,
+  'user.password': ({ renew }) => renew !== true,
+};
+
+/** Whether a request may be sent again after an attempt with an unknown outcome. */
+export function mayRepeat<Name extends CallName>(name: Name, request: CallRequest<Name>): boolean {
+  const rule: true | ((request: CallRequest<Name>) => boolean) | undefined = repeatable[name];
+  return rule === true || rule?.(request) === true;
+}
