@@ -70,6 +70,7 @@ const createAgent = (
 };
 const roles = [
   { role: 'lab', settings: { timeoutSecondsDefault: 1800, timeoutSecondsMax: 172_800 } },
+  { role: 'lab/a', isSet: true, settings: {} },
 ];
 const agents = [
   createAgent('n10', 8),
