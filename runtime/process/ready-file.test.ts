@@ -7,56 +7,74 @@ import { startReadyFile } from './ready-file.ts';
 let directory: string;
 let path: string;
 let isReady: boolean;
-let end: () => void;
+let end: () => Promise<void>;
+let updates: number;
 let failures: unknown[];
 
-beforeEach(() => {
+beforeEach(async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   directory = mkdtempSync(join(tmpdir(), 'mesozoo-ready-'));
   path = join(directory, 'ready');
   isReady = false;
+  updates = 0;
   failures = [];
-  end = startReadyFile(
+  end = await startReadyFile(
     path,
-    () => isReady,
+    () => {
+      updates += 1;
+      return isReady;
+    },
     (error) => failures.push(error),
   );
 });
-afterEach(() => {
-  end();
+afterEach(async () => {
+  await end();
   vi.useRealTimers();
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('reports a write failure once and keeps running', () => {
+/** Lets intervals pass until `isDone` holds. */
+function beatUntil(isDone: () => boolean) {
+  const beat = () => {
+    vi.advanceTimersByTime(1000);
+    return isDone();
+  };
+  return vi.waitUntil(beat, { interval: 5, timeout: 10_000 });
+}
+
+it('reports a write failure once and keeps running', async () => {
   isReady = true;
   rmSync(directory, { recursive: true });
-  vi.advanceTimersByTime(3000);
+  await beatUntil(() => updates > 4);
   expect(failures).toHaveLength(1);
 });
 
-it('exists while the process is ready, and is removed when it is not', () => {
+it('exists while the process is ready, and is removed when it is not', async () => {
   expect(existsSync(path)).toBe(false);
   isReady = true;
-  vi.advanceTimersByTime(1000);
-  expect(existsSync(path)).toBe(true);
+  await beatUntil(() => existsSync(path));
   isReady = false;
-  vi.advanceTimersByTime(1000);
-  expect(existsSync(path)).toBe(false);
+  await beatUntil(() => !existsSync(path));
 });
 
-it('is touched regularly', () => {
+it('is touched regularly', async () => {
   isReady = true;
-  vi.advanceTimersByTime(1000);
+  await beatUntil(() => existsSync(path));
   utimesSync(path, 1, 1);
-  vi.advanceTimersByTime(1000);
-  expect(Date.now() - statSync(path).mtimeMs).toBeLessThan(5000);
+  await beatUntil(() => statSync(path).mtimeMs > 1000);
 });
 
-it('is removed at shutdown', () => {
+it('does not wait for the disk, and starts no update while one is pending', () => {
+  isReady = true;
+  updates = 0;
+  vi.advanceTimersByTime(5000);
+  expect(updates).toBe(1);
+});
+
+it('is removed at shutdown, even during an update', async () => {
   isReady = true;
   vi.advanceTimersByTime(1000);
-  end();
-  vi.advanceTimersByTime(5000);
+  await end();
   expect(existsSync(path)).toBe(false);
+  expect(vi.getTimerCount()).toBe(0);
 });

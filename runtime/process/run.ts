@@ -91,14 +91,14 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
     const stopReadyFile =
       readyFile === undefined
         ? undefined
-        : startReadyFile(
+        : await startReadyFile(
             readyFile,
             () => prepared.isReady(),
             (error) => log.warn('cannot update the ready file', { file: readyFile, error }),
           );
     const signal = await Promise.race([signalled, prepared.waitForStop?.() ?? signalled]);
     log.info('stopping', { signal });
-    stopReadyFile?.();
+    await stopReadyFile?.();
     await new Promise<void>((resolve) => host.stop(resolve));
     inspection.end();
     await prepared.close();

@@ -22,7 +22,8 @@ let cluster: TestCluster;
 beforeAll(async () => {
   const script = 'mkdir v && truncate -s 4G image && mkfs.ext4 -q image && mount -o loop image v';
   execFileSync('sh', ['-c', script], { cwd: root });
-  const env = { TMPDIR: tmpdir() };
+  // In Compose, each server touches a ready file on the engine's volume.
+  const env = { TMPDIR: tmpdir(), MESOZOO_READY_FILE: join(volume, 'ready') };
   vi.stubEnv('TMPDIR', volume);
   cluster = await startCluster({ masters: 1, agents: 1, env }).finally(vi.unstubAllEnvs);
 }, 120_000);
