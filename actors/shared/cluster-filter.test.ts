@@ -49,9 +49,18 @@ test('a requester learns who has ignored it, until that server is silent', () =>
   master.transport.publish('mz.session.open', PAYLOAD, { reply: master.transport.inbox });
   world.run(10);
   expect([...master.received, ...coord.received]).toEqual([]);
-  expect(master.filter.warnings().join()).toMatch(/\(a\) .* the cluster b \(coord-1\)/);
+  expect(master.filter.warnings().join()).toMatch(/^the cluster a .* the cluster b \(coord-1\)/);
   world.run(20_000);
   expect(master.filter.warnings()).toEqual([]);
+});
+
+test('the warning about a server with a wrong secret names that setting', () => {
+  const world = new VirtualWorld();
+  const master = startServer(world, { name: 'master-1', clusterId: 'a', digest: 'secret' });
+  const agent = startServer(world, { name: 'worker', digest: 'mistyped' });
+  agent.transport.publish('mz.agent.request.leader', PAYLOAD);
+  world.run(10);
+  expect(master.filter.warnings().join()).toMatch(/ignores worker.*MESOZOO_SYSTEM_SECRET/);
 });
 
 test('a client sees no header, is always heard without one, and cannot raise a warning', () => {

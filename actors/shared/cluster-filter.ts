@@ -28,8 +28,8 @@ const NO_PAYLOAD = new Uint8Array(0);
 
 interface ForeignServer {
   readonly name: string;
-  /** Such as `the cluster c-1f`. */
-  readonly cluster: string;
+  /** Empty if the server does not know it. */
+  readonly clusterId: string;
   readonly heardAtMs: number;
 }
 
@@ -81,12 +81,15 @@ export class ClusterFilter {
   /** Returns one warning for each other cluster that was heard recently. */
   warnings(): string[] {
     this.forgetSilentServers();
-    const byCluster = Map.groupBy(this.foreignServers.values(), ({ cluster }) => cluster);
-    const own = this.clusterId === '' ? 'this cluster' : `this cluster (${this.clusterId})`;
-    return Array.from(byCluster, ([cluster, servers]) => {
+    const byCluster = Map.groupBy(this.foreignServers.values(), ({ clusterId }) => clusterId);
+    // Not "this cluster", because the reader may have meant to ask the other one.
+    const own = `the cluster ${this.clusterId || `of ${this.name}`}`;
+    return Array.from(byCluster, ([clusterId, servers]) => {
       const names = servers.map(({ name }) => name).sort();
       if (names.length > LISTED_NAMES_MAX) names.splice(LISTED_NAMES_MAX, names.length, '…');
-      return `${own} shares its NATS account with ${cluster} (${names.join(', ')}). The servers ignore each other, but a client's request can reach either cluster, or both: stop one, or give it another account`;
+      if (clusterId === '')
+        return `${own} ignores ${names.join(', ')}, whose system secret differs: correct MESOZOO_SYSTEM_SECRET there, or give a second cluster its own NATS account`;
+      return `${own} shares its NATS account with the cluster ${clusterId} (${names.join(', ')}). The servers ignore each other, but a client's request can reach either cluster, or both: stop one, or give it another account`;
     });
   }
 
@@ -108,16 +111,14 @@ export class ClusterFilter {
 
   private record(sender: string): void {
     const { clock, log } = this.ports;
-    const [, clusterId, , name = ''] = SENDER.exec(sender)!;
-    const cluster =
-      clusterId === '' ? 'a cluster with another system secret' : `the cluster ${clusterId}`;
+    const [, clusterId = '', , name = ''] = SENDER.exec(sender)!;
     if (!this.foreignServers.has(sender)) {
       this.forgetSilentServers();
       if (this.foreignServers.size >= FOREIGN_SERVERS_MAX) return;
       const differs = clusterId === '' || this.clusterId === '' ? 'system secret' : 'cluster id';
       log.warn('ignoring a server of another cluster', { server: name, clusterId, differs });
     }
-    this.foreignServers.set(sender, { name, cluster, heardAtMs: clock.monotonicMs() });
+    this.foreignServers.set(sender, { name, clusterId, heardAtMs: clock.monotonicMs() });
   }
 
   private forgetSilentServers(): void {
