@@ -1,8 +1,9 @@
-/** Keeps `mesozoo up` from starting in a NATS account that another cluster uses (decision 133). */
+/** Refuses a start or a change of members in a NATS account that another cluster uses (decision 133). */
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Transport } from '#actors/ports/actor.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { createSubjects } from '#protocol/nats/subjects.ts';
+import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { createLogger } from '#runtime/basics/log.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { connectTransport } from '#runtime/nats/nats.ts';
@@ -36,6 +37,24 @@ export async function awaitSoleCluster(data: DataDirectory, nats: ExternalNats):
   }
 }
 
+/**
+ * For a change of members, whose request either cluster could take. Rejects with UNAVAILABLE if two
+ * clusters answer, or one that is not `ownId`.
+ */
+export async function assertOneCluster(
+  transport: Transport,
+  subjects: Subjects,
+  ownId: string | undefined,
+): Promise<void> {
+  const ids = new Set(ownId === undefined ? [] : [ownId]);
+  await findCluster(transport, subjects, (id) => ids.add(id).size > 1);
+  if (ids.size > 1)
+    throw new MesozooError(
+      'UNAVAILABLE',
+      `the clusters ${[...ids].join(' and ')} share a NATS account, and either could get this change: stop one with "mesozoo down" first`,
+    );
+}
+
 /** Asks on a connection of its own, because other clusters ignore the supervisor's. */
 async function findOtherCluster(
   data: DataDirectory,
@@ -51,19 +70,30 @@ async function findOtherCluster(
     firstConnectTimeoutMs: CONNECT_MS,
     onClosed: () => undefined,
   });
+  return findCluster(transport, createSubjects(DEFAULT_CLUSTER), (id) => id !== ownId).finally(
+    close,
+  );
+}
+
+/** Asks all coords for their cluster's id, and resolves with the first that matches. */
+async function findCluster(
+  transport: Transport,
+  subjects: Subjects,
+  matches: (clusterId: string) => boolean,
+): Promise<string | undefined> {
+  const reply = `${transport.inbox}.clusters`;
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const timer = setTimeout(resolve, GATHER_MS, undefined);
-  transport.subscribe(transport.inbox, ({ payload, status }) => {
+  const subscription = transport.subscribe(reply, ({ payload, status }) => {
     if (status !== undefined) return resolve(undefined);
     const clusterId = readClusterId(payload);
-    if (clusterId !== undefined && clusterId !== ownId) resolve(clusterId);
+    if (clusterId !== undefined && matches(clusterId)) resolve(clusterId);
   });
-  const subject = createSubjects(DEFAULT_CLUSTER).quorumState();
-  transport.publish(subject, encode({}, 'json'), { reply: transport.inbox });
-  const otherId = await promise;
+  transport.publish(subjects.quorumState(), encode({}, 'json'), { reply });
+  const found = await promise;
   clearTimeout(timer);
-  await close();
-  return otherId;
+  subscription.unsubscribe();
+  return found;
 }
 
 /** Returns undefined for a coord with an empty disk, and for a reply of any other subscriber. */

@@ -41,11 +41,15 @@ test('a second cluster is refused, and does no harm if the first was away', asyn
   await second.run(second.up);
   first.signalServers('SIGCONT');
   const readStatus = async () => (await first.attempt('mesozoo status')).output;
-  await expect.poll(readStatus, PATIENT).toMatch(/shares its NATS account with the cluster c-/);
+  await expect
+    .poll(readStatus, PATIENT)
+    .toMatch(/the cluster c-\w+ shares its NATS account with the cluster c-/);
   const ignoring = (id: string) => new RegExp(`${id}.*ignoring a server of another cluster`);
   for (const name of ['coord-1', 'master-1'])
     await expect.poll(() => first.readLog(name), PATIENT).toMatch(ignoring(second.readId()));
   await expect.poll(() => second.readLog('coord-1'), PATIENT).toMatch(ignoring(first.readId()));
+  for (const change of ['remove 3 --data elsewhere', `add --nats ${host}`])
+    expect(await second.fail(`mesozoo coord ${change}`)).toContain('either could get this change');
 
   await second.run('mesozoo down');
   expect(await first.run('touch done && mesozoo wait 1 >/dev/null 2>&1 && cat runs')).toBe('run\n');
@@ -57,6 +61,7 @@ test('a second cluster is refused, and does no harm if the first was away', asyn
   await second.fail(second.up);
   await first.run('mesozoo down');
   await second.run(`${second.up} && ! mesozoo zk get /owner && mesozoo submit -- true </dev/null`);
+  expect(await second.run('mesozoo coord remove 3')).toContain('members: 1, 2');
 });
 
 test('of two clusters that start together, one runs', async () => {

@@ -6,7 +6,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { findQuorumProblems } from '#protocol/cluster/health.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { NatsAddress } from '#runtime/nats/login/address.ts';
-import { readClientAddress } from '#supervisor/config/external-nats.ts';
+import { readClientAddress, readExternalNats } from '#supervisor/config/external-nats.ts';
 import { resolveDataDirectory } from '#supervisor/config/options.ts';
 import {
   addLocalCoord,
@@ -16,6 +16,7 @@ import {
 } from '#supervisor/coords/change.ts';
 import { findLocalCluster, type LocalCluster } from '#supervisor/coords/local.ts';
 import { type CoordStatus, fetchCoordStatuses, queryCoords } from '#supervisor/coords/members.ts';
+import { assertOneCluster } from '#supervisor/nats/other-clusters.ts';
 import { DEFAULT_URL } from '../../core/config/address.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -58,6 +59,14 @@ Examples:
         : withAddress(deps.platform, readClientAddress(local.data, local.natsUrl));
     return runWithCluster({ ...deps, platform }, command, (context) => act(context, local));
   };
+  const runChange: typeof run = (command, act) =>
+    run(command, async (context, local) => {
+      const { ports, subjects } = context.connection;
+      // A supervisor's own NATS server has no second cluster.
+      if (local === undefined || readExternalNats(local.data, local.natsUrl) !== undefined)
+        await assertOneCluster(ports.transport, subjects, local?.data.readCluster()?.clusterId);
+      return act(context, local);
+    });
 
   withOptions(coord).action(async () => run(coord, listCoords));
   const add = withOptions(
@@ -74,7 +83,7 @@ Examples:
         '  mesozoo coord add --server "server.4=coord-4:2888:3888;coord-4:2181"',
     );
   add.action(async ({ server, observer }: { server?: string; observer?: boolean }) =>
-    run(add, async (context, local) => {
+    runChange(add, async (context, local) => {
       if (server !== undefined && observer === true)
         throw new MesozooError(
           'BAD_ARGUMENT',
@@ -101,7 +110,7 @@ Examples:
     .argument('<coord>', 'coord number', parseCoordNumber)
     .addHelpText('after', '\nExamples:\n  mesozoo coord remove 2');
   remove.action(async (number: number) =>
-    run(remove, async (context, local) =>
+    runChange(remove, async (context, local) =>
       printChange(context, await removeCoord(context.connection, number, local), 'left'),
     ),
   );
@@ -135,7 +144,7 @@ function noSupervisorError(command: Command): MesozooError {
   const { path } = resolveDataDirectory({ data: getDataOption(command) });
   return new MesozooError(
     'BAD_REQUEST',
-    `no supervisor is running from ${path}, so no coord can be started: specify its directory with --data DIR, or` +
+    `no supervisor is running from ${path}, so no coord can be started: specify its directory with --data DIR, or ` +
       'start the coord yourself and add it with --server "server.N=HOST:2888:3888;HOST:2181"',
   );
 }
