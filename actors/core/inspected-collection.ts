@@ -62,10 +62,6 @@ export class InspectedCollection<One> {
     if (this.inspection.active) this.registration.removed(this.toInspected(item));
   }
 
-  unregister(): void {
-    this.registration.unregister();
-  }
-
   private toInspected(item: One): InspectedActor {
     const { kind, machine, describe } = this.options;
     const { id, label, snapshot, sinceMs } = describe(item);

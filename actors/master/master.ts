@@ -340,7 +340,7 @@ export class MasterActor implements Actor, LeadershipOwner {
    * each request, and holds the requests that arrive during the session's extension.
    */
   private watchQuorum(leadership: Leadership): void {
-    const { clock } = this.ports;
+    const { clock } = leadership.ports;
     const periodMs =
       leaseRemainingMs(this.client, clock) > SLOW_COALESCING_PERIOD_MS
         ? SLOW_COALESCING_PERIOD_MS
@@ -348,7 +348,6 @@ export class MasterActor implements Actor, LeadershipOwner {
     const delayMs = msUntilAlignedTick(clock, periodMs);
     const startMs = clock.monotonicMs();
     clock.after(delayMs, () => {
-      if (this.leadership !== leadership) return;
       this.pauseBudget.record(delayMs, clock.monotonicMs() - startMs);
       if (this.pauseBudget.isExhausted) this.resignIfStandbyExists(leadership);
       if (this.mayLead) this.trySend({ type: 'QUORUM_RESTORED' });
@@ -359,9 +358,9 @@ export class MasterActor implements Actor, LeadershipOwner {
   }
 
   private resignIfStandbyExists(leadership: Leadership): void {
-    this.client.request('exists', { path: treePaths.masters }, (answer) => {
+    leadership.kernel.client.request('exists', { path: treePaths.masters }, (answer) => {
       const candidates = answer.ok ? (answer.value.stat?.numChildren ?? 0) : 0;
-      if (this.leadership !== leadership || candidates < 2) return;
+      if (candidates < 2) return;
       this.pauseBudget.onResigned();
       this.onLeadershipLost("this master keeps pausing; check its host's cpu and memory");
     });

@@ -4,7 +4,7 @@ import type { Transport } from '../ports/actor.ts';
 /** Returns a transport with these methods, which delegates everything else to `transport`. */
 export function overrideTransport(
   transport: Transport,
-  methods: Partial<Pick<Transport, 'publish' | 'subscribe' | 'serve'>>,
+  methods: Partial<Pick<Transport, 'publish' | 'subscribe' | 'serve' | 'onConnection'>>,
 ): Transport {
   return {
     inbox: transport.inbox,

@@ -93,7 +93,7 @@ export interface SecretsInUse {
 }
 
 export interface BundledDeps {
-  /** The framework shares the master's transport. */
+  /** These and `client` stop working when the leadership ends (leadership-scope.ts). */
   readonly ports: Ports;
   readonly cluster: string;
   readonly epoch: Epoch;
@@ -214,7 +214,6 @@ export interface BundledFramework {
   /** The longest time for which a task has been in TASK_QUEUED at `wallMs`; 0 if none is. */
   queueAgeMs(wallMs: number): number;
   countByState(): Readonly<Record<TaskState, number>>;
-  end(): void;
 }
 
 /** Creates the bundled framework for each leadership. Every master has one, leading or not. */

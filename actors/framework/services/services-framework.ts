@@ -126,12 +126,6 @@ export class ServicesFramework implements ServiceListener {
     if (!this.isStarted) this.start();
   }
 
-  end(): void {
-    this.store.end();
-    this.timers.end();
-    this.registry.end();
-  }
-
   onTaskChanged(taskId: string): void {
     const instance = this.store.instancesByTask.get(taskId);
     if (instance !== undefined) this.store.changed.add(this.store.get(instance.service));

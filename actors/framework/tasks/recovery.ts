@@ -70,11 +70,6 @@ export class TaskRecovery {
     );
   }
 
-  cancel(): void {
-    this.reader.cancel();
-    this.work.end();
-  }
-
   private *buildTasks(restore: Restore): Steps<void> {
     // Empty the lists, which would otherwise keep the records in memory for the whole leadership.
     const tasks = this.tasks.splice(0);

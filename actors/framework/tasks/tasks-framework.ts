@@ -357,16 +357,6 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     return this.taskStore.countByState();
   }
 
-  end(): void {
-    this.recovery.cancel();
-    this.schedules.store.cancel();
-    this.archiver.end();
-    this.services.end();
-    this.lifecycle.end();
-    this.searches.end();
-    this.scans.end();
-  }
-
   private secretIds(endedToo: boolean): Set<string> {
     const tasks = [...this.taskStore.all()].filter(({ chart }) => endedToo || !chart.isFinal);
     const schedules = [...this.schedules.store.byName.values()];

@@ -39,7 +39,6 @@ import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { ClusterVersionStore } from '../state/cluster-version.ts';
 import type { EventBus } from '../state/event-bus.ts';
-import type { LeaderStatus } from '../state/leader-status.ts';
 
 export interface RegistrationHandlerDeps {
   readonly clock: Clock;
@@ -57,7 +56,6 @@ export interface RegistrationHandlerDeps {
   readonly clusterVersion: ClusterVersionStore;
   readonly writes: WriteBatcher;
   readonly dispatcher: LaunchDispatcher;
-  readonly leader: LeaderStatus;
   readonly skipped: SkippedRecords;
 }
 
@@ -253,7 +251,7 @@ export class RegistrationHandler {
     const delayMs = timing.pingIntervalMs * 2 ** Math.min(agent.reportRequests, 5);
     const { registrationCount } = agent;
     clock.after(delayMs, () => {
-      if (this.deps.leader.ended || agents.get(agent.id) !== agent) return;
+      if (agents.get(agent.id) !== agent) return;
       if (agent.registrationCount !== registrationCount || !isOpen()) return;
       messenger.send(agent.id, { type: 'registerAgain' });
       agent.reportRequests += 1;

@@ -67,12 +67,6 @@ export class AclMigration {
     return [[{ op: 'create', path: treePaths.closed, data: '', acl: this.deps.acl }]];
   }
 
-  /** Called when the leadership ends. */
-  end(): void {
-    this.reader.cancel();
-    this.step = 'done';
-  }
-
   private isShared(): boolean {
     return !this.deps.users.isEmpty || this.deps.isLocked();
   }
@@ -95,7 +89,6 @@ export class AclMigration {
   }
 
   private restrictMore(): void {
-    if (this.step !== 'running') return;
     for (const path of this.pendingPaths.splice(
       Math.max(0, this.pendingPaths.length + this.inFlight - WRITES_IN_FLIGHT_MAX),
     )) {
@@ -107,7 +100,6 @@ export class AclMigration {
 
   private restrict(path: string): void {
     const { client, clock } = this.deps;
-    if (this.step !== 'running') return;
     client.request('acl.set', { path, acl: this.restrictedAcl }, (answer) => {
       if (answer.ok || answer.error.code === 'NO_NODE') {
         this.inFlight -= 1;

@@ -313,14 +313,6 @@ export class FrameworkManager implements PermissionListener {
         this.disconnect(framework);
   }
 
-  /** Call when the leadership ends. */
-  end(): void {
-    for (const framework of this.store.all()) {
-      framework.stream?.end();
-      framework.lifecycle.stop();
-    }
-  }
-
   /**
    * Near the framework limit, evicts the oldest disconnected frameworks without tasks. They can
    * subscribe again later.

@@ -10,6 +10,7 @@
  * 5. launches/dispatcher.ts then sends it to the agent through state/agent-messenger.ts.
  */
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
+import type { Ports } from '../../ports/actor.ts';
 import {
   addAgentLayer,
   addFrameworkLayer,
@@ -26,6 +27,8 @@ export type Kernel = Readonly<ReturnType<typeof addOperatorLayer>>;
 /** A recovered leadership, as the APIs see it. */
 export interface ServingLeadership {
   readonly kernel: Kernel;
+  /** These stop working when the leadership ends. */
+  readonly ports: Ports;
   /** Wall time of the election. */
   readonly sinceMs: number;
   readonly leader: ClusterState['leader'];

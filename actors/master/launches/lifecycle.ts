@@ -76,11 +76,6 @@ export class LaunchLifecycle {
     launches.onAdded = (launch) => inspected.added(launch);
   }
 
-  /** Call when the leadership ends. */
-  end(): void {
-    this.inspected?.unregister();
-  }
-
   /** Adds a new launch, and sends it to its agent once it is committed. */
   start(launch: Launch): void {
     const { ledger, launches, agents, eventBus, dispatcher } = this.deps;

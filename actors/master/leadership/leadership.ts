@@ -1,7 +1,7 @@
 /**
  * One leadership of a master, from election to loss: recovers the state, then runs the scheduling
- * loop (`endTurn`). When it ends, all of its state is discarded, and it sends and writes nothing
- * more.
+ * loop (`endTurn`). When it ends, all of its state is discarded, and its scope disconnects the
+ * components from the ports and the session.
  */
 
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
@@ -15,11 +15,12 @@ import {
   type WriteGroup,
 } from '../../client/system/bundled-framework.ts';
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
+import { LeadershipScope } from '../../client/system/leadership-scope.ts';
 import { systemAcl } from '../../client/system-acl.ts';
 import type { SkipRecord, TreeCache } from '../../client/tree-reader.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
-import type { Subscription, Timer } from '../../ports/actor.ts';
+import type { Ports, Timer } from '../../ports/actor.ts';
 import { NatsDispatcher } from '../api/nats/dispatcher.ts';
 import { createHandlers } from '../api/nats/handlers.ts';
 import { AclMigration } from '../auth/acl-migration.ts';
@@ -50,11 +51,12 @@ export interface LeadershipDeps extends KernelDeps {
 
 export class Leadership implements ServingLeadership {
   readonly kernel: Kernel;
+  readonly ports: Ports;
   readonly natsApi: NatsDispatcher;
   private readonly deps: LeadershipDeps;
+  private readonly scope: LeadershipScope;
   private readonly submissions: SubmissionServer;
   private readonly missingRoutes: MissingRoutes;
-  private readonly supervisors: SupervisorRelay;
   private readonly recovery: Recovery;
   private readonly aclMigration: AclMigration;
   private readonly bundledOwner: BundledOwner;
@@ -63,15 +65,18 @@ export class Leadership implements ServingLeadership {
   private readonly acl: ReturnType<typeof systemAcl>;
   /** Wall time of the election. */
   readonly sinceMs: number;
-  private messages: Subscription | undefined;
+  private isRecovered = false;
   private areOffersDue = false;
   /** The pending tick, if it was scheduled at the slow idle rate. */
   private idleTick: Timer | undefined;
 
   constructor(deps: LeadershipDeps) {
-    const { ports, options, client, cache } = deps;
-    this.deps = deps;
-    this.kernel = createKernel(deps);
+    const { options, cache } = deps;
+    this.scope = new LeadershipScope(deps.ports, deps.client);
+    const { ports, client } = this.scope;
+    this.ports = ports;
+    this.deps = { ...deps, ports, client };
+    this.kernel = createKernel(this.deps);
     const { clock, transport, log, epoch, writes } = this.kernel;
     const { ledger, volumes, directories, users, audit, seal } = this.kernel;
     const afterCommit = (effect: () => void) => writes.afterCommit(effect);
@@ -124,14 +129,14 @@ export class Leadership implements ServingLeadership {
     });
     this.bundledOwner.listener = this.bundled.attempts;
     this.missingRoutes = new MissingRoutes(this.kernel);
-    this.supervisors = new SupervisorRelay(this.kernel);
     this.natsApi = new NatsDispatcher({
       cluster: options.cluster,
       epoch,
       users,
       audit,
-      clock,
-      transport,
+      // Outside the scope: the requests that are under way at the end still need an answer.
+      clock: deps.ports.clock,
+      transport: deps.ports.transport,
       log,
       afterCommit,
       mayServe: () => deps.master.mayLead,
@@ -139,14 +144,15 @@ export class Leadership implements ServingLeadership {
         kernel: this.kernel,
         leadership: this,
         tasks: this.bundled,
-        supervisors: this.supervisors,
+        supervisors: new SupervisorRelay(this.kernel),
       }),
     });
     this.submissions = new SubmissionServer({
       kernel: this.kernel,
+      masterClock: deps.ports.clock,
       listener: deps.listener,
       dispatcher: this.natsApi,
-      mayServe: () => this.messages !== undefined && deps.master.mayLead,
+      mayServe: () => this.isRecovered && deps.master.mayLead,
     });
     this.recovery = new Recovery({
       client,
@@ -169,10 +175,7 @@ export class Leadership implements ServingLeadership {
       reservations: ledger.reservations,
       bundledOwner: this.bundledOwner,
       recoveredLaunches: deps.recoveredLaunches,
-      done: () =>
-        this.bundled.recover(this.createLaunchRecovery(), () => {
-          if (!this.kernel.leader.ended) this.begin();
-        }),
+      done: () => this.bundled.recover(this.createLaunchRecovery(), () => this.begin()),
     });
   }
 
@@ -189,12 +192,12 @@ export class Leadership implements ServingLeadership {
     this.submissions.serveWaiting();
     this.natsApi.serveHeld();
     this.allocateAndWrite();
-    if (!this.kernel.leader.ended) this.kernel.messenger.endTurn();
+    this.kernel.messenger.endTurn();
   }
 
   private allocateAndWrite(): void {
     const { kernel } = this;
-    if (kernel.leader.ended || this.messages === undefined || !kernel.writes.canSend()) return;
+    if (!this.isRecovered || !kernel.writes.canSend()) return;
     kernel.slicer.resume();
     kernel.executors.settle();
     kernel.frameworks.settle();
@@ -214,26 +217,12 @@ export class Leadership implements ServingLeadership {
     if (more || !kernel.slicer.isIdle) kernel.clock.after(0, () => undefined);
   }
 
+  /** Only a component with waiting callers needs an `end` of its own. */
   end(): void {
-    const { kernel } = this;
-    kernel.leader.ended = true;
-    this.recovery.cancel();
-    this.aclMigration.end();
-    this.messages?.unsubscribe();
-    kernel.clusterVersion.end();
-    kernel.joinedHosts.end();
-    kernel.secrets.end();
-    kernel.writes.end();
+    this.scope.end();
+    this.kernel.secrets.end();
     this.natsApi.end();
     this.submissions.end();
-    this.supervisors.end();
-    this.missingRoutes.end();
-    kernel.coords.end();
-    kernel.directories.end();
-    this.bundled.end();
-    kernel.launchLifecycle.end();
-    kernel.agents.end();
-    kernel.frameworks.end();
   }
 
   get leader(): ClusterState['leader'] {
@@ -364,9 +353,9 @@ export class Leadership implements ServingLeadership {
     kernel.revocableLaunches.begin();
     kernel.launchLifecycle.startInspection();
     if (kernel.inspection !== undefined) kernel.agents.startInspection(kernel.inspection);
-    this.messages = kernel.transport.subscribe(
-      kernel.subjects.toMaster(this.deps.options.masterId),
-      (delivery) => kernel.inbox.receive(delivery),
+    this.isRecovered = true;
+    kernel.transport.subscribe(kernel.subjects.toMaster(this.deps.options.masterId), (delivery) =>
+      kernel.inbox.receive(delivery),
     );
     kernel.joinedHosts.begin((delivery, host) => kernel.inbox.receive(delivery, host));
     kernel.clusterVersion.follow(kernel.client, () => {
@@ -390,7 +379,6 @@ export class Leadership implements ServingLeadership {
     const periodMs = (isIdle ? IDLE_TICKS : 1) * kernel.timing.tickMs;
     this.idleTick?.cancel();
     const tick = kernel.clock.after(msUntilAlignedTick(kernel.clock, periodMs), () => {
-      if (kernel.leader.ended) return;
       tickKernel(kernel);
       this.areOffersDue = true;
       this.bundled.tick();

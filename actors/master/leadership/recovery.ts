@@ -48,10 +48,6 @@ export class Recovery {
     );
   }
 
-  cancel(): void {
-    this.reader.cancel();
-  }
-
   private readFramework(id: FrameworkId): void {
     const { reader } = this;
     const { bundledOwner, recoveredLaunches } = this.deps;

@@ -57,7 +57,7 @@ export class WriteBatcher {
   private readonly batches: Batch[] = [];
   /** Effects of the batch that is being collected. */
   private pendingEffects: (() => void)[] = [];
-  private ended = false;
+  private hasFailed = false;
   /**
    * The version of `CHAIN_PATH` after the multis in flight. It is negative before the first reply
    * and after an overflow. No request can expect such a version, so multis are then not pipelined.
@@ -118,13 +118,6 @@ export class WriteBatcher {
     this.sendPending();
   }
 
-  end(): void {
-    this.ended = true;
-    this.pendingEffects = [];
-    this.batches.length = 0;
-    this.inFlight.length = 0;
-  }
-
   private get depth(): number {
     return this.chainVersion < 0 ? 1 : IN_FLIGHT_MAX;
   }
@@ -153,9 +146,9 @@ export class WriteBatcher {
     if (version >= 0) this.chainVersion = (version + 1) | 0;
     const sentMs = this.nowMs();
     this.client.request('multi', { operations: [check, link, ...operations] }, (answer) => {
-      if (this.ended) return;
+      if (this.hasFailed) return;
       if (!answer.ok) {
-        this.end();
+        this.hasFailed = true;
         this.onFailure(answer.error);
         return;
       }
@@ -171,10 +164,7 @@ export class WriteBatcher {
 
   /** Runs effects in the order of the writes, even if replies arrive out of order. */
   private runCommittedEffects(): void {
-    while (this.inFlight[0]?.isCommitted === true) {
-      run(this.inFlight.shift()!.effects);
-      if (this.ended) return;
-    }
+    while (this.inFlight[0]?.isCommitted === true) run(this.inFlight.shift()!.effects);
     this.sendPending();
   }
 }

@@ -163,10 +163,6 @@ export class DirectoryProber implements DirectorySearch {
     }
   }
 
-  end(): void {
-    this.probes.clear();
-  }
-
   private findAll(directory: Directory, marker: string, found: DirectoryFound): void {
     this.startProbe({
       directory,

@@ -9,7 +9,7 @@ import { pack } from '#protocol/core/codec.ts';
 import type { AgentId, AttemptId, Epoch, TaskId } from '#protocol/core/ids.ts';
 import { inboxPrefixes, isInbox, parseInboxHost, type Subjects } from '#protocol/nats/subjects.ts';
 import type { RecipeDeps } from '../../client/recipes/common.ts';
-import type { Delivery, Subscription, Transport } from '../../ports/actor.ts';
+import type { Delivery, Transport } from '../../ports/actor.ts';
 import type { MasterOptions } from '../config/options.ts';
 import type { Agent } from '../model/agent.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
@@ -42,7 +42,6 @@ const HOST_TOKEN_INDEX = 3;
 
 export class JoinedHostProxy {
   private readonly deps: JoinedHostProxyDeps;
-  private subscriptions: readonly Subscription[] = [];
   private readonly znodes = new Map<
     Agent,
     { znode: AgentZnode; presence: AgentMessages['presence'] }
@@ -69,16 +68,14 @@ export class JoinedHostProxy {
       transport.subscribe(pattern, (delivery) =>
         handler(delivery, delivery.subject.split('.')[HOST_TOKEN_INDEX]!),
       );
-    this.subscriptions = [
-      listen(subjects.toMaster(masterId, '*'), receive),
-      listen(subjects.relayFromHost('*', '>'), (delivery, host) => this.republish(delivery, host)),
-      listen(subjects.seekLeader('*'), ({ reply = '' }, host) => {
-        if (isInbox(reply) && parseInboxHost(reply) === host) answer(reply);
-      }),
-      transport.subscribe(subjects.seekLeader(), ({ reply = '' }) => {
-        if (isInbox(reply) && reply.startsWith(`${inboxPrefixes.agent}.`)) answer(reply);
-      }),
-    ];
+    listen(subjects.toMaster(masterId, '*'), receive);
+    listen(subjects.relayFromHost('*', '>'), (delivery, host) => this.republish(delivery, host));
+    listen(subjects.seekLeader('*'), ({ reply = '' }, host) => {
+      if (isInbox(reply) && parseInboxHost(reply) === host) answer(reply);
+    });
+    transport.subscribe(subjects.seekLeader(), ({ reply = '' }) => {
+      if (isInbox(reply) && reply.startsWith(`${inboxPrefixes.agent}.`)) answer(reply);
+    });
     const spreadMs = Math.round(this.deps.agents.size * REGISTRATION_MS);
     transport.publish(subjects.leaderAnnouncement(), pack({ ...leading, spreadMs }));
   }
@@ -125,12 +122,6 @@ export class JoinedHostProxy {
     }
     for (const [subject, untilMs] of this.outputs)
       if (untilMs < clock.monotonicMs()) this.outputs.delete(subject);
-  }
-
-  end(): void {
-    for (const subscription of this.subscriptions) subscription.unsubscribe();
-    for (const { znode } of this.znodes.values()) znode.stop();
-    this.znodes.clear();
   }
 
   private republish({ subject, payload }: Delivery, host: string): void {

@@ -5,7 +5,7 @@ import {
   readRouteReport,
 } from '#protocol/cluster/routes.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
-import type { Clock, Ports, Subscription } from '../../ports/actor.ts';
+import type { Clock, Ports } from '../../ports/actor.ts';
 
 /** A supervisor repeats its report for as long as the route is missing. */
 const WARNING_MS = 2.5 * ROUTE_REPORT_INTERVAL_MS;
@@ -14,13 +14,12 @@ type Deps = Pick<Ports, 'clock' | 'transport'> & { readonly subjects: Subjects }
 
 export class MissingRoutes {
   private readonly clock: Clock;
-  private readonly subscription: Subscription;
   /** Monotonic expiry time, by warning. */
   private readonly untilMs = new Map<string, number>();
 
   constructor({ clock, transport, subjects }: Deps) {
     this.clock = clock;
-    this.subscription = transport.subscribe(subjects.supervisors('unheard'), ({ payload }) => {
+    transport.subscribe(subjects.supervisors('unheard'), ({ payload }) => {
       const report = readRouteReport(payload);
       if (report === undefined) return;
       for (const other of report.others)
@@ -35,9 +34,5 @@ export class MissingRoutes {
     for (const [warning, untilMs] of this.untilMs)
       if (untilMs <= this.clock.monotonicMs()) this.untilMs.delete(warning);
     return [...this.untilMs.keys()];
-  }
-
-  end(): void {
-    this.subscription.unsubscribe();
   }
 }

@@ -46,10 +46,6 @@ export class SupervisorRelay {
     };
   }
 
-  end(): void {
-    this.requests?.close();
-  }
-
   private forward(
     name: HostRequestName,
     request: { readonly address?: string },

@@ -130,10 +130,6 @@ export class AgentRegistry {
     });
   }
 
-  end(): void {
-    this.inspected?.unregister();
-  }
-
   /** Whether the agent has a known protocol version, and is not older than the cluster version. */
   isCompatible({ protocolVersion, version }: AgentInfo): boolean {
     return (

@@ -11,7 +11,6 @@ import type { TreeReader } from '../../client/tree-reader.ts';
 
 export class ClusterVersionStore {
   private version = FIRST_CLUSTER_VERSION;
-  private watch: { stop(): void } | undefined;
 
   /** Never decreases. */
   get current(): string {
@@ -24,13 +23,9 @@ export class ClusterVersionStore {
 
   /** Calls `onRaised` after each finalization. */
   follow(client: CoordClient, onRaised: () => void): void {
-    this.watch = client.follow('get', treePaths.root, (answer) => {
+    client.follow('get', treePaths.root, (answer) => {
       if (answer.ok && answer.value.kind === 'get' && this.update(answer.value.data)) onRaised();
     });
-  }
-
-  end(): void {
-    this.watch?.stop();
   }
 
   /**

@@ -11,8 +11,6 @@ export interface LeaderLease {
 }
 
 export class LeaderStatus {
-  /** Set when the leadership ends. Timers that fire later must do nothing. */
-  ended = false;
   private readonly clock: Clock;
   private readonly transport: Transport;
   private readonly lease: LeaderLease;

@@ -11,6 +11,7 @@ import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { concatWriteGroups, type WriteGroup } from '../../client/system/bundled-framework.ts';
 import { systemAcl } from '../../client/system-acl.ts';
+import type { Clock } from '../../ports/actor.ts';
 import type { NatsDispatcher, SubmitOutcome } from '../api/nats/dispatcher.ts';
 import { NEXT_LEADER_MS } from '../api/nats/held-requests.ts';
 import type { Kernel } from '../kernel/kernel.ts';
@@ -25,6 +26,8 @@ import type { Answered, Retained } from './retained-requests.ts';
 
 export interface SubmissionServerDeps {
   readonly kernel: Kernel;
+  /** Its timers outlive the leadership. */
+  readonly masterClock: Clock;
   readonly listener: SubmissionListener;
   readonly dispatcher: NatsDispatcher;
   /** True after recovery, while no other master can be the leader. */
@@ -132,8 +135,7 @@ export class SubmissionServer implements SubmissionSink {
 
   /** Without receipts, no successor answers the remaining requests. */
   end(): void {
-    const { kernel, listener, dispatcher } = this.deps;
-    this.candidates?.stop();
+    const { masterClock, listener, dispatcher } = this.deps;
     if (!listener.hasReceipts) {
       const fail = (requests: Iterable<Retained>) => {
         for (const request of requests)
@@ -142,7 +144,7 @@ export class SubmissionServer implements SubmissionSink {
       const unstarted = [...listener.requests.all].filter((request) => !this.started.has(request));
       fail(this.started);
       // The next leader may have heard these too, and the error must not overtake its reply.
-      if (unstarted.length > 0) kernel.clock.after(NEXT_LEADER_MS, () => fail(unstarted));
+      if (unstarted.length > 0) masterClock.after(NEXT_LEADER_MS, () => fail(unstarted));
     }
     listener.endLeadership();
   }

@@ -38,7 +38,7 @@ export class RegistryChecker {
     const { actor, isRunning } = this.master.process;
     // The search spares the product an accessor.
     const kernel = Object.values(actor ?? {}).find((field) => field instanceof Leadership)?.kernel;
-    if (!isRunning || kernel === undefined || kernel.leader.ended || !kernel.leader.isReachable()) {
+    if (!isRunning || kernel === undefined || !kernel.leader.isReachable()) {
       this.waits.clear();
       return;
     }

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { CoordClient } from '#actors/client/contract.ts';
 import { discover, Registration } from '#actors/client/recipes/services.ts';
 import { recipeWorld } from '#actors/client/recipes/testing/recipe-world.ts';
+import { LeadershipScope } from '#actors/client/system/leadership-scope.ts';
 import { systemAcl } from '#actors/client/system-acl.ts';
 import { ServiceRegistry } from './registry.ts';
 import { getServersPath } from './traefik.ts';
@@ -38,16 +39,16 @@ function setUp() {
         done(result);
       });
     };
-    const client = { request } as CoordClient;
+    const scope = new LeadershipScope(program.ports, { request } as CoordClient);
     const registry = new ServiceRegistry({
-      ...program,
-      client,
+      ...scope.ports,
+      client: scope.client,
       acl: systemAcl(digest),
       onWritten: () => undefined,
     });
     const settle = (name = 'web') =>
       world.cluster.until(`${name} is written`, () => registry.isWritten(name), 20_000);
-    return { registry, traffic, settle, program };
+    return { registry, traffic, settle, program, scope };
   };
   const readSlot = (slot: string) =>
     ['url', 'weight'].map((field) => world.read(`${SERVERS}/${slot}/${field}`).data).join(' ');
@@ -131,13 +132,13 @@ describe('a new leader', () => {
   test('rewrites nothing, and bounds its requests', () => {
     const { cluster, lead, children } = setUp();
     const ports = Array.from({ length: 170 }, (_, at) => at + 1);
-    const [, second] = [lead(), lead()].map(({ registry, traffic, settle }) => {
+    const [, second] = [lead(), lead()].map(({ registry, traffic, settle, scope }) => {
       registry.publish(entry('web', ...ports.reverse()), { entryPoints: ['a', 'b'] });
       for (let key = 0; key < 20; key++) registry.publishConfig(`a/${key}`, 'é'.repeat(32_000));
       registry.removeStale();
       settle();
       cluster.run(1000);
-      registry.end();
+      scope.end();
       return traffic;
     });
     expect([children(SERVERS).length, children('/config/a').length]).toEqual([170, 20]);
@@ -146,7 +147,7 @@ describe('a new leader', () => {
   });
 
   test('deletes leftovers, and no znode of a client', () => {
-    const { cluster, registry, lead, open, write, children } = setUp();
+    const { cluster, registry, scope, lead, open, write, children } = setUp();
     new Registration(open('other'), 'old', { id: 'own' });
     cluster.run(500);
     registry.publish(entry('web', 1, 2), undefined);
@@ -155,7 +156,7 @@ describe('a new leader', () => {
     cluster.run(500);
     expect(children('/services/old')).toEqual(['own', 't3']);
     expect(registry.listErrors('old').join()).toContain('/services/old belongs to another client');
-    registry.end();
+    scope.end();
     write('create', { path: '/config/open' });
     write('create', { path: '/config/private', acl: foreignAcl });
     const next = lead().registry;

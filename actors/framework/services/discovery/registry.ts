@@ -72,10 +72,6 @@ export class ServiceRegistry {
   removeStale(): void {
     for (const mirror of [this.services, this.traefik, this.config]) mirror.removeStale();
   }
-
-  end(): void {
-    for (const mirror of [this.services, this.traefik, this.config]) mirror.end();
-  }
 }
 
 function createSharedLayout(root: string): TreeLayout {

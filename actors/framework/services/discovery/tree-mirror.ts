@@ -42,13 +42,12 @@ export class TreeMirror {
   private readonly errors = new Map<string, string>();
   /** Undefined until it is read, and after a failed write. */
   private tree: KnownTree | undefined;
-  /** The timer, scan or write in progress. */
-  private activity: Timer | undefined;
+  /** Whether a timer, scan or write is in progress. */
+  private isBusy = false;
   private retryTimer: Timer | undefined;
   private inFlight: readonly Change[] = [];
   private writtenAtMs = 0;
   private removesStale = false;
-  private isEnded = false;
 
   constructor(deps: MirrorDeps, layout: TreeLayout) {
     this.deps = deps;
@@ -88,27 +87,22 @@ export class TreeMirror {
     return inFlight.some(({ path, data }) => parentPath(path) === parent && matches(path, data));
   }
 
-  end(): void {
-    this.isEnded = true;
-    this.activity?.cancel();
-    this.retryTimer?.cancel();
-  }
-
   private get isReading(): boolean {
-    return this.tree === undefined && this.activity !== undefined;
+    return this.tree === undefined && this.isBusy;
   }
 
   private schedule(delayMs: number): void {
-    if (!this.isEnded) this.activity ??= this.deps.clock.after(delayMs, () => this.advance());
+    if (!this.isBusy) this.deps.clock.after(delayMs, () => this.advance());
+    this.isBusy = true;
   }
 
   private advance(): void {
-    this.activity = undefined;
+    this.isBusy = false;
     if (this.tree === undefined) this.scan();
     else {
       for (const group of this.dirty) {
         this.update(this.tree, group);
-        if (this.activity !== undefined) break;
+        if (this.isBusy) break;
       }
       this.deps.onWritten();
     }
@@ -116,7 +110,8 @@ export class TreeMirror {
 
   private scan(): void {
     const { root } = this.layout;
-    this.activity = scanTree(this.deps, root, (result) => {
+    this.isBusy = true;
+    scanTree(this.deps, root, (result) => {
       if (result.ok) {
         this.tree = result.value;
         // The previous leader may have written just now.
@@ -135,7 +130,7 @@ export class TreeMirror {
 
   private scanAgain(): void {
     this.tree = undefined;
-    this.activity = undefined;
+    this.isBusy = false;
     this.schedule(RETRY_MS);
   }
 
@@ -177,11 +172,10 @@ export class TreeMirror {
         : change,
     );
     this.inFlight = batch;
-    this.activity = { cancel: () => undefined };
+    this.isBusy = true;
     const { client, afterCommit = (write) => write() } = this.deps;
     afterCommit(() =>
       client.request('multi', { operations }, (result) => {
-        if (this.isEnded) return;
         this.inFlight = [];
         // A group that changes all the time must not starve the others.
         this.dirty.delete(group);

@@ -31,16 +31,15 @@ export function addZnode(tree: KnownTree, path: string, data: string | undefined
   tree.get(parentPath(path))?.children.add(path);
 }
 
-/** Calls `done` once, unless it is cancelled. */
+/** Calls `done` once. */
 export function scanTree(
   { client, acl }: { readonly client: CoordClient; readonly acl: readonly AclEntry[] },
   root: string,
   done: (result: Result<KnownTree>) => void,
-): { cancel(): void } {
+): void {
   const tree: KnownTree = new Map();
   const queue: (() => void)[] = [];
   let inFlight = 0;
-  let isCancelled = false;
   let error: MesozooError | undefined;
 
   function read<Name extends 'sync' | 'acl.get' | 'get' | 'children'>(
@@ -49,7 +48,6 @@ export function scanTree(
     handler: (reply: ZnodeReplies[Name]) => void,
   ): void {
     const onReply = (result: Result<ZnodeReplies[Name]>) => {
-      if (isCancelled) return;
       inFlight -= 1;
       if (result.ok) handler(result.value);
       else if (result.error.code === 'NO_AUTH') addZnode(tree, request.path!, undefined);
@@ -88,11 +86,6 @@ export function scanTree(
 
   read('sync', { path: '/' }, () => visit(root));
   sendQueued();
-  return {
-    cancel() {
-      isCancelled = true;
-    },
-  };
 }
 
 function formatAcl(acl: readonly AclEntry[]): string {

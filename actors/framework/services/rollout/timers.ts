@@ -27,8 +27,4 @@ export class ServiceTimers {
     this.pending.set(service, { dueMs, timer });
     return false;
   }
-
-  end(): void {
-    for (const { timer } of this.pending.values()) timer.cancel();
-  }
 }

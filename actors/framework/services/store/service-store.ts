@@ -87,7 +87,7 @@ export class ServiceStore {
     return this.serviceRecords.exists;
   }
 
-  /** Loads all records from the tree. Calls `done` once, unless `end` is called first. */
+  /** Loads all records from the tree. Calls `done` once. */
   recover(done: () => void): void {
     const { reader } = this;
     const config = this.config.records.read(reader, configRecord, ({ sequence }) =>
@@ -110,11 +110,6 @@ export class ServiceStore {
       done();
     };
     reader.start(treePaths.root, () => undefined, restore);
-  }
-
-  end(): void {
-    this.reader.cancel();
-    for (const collection of Object.values(this.inspected ?? {})) collection.unregister();
   }
 
   /** Returns the turn's writes. The tasks and `deferred` (write-order.ts) go between the other two. */

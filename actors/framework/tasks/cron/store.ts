@@ -72,7 +72,7 @@ export class ScheduleStore {
     this.dirty.add(name);
   }
 
-  /** Loads the schedules from the tree. Calls `done` once, unless `cancel` is called first. */
+  /** Loads the schedules from the tree. Calls `done` once. */
   recover(done: () => void): void {
     const { reader } = this;
     const read = (name: string) =>
@@ -86,10 +86,6 @@ export class ScheduleStore {
         reader.children(treePaths.schedules, read);
       });
     reader.start(treePaths.root, begin, done);
-  }
-
-  cancel(): void {
-    this.reader.cancel();
   }
 
   /**

@@ -45,7 +45,6 @@ export class Archiver {
   dropped = 0;
   private readonly deps: ArchiverDeps;
   private batch: Batch | undefined;
-  private reader: TreeReader | undefined;
   private serial: number;
   /** The watermark of the last completed batch. */
   private last = { upTo: 0, keysUpTo: 0 };
@@ -95,10 +94,6 @@ export class Archiver {
     return groups;
   }
 
-  end(): void {
-    this.reader?.cancel();
-  }
-
   private get nowMs(): number {
     return this.deps.bundled.ports.clock.monotonicMs();
   }
@@ -136,7 +131,6 @@ export class Archiver {
     const startBatch = () => {
       for (const task of tasks) if (task.payload !== undefined) read(task);
     };
-    this.reader = reader;
     reader.start(treePaths.tasks, startBatch, () => done(payloads));
   }
 

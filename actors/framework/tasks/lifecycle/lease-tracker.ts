@@ -122,10 +122,6 @@ export class LeaseTracker {
     if (this.bySession.size > 0 && this.deps.clock.monotonicMs() >= this.nextPollAtMs) this.poll();
   }
 
-  end(): void {
-    this.sessions.cancel();
-  }
-
   private locate({ session, taskId }: NonNullable<TaskRequest['lease']>) {
     return session === undefined
       ? ([this.byTask, taskId!] as const)

@@ -35,11 +35,6 @@ export class SessionChecker {
     else if (this.checks.push({ ids, next, refuse }) === 1) this.read();
   }
 
-  /** Drops the pending checks without calling them. */
-  cancel(): void {
-    this.checks.length = 0;
-  }
-
   private read(): void {
     const count = this.checks.length;
     const ids = [...new Set(this.checks.flatMap((check) => check.ids))];

@@ -98,12 +98,6 @@ export class TaskLifecycle implements TaskTransitions {
     taskStore.removalListeners.push((task) => inspected.removed(task));
   }
 
-  /** Called when leadership is lost. */
-  end(): void {
-    this.leases.end();
-    this.inspected?.unregister();
-  }
-
   accepts(task: Task, event: TaskEventType): boolean {
     return taskChart.canHandle(task.chart, event);
   }

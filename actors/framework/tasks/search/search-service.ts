@@ -79,11 +79,6 @@ export class SearchService {
     this.run(steps(), () => undefined, refuse);
   }
 
-  end(): void {
-    this.work.end();
-    this.release?.cancel();
-  }
-
   parse(terms: string, me: string): Query {
     return parseQuery(terms, { me, nowMs: this.deps.clock.wallMs() });
   }

@@ -52,7 +52,6 @@ export class LeaderDispatcher {
    * their clients look for the next leader.
    */
   end(): void {
-    for (const group of this.groups.values()) group.end?.();
     const message =
       'The master lost its leadership before the outcome was known: retry with the new leader';
     for (const reply of this.unanswered) reply(textResponse(503, message));

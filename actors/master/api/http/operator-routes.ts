@@ -49,10 +49,6 @@ export const operatorRoutes: LeaderRoutes = {
             }),
           );
       },
-      end() {
-        slicer.end();
-        api.events.end();
-      },
     };
   },
 };

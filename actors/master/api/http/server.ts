@@ -179,7 +179,11 @@ export class MasterHttpServer {
     const leadership = this.context.servingLeadership();
     if (this.isLeaving) reply(textResponse(503, 'Master is stopping: use another master'));
     else if (leadership !== undefined) {
-      this.dispatcher ??= new LeaderDispatcher({ ...this.context, leadership: leadership });
+      this.dispatcher ??= new LeaderDispatcher({
+        ...this.context,
+        ports: leadership.ports,
+        leadership,
+      });
       this.dispatcher.receive(group, request, reply);
     } else if (this.isNamedLeader) reply(textResponse(503, 'Master has not finished recovery'));
     else reply(this.redirect(request, formatTarget(request)));

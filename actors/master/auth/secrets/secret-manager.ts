@@ -61,7 +61,6 @@ export class SecretManager implements SecretStorage {
   private readonly missing = new Map<string, number>();
   private comparedAtMs = Number.NEGATIVE_INFINITY;
   private inUse: SecretsInUse | undefined;
-  private sweepTimer: Timer | undefined;
 
   constructor(deps: SecretManagerDeps) {
     this.deps = deps;
@@ -114,10 +113,9 @@ export class SecretManager implements SecretStorage {
     return nowMs - this.missing.get(id)! < MISSING_TIMEOUT_MS ? undefined : info;
   }
 
+  /** Detaches the waiting callers from the replica, which outlives the leadership. */
   end(): void {
     this.deps.copy.onStored = undefined;
-    this.sweepTimer?.cancel();
-    for (const { timer } of this.replications.values()) timer.cancel();
     this.replications.clear();
   }
 
@@ -212,7 +210,7 @@ export class SecretManager implements SecretStorage {
    */
   private sweepAfter(delayMs: number): void {
     const { clock, copy } = this.deps;
-    this.sweepTimer = clock.after(delayMs, () => {
+    clock.after(delayMs, () => {
       this.sweepAfter(SWEEP_MS);
       for (const [id, sinceMs] of this.missing)
         if (clock.monotonicMs() - sinceMs > SWEEP_MS) this.missing.delete(id);

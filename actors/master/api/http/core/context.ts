@@ -41,6 +41,4 @@ export interface LeaderHandler {
    * ends with the leadership.
    */
   handle(request: RoutedRequest, reply: HttpReply, caller: Caller): void;
-  /** Called when the leadership ends, to cancel timers. */
-  end?(): void;
 }

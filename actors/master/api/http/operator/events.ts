@@ -74,10 +74,6 @@ export class OperatorEvents {
     );
   }
 
-  end(): void {
-    for (const { heartbeat } of this.subscribers) heartbeat?.cancel();
-  }
-
   private *begin(mediaType: MediaType, caller: Caller): Steps<InitialRecords> {
     const initial: InitialRecords = { caller, mediaType, records: [] };
     this.pendingInitials.add(initial);

@@ -49,10 +49,9 @@ export class SchedulerStream implements EventStream {
     this.kernel = context.leadership.kernel;
     this.reply = reply;
     this.mediaType = mediaType;
-    this.acknowledgements = new AcknowledgementBatcher(this.kernel.clock, (acknowledge) => {
-      if (!this.kernel.leader.ended)
-        this.kernel.calls.apply(this.framework, { type: 'ACKNOWLEDGE', acknowledge });
-    });
+    this.acknowledgements = new AcknowledgementBatcher(this.kernel.clock, (acknowledge) =>
+      this.kernel.calls.apply(this.framework, { type: 'ACKNOWLEDGE', acknowledge }),
+    );
     const hex = Buffer.from(this.kernel.random.bytes(15)).toString('hex');
     this.id = hex.replace(/^(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-a$4-');
   }
