@@ -106,10 +106,6 @@ const inverseAnswer = z.object({
   inverse_offer_ids: z.array(id).max(1000),
   filters: filters.optional(),
 });
-/**
- * The user on whose behalf a bundled framework calls. Other frameworks always act for their owner.
- */
-const onBehalfOf = z.string().optional();
 const taskReference = z.object({ task_id: id, agent_id: id.optional() });
 const operationReference = z.object({ operation_id: id, agent_id: id.optional() });
 const executorReference = z.object({ executor_id: id, agent_id: id });
@@ -241,29 +237,17 @@ export const frameworkCall = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('FOLLOW_OUTPUT'),
     ...subscribed,
-    /**
-     * A bundled framework chooses the topic and the users for whom the output is published. Other
-     * frameworks get the topic in the reply.
-     */
-    follow_output: z.object({
-      task_id: id,
-      agent_id: id.optional(),
-      listeners: z.array(z.string()).optional(),
-      topic: z
-        .string()
-        .regex(/^[A-Za-z0-9][A-Za-z0-9_-]{0,127}$/)
-        .optional(),
-    }),
+    follow_output: taskReference,
   }),
   z.object({
     type: z.literal('ATTACH'),
     ...subscribed,
-    attach: taskReference.extend({ onBehalfOf }),
+    attach: taskReference,
   }),
   z.object({
     type: z.literal('EXEC'),
     ...subscribed,
-    exec: z.object({ task_id: id, onBehalfOf, ...execFields }).superRefine(validateExecRequest),
+    exec: z.object({ task_id: id, ...execFields }).superRefine(validateExecRequest),
   }),
   z.object({
     type: z.literal('SIGNAL'),

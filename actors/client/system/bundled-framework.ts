@@ -20,7 +20,6 @@ import type { Ports } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
-import type { SchedulerLink } from '../../shared/scheduler/scheduler-link.ts';
 import type { Sums, TimeWindow } from '../../shared/sliding-window.ts';
 import type { CoordClient } from '../contract.ts';
 import type { SkipRecord, TreeCache, TreeReader } from '../tree-reader.ts';
@@ -98,8 +97,6 @@ export interface BundledDeps {
   readonly cluster: string;
   readonly epoch: Epoch;
   readonly launches: LaunchHost;
-  /** For the scheduler calls that change nothing, such as EXPLAIN and READ_OUTPUT. It has no events. */
-  readonly link: SchedulerLink;
   /** For reading the state that a previous leader wrote. */
   readonly client: CoordClient;
   /** The part of that state which the master preloaded as a standby. */

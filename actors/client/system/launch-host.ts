@@ -4,10 +4,15 @@
  */
 import type { Revocation } from '#protocol/agents/revocation.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
-import type { ResourcesRequest, TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import type {
+  CallReplies,
+  ResourcesRequest,
+  TaskInfo,
+} from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
+import type { AttemptRelay } from './attempt-relay.ts';
 
 /** A dry run's request has these too. */
 export interface LendingFields {
@@ -53,8 +58,11 @@ export interface BatchTask {
   readonly isBeingKilled: boolean;
 }
 
+export type Explanation = CallReplies['EXPLAIN'];
+
 /** Implemented by master/bundled/bundled-owner.ts. */
 export interface LaunchHost {
+  readonly relay: AttemptRelay;
   /** Adds or replaces resource requests. */
   request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void;
   /**
@@ -73,6 +81,12 @@ export interface LaunchHost {
   isActive(attemptId: AttemptId): boolean;
   /** Returns undefined for an ended launch. */
   getRecord(attemptId: AttemptId): LaunchRecord | undefined;
+  /** Returns undefined unless the request is pending. The queue position is expensive. */
+  explainRequest(requestId: string, skipQueuePosition?: boolean): Explanation | undefined;
+  /** Returns undefined for an ended launch. */
+  explainLaunch(attemptId: AttemptId): Explanation | undefined;
+  /** Explains where and when a request would be placed, without making it. */
+  dryRun(requested: ResourcesRequest, lending?: LendingFields): Explanation;
 }
 
 /** Implemented by the bundled framework. */

@@ -265,20 +265,14 @@ export class Scheduler {
 
   /**
    * Takes or renews a lease during which the task's output is published on
-   * `mz.task.logs.<topic>.<stream>`. The reply contains the topic; only a bundled framework may
-   * choose it.
+   * `mz.task.logs.<topic>.<stream>`. The reply contains the topic.
    */
   followOutput(
-    target: { taskId: Id; agentId?: Id; topic?: string; listeners?: string[] },
+    target: { taskId: Id; agentId?: Id },
     callback: ReplyCallback<'FOLLOW_OUTPUT'>,
   ): void {
-    const { taskId, agentId, topic, listeners } = target;
-    const follow_output = {
-      task_id: taskId,
-      ...(agentId && { agent_id: agentId }),
-      ...(topic && { topic }),
-      ...(listeners && { listeners }),
-    };
+    const { taskId, agentId } = target;
+    const follow_output = { task_id: taskId, ...(agentId && { agent_id: agentId }) };
     this.call({ type: 'FOLLOW_OUTPUT', follow_output }, callback);
   }
 
@@ -286,16 +280,9 @@ export class Scheduler {
    * Returns the subject on which the task's agent receives the task's input. Fails with NO_OUTPUT
    * unless the task is running.
    */
-  attach(
-    target: { taskId: Id; agentId?: Id; onBehalfOf?: string },
-    callback: ReplyCallback<'ATTACH'>,
-  ): void {
-    const { taskId, agentId, onBehalfOf } = target;
-    const attach = {
-      task_id: taskId,
-      ...(agentId && { agent_id: agentId }),
-      ...(onBehalfOf && { onBehalfOf }),
-    };
+  attach(target: { taskId: Id; agentId?: Id }, callback: ReplyCallback<'ATTACH'>): void {
+    const { taskId, agentId } = target;
+    const attach = { task_id: taskId, ...(agentId && { agent_id: agentId }) };
     this.call({ type: 'ATTACH', attach }, callback);
   }
 
@@ -303,11 +290,7 @@ export class Scheduler {
    * Runs a command inside a running task. Replies when the command exits, or immediately with
    * `stream`. Fails with NOT_RUNNING or LAUNCH_FAILED.
    */
-  exec(
-    taskId: Id,
-    fields: ExecInput & { onBehalfOf?: string },
-    callback: ReplyCallback<'EXEC'>,
-  ): void {
+  exec(taskId: Id, fields: ExecInput, callback: ReplyCallback<'EXEC'>): void {
     this.call({ type: 'EXEC', exec: { task_id: taskId, ...fields } }, callback);
   }
 

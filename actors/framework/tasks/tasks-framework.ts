@@ -20,7 +20,6 @@ import {
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
-import { Scheduler } from '../sdk/scheduler.ts';
 import { ServicesFramework } from '../services/services-framework.ts';
 import { interleavePuts } from '../services/store/write-order.ts';
 import { TaskIo } from './actions/task-io.ts';
@@ -71,7 +70,6 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly metricsCollector: MetricsCollector;
   readonly lifecycle: TaskLifecycle;
   readonly output: TaskIo;
-  readonly scheduler: Scheduler;
   readonly directories: TaskDirectories;
   readonly schedules: CronScheduler;
   readonly waits: WaitRegistry;
@@ -108,14 +106,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.archiver = new Archiver(archiverDeps);
     this.health = new HistoryHealth(archiverDeps, this.archiver);
     this.subjects = createSubjects(deps.cluster);
-    this.scheduler = new Scheduler(deps.link, {});
-    const { scheduler } = this;
     this.requests = new ResourceRequests(deps.launches, clock);
     this.imageTasks = new ImageTasks(deps.serviceHost);
     taskStore.changeListeners.push((task) => this.imageTasks.onTaskChanged(task));
     this.ends = new EndSequence(deps, taskStore);
     this.events = new TaskEventPublisher(deps, (number) => this.ends.positions.format(number));
-    this.output = new TaskIo(clock, scheduler);
+    this.output = new TaskIo(clock, deps.launches.relay);
     this.directories = new TaskDirectories({
       clock,
       slicer: deps.slicer,
@@ -178,7 +174,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.endRequests = new EndRequests(this);
     this.searches = new SearchService({
       taskStore,
-      scheduler,
+      launches: deps.launches,
       clock,
       random: deps.ports.random,
       getExpectedStartMs: deps.getExpectedStartMs,

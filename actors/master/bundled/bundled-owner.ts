@@ -4,18 +4,22 @@
  */
 import { assert } from '#protocol/core/errors.ts';
 import type { AttemptId, RequestId, TaskId } from '#protocol/core/ids.ts';
-import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import type { ResourcesRequest, TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { getReservation } from '#protocol/resources/mesos-resources.ts';
+import type { AttemptRelay } from '../../client/system/attempt-relay.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
 import type {
   BatchTask,
+  Explanation,
   LaunchHost,
   LaunchListener,
   LaunchRecord,
+  LendingFields,
   PlacementRequest,
   TaskPlacement,
 } from '../../client/system/launch-host.ts';
+import { DRY_RUN_ID } from '../frameworks/calls/call-handler.ts';
 import { LAUNCH_BYTES_MAX, validateCommand } from '../frameworks/calls/launch.ts';
 import { type Rejection, rejectAsInvalid, rejectAsLost } from '../frameworks/calls/rejections.ts';
 import type { Kernel } from '../kernel/kernel.ts';
@@ -42,6 +46,7 @@ type Placed = TaskPlacement & {
 const RESERVATION_BYTES_MAX = 128 * 1024;
 
 export class BundledOwner implements LaunchOwner, LaunchHost {
+  readonly relay: AttemptRelay;
   readonly framework: Framework;
   readonly znodes: EarlierLaunchZnodes;
   /** Set once the framework has been created, which needs this object. */
@@ -52,6 +57,7 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
 
   constructor(kernel: Kernel, { id, info }: BundledFrameworkFactory) {
     this.kernel = kernel;
+    this.relay = kernel.relay;
     this.framework = kernel.frameworks.addBundled(id, info, this);
     this.znodes = new EarlierLaunchZnodes(kernel);
   }
@@ -195,6 +201,19 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   getRecord(attemptId: AttemptId): LaunchRecord | undefined {
     const launch = this.find(attemptId);
     return launch && toLaunchRecord(launch);
+  }
+
+  explainRequest(requestId: string, skipQueuePosition?: boolean): Explanation | undefined {
+    return this.kernel.explain.explainPending(requestId as RequestId, skipQueuePosition);
+  }
+
+  explainLaunch(attemptId: AttemptId): Explanation | undefined {
+    return this.find(attemptId) && this.kernel.explain.explainTask(this.framework, attemptId);
+  }
+
+  dryRun(requested: ResourcesRequest, lending?: LendingFields): Explanation {
+    const { calls, explain } = this.kernel;
+    return explain.dryRun(calls.createRequest(this.framework, DRY_RUN_ID, requested, lending));
   }
 
   private find(attemptId: AttemptId): Launch | undefined {

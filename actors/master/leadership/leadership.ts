@@ -26,7 +26,6 @@ import { createHandlers } from '../api/nats/handlers.ts';
 import { AclMigration } from '../auth/acl-migration.ts';
 import { requireUsableRole } from '../auth/role-admission.ts';
 import { BundledOwner } from '../bundled/bundled-owner.ts';
-import { createQueryLink } from '../bundled/query-link.ts';
 import { IDLE_TICKS } from '../config/options.ts';
 import { listImageWarnings } from '../frameworks/image-permission.ts';
 import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '../kernel/kernel.ts';
@@ -100,7 +99,6 @@ export class Leadership implements ServingLeadership {
       cluster: options.cluster,
       epoch,
       launches: this.bundledOwner,
-      link: createQueryLink(this.kernel.calls, this.bundledOwner.framework),
       client,
       memory: cache,
       skipRecord,

@@ -5,24 +5,21 @@
 
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { toDataField } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
-import { buildLatestAttemptId } from '#protocol/frameworks/latest-attempt.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import type { AttemptRelay, RelayTarget } from '../../client/system/attempt-relay.ts';
 import type { Clock } from '../../ports/actor.ts';
-import type { Respond } from '../../shared/scheduler/handlers.ts';
-import type { Framework } from '../model/framework.ts';
-import { getAttemptIdPrefix } from '../model/launch.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { LaunchStore } from '../state/launch-store.ts';
 import type { JoinedHostProxy } from './joined-hosts.ts';
 
 export interface RelayDeps {
   readonly clock: Clock;
   readonly agents: AgentRegistry;
+  readonly launches: LaunchStore;
   readonly messenger: AgentMessenger;
   readonly joinedHosts: JoinedHostProxy;
   readonly cluster: string;
@@ -32,185 +29,125 @@ export interface RelayDeps {
   readonly afterCommit: (effect: () => void) => void;
 }
 type Refuse = (error: MesozooError) => void;
-type OutputRead = AgentMessages['outputRead'];
-type Following = AgentMessages['following'];
-type Attached = AgentMessages['attached'];
-type Signalled = AgentMessages['signalled'];
-type Executed = AgentMessages['executed'];
-type Exec = Extract<FrameworkCall, { type: 'EXEC' }>['exec'];
-type Signal = Extract<FrameworkCall, { type: 'SIGNAL' }>['signal'];
-type Attach = Extract<FrameworkCall, { type: 'ATTACH' }>['attach'];
-type ReadOutput = Extract<FrameworkCall, { type: 'READ_OUTPUT' }>['read_output'];
-type FollowOutput = Extract<FrameworkCall, { type: 'FOLLOW_OUTPUT' }>['follow_output'];
+type AgentReply = AgentMessages['outputRead' | 'following' | 'attached' | 'signalled' | 'executed'];
 
-interface PendingRequest {
-  readonly framework: Framework;
-  /** Replies from any other agent are ignored. */
-  readonly agentId: AgentId;
-  readonly deadlineMs: number;
-  readonly onReply: (message: OutputRead | Following | Attached | Signalled | Executed) => void;
+interface RelayedRequest {
+  /** Refuses the request instead of sending it. */
+  readonly error: MesozooError | undefined;
+  readonly send: (agentId: AgentId, ids: { requestId: string; attemptId: AttemptId }) => void;
+  readonly onReply: (message: AgentReply) => void;
   readonly refuse: Refuse;
+  readonly timeoutCode?: 'TIMEOUT';
+  readonly extraTimeoutMs?: number | undefined;
 }
 
-export class AgentRelay {
+interface PendingRequest extends RelayedRequest, RelayTarget {
+  readonly deadlineMs: number;
+}
+
+export class AgentRelay implements AttemptRelay {
   private readonly deps: RelayDeps;
   private readonly pending = new Map<string, PendingRequest>();
-  /** The number of pending requests of each framework. */
-  private readonly pendingCounts = new Map<Framework, number>();
+  /** The number of pending requests, by the id of an external framework. */
+  private readonly pendingCounts = new Map<string, number>();
   private lastId = 0;
 
   constructor(deps: RelayDeps) {
     this.deps = deps;
   }
 
-  /** Throws NO_OUTPUT if the task's agent is unknown or not active. */
-  readOutput(framework: Framework, request: ReadOutput, respond: Respond, refuse: Refuse): void {
-    const { attemptId, agentId } = this.locateOutput(framework, request);
-    const requestId = this.addPending(framework, agentId, refuse, (message) => {
-      if (message.type !== 'outputRead' || !message.found)
-        refuse(createNoOutputError(agentId, request));
-      else {
-        const { data, offset, size } = message;
-        respond({ ...toDataField(data, respond.format), offset, size });
-      }
+  readOutput: AttemptRelay['readOutput'] = (target, { stream, offset, length }, respond, refuse) =>
+    this.start(target, {
+      error: this.checkOutput(target),
+      send: (agentId, ids) =>
+        this.deps.messenger.send(agentId, { type: 'readOutput', ...ids, stream, offset, length }),
+      onReply: (message) => {
+        if (message.type !== 'outputRead' || !message.found) refuse(describeNoOutput(target));
+        else respond({ data: message.data, offset: message.offset, size: message.size });
+      },
+      refuse,
     });
-    const { stream, offset, length } = request;
-    this.deps.messenger.send(agentId, {
-      type: 'readOutput',
-      requestId,
-      attemptId,
-      stream,
-      offset,
-      length,
-    });
-  }
 
-  /** Starts or renews a lease on live output. Throws NO_OUTPUT if the agent is unavailable. */
-  follow(framework: Framework, request: FollowOutput, respond: Respond, refuse: Refuse): void {
-    const { attemptId, agentId } = this.locateOutput(framework, request);
-    const leaseMs = limits.followLeaseMs;
-    // Only bundled frameworks choose the topic, so that no other can publish under a foreign task id.
-    const topic = ((framework.isBundled && request.topic) ||
-      attemptId.replaceAll('.', '-')) as TaskId;
-    const listeners = (framework.isBundled && request.listeners) || [framework.owner];
-    const requestId = this.addPending(framework, agentId, refuse, (message) => {
-      if (message.type !== 'following' || !message.found) {
-        refuse(createNoOutputError(agentId, request));
-        return;
-      }
-      const reply: CallReplies['FOLLOW_OUTPUT'] = {
-        topic,
-        lease_ms: leaseMs,
-        stdout_offset: message.stdoutOffset,
-        stderr_offset: message.stderrOffset,
-      };
-      respond(reply);
+  follow: AttemptRelay['follow'] = (target, { topic, listeners }, respond, refuse) =>
+    this.start(target, {
+      error: this.checkOutput(target),
+      send: (agentId, ids) => {
+        const { joinedHosts, cluster, afterCommit, messenger } = this.deps;
+        const taskId = topic as TaskId;
+        const leaseMs = limits.followLeaseMs;
+        for (const owner of listeners)
+          joinedHosts.allowOutput(agentId, createSubjects(cluster, owner), taskId, leaseMs);
+        // Must not overtake a launch message that is still waiting for its commit.
+        afterCommit(() =>
+          messenger.send(agentId, { type: 'follow', ...ids, taskId, leaseMs, listeners }),
+        );
+      },
+      onReply: (message) => {
+        if (message.type !== 'following' || !message.found) refuse(describeNoOutput(target));
+        else respond({ stdoutOffset: message.stdoutOffset, stderrOffset: message.stderrOffset });
+      },
+      refuse,
     });
-    for (const owner of listeners)
-      this.deps.joinedHosts.allowOutput(
-        agentId,
-        createSubjects(this.deps.cluster, owner),
-        topic,
-        leaseMs,
-      );
-    // Must not overtake a launch message that is still waiting for its commit.
-    this.deps.afterCommit(() =>
-      this.deps.messenger.send(agentId, {
-        type: 'follow',
-        requestId,
-        attemptId,
-        taskId: topic,
-        leaseMs,
-        listeners,
-      }),
-    );
-  }
 
-  /** Replies with a subject on which the client reaches the agent directly. Throws NO_OUTPUT. */
-  attach(framework: Framework, request: Attach, respond: Respond, refuse: Refuse): void {
-    const { attemptId, agentId } = this.locateOutput(framework, request);
-    const requestId = this.addPending(framework, agentId, refuse, (message) => {
-      if (message.type !== 'attached' || !message.found) {
-        const { value } = request.task_id;
-        refuse(new MesozooError('NO_OUTPUT', `task ${value} is not running on agent ${agentId}`));
-        return;
-      }
-      const reply: CallReplies['ATTACH'] = {
-        subject: this.deps.subjects.taskAt(agentId, message.token),
-      };
-      respond(reply);
+  attach: AttemptRelay['attach'] = (target, { onBehalfOf }, respond, refuse) =>
+    this.start(target, {
+      error: this.checkOutput(target),
+      send: (agentId, ids) =>
+        this.deps.messenger.send(agentId, { type: 'attach', ...ids, ...this.nameUser(onBehalfOf) }),
+      onReply: (message) => {
+        const cause = `task ${getTaskId(target)} is not running on agent ${target.agentId}`;
+        if (message.type === 'attached' && message.found)
+          respond({ subject: this.deps.subjects.taskAt(message.agentId, message.token) });
+        else refuse(new MesozooError('NO_OUTPUT', cause));
+      },
+      refuse,
     });
-    this.deps.messenger.send(agentId, {
-      type: 'attach',
-      requestId,
-      attemptId,
-      ...this.getSessionUser(framework, request),
-    });
-  }
 
-  /** Fails with NOT_RUNNING, or with UNAVAILABLE if the agent does not reply. */
-  signal(framework: Framework, request: Signal, respond: Respond, refuse: Refuse): void {
-    const { task_id, signal, to } = request;
-    const notRunning = () =>
-      new MesozooError('NOT_RUNNING', `task ${task_id.value} is not running`);
-    const launch = framework.launches.get(task_id.value);
-    if (launch === undefined) throw notRunning();
-    if (launch.membership?.isCustom)
-      throw new MesozooError('BAD_REQUEST', 'a custom executor runs this task: send it a MESSAGE');
-    const { attemptId, agentId } = launch;
-    const requestId = this.addPending(framework, agentId, refuse, (message) => {
-      if (message.type === 'signalled' && message.found) respond({});
-      else refuse(notRunning());
+  signal: AttemptRelay['signal'] = (target, { signal, to }, respond, refuse) =>
+    this.start(target, {
+      error: this.checkSignal(target),
+      send: (agentId, ids) => {
+        const processes = { to: to ?? 'all', isDefaultTarget: to === undefined };
+        this.deps.messenger.send(agentId, { type: 'signal', ...ids, signal, ...processes });
+      },
+      onReply: (message) => {
+        if (message.type === 'signalled' && message.found) respond({});
+        else refuse(describeNotRunning(target));
+      },
+      refuse,
     });
-    const target = { to: to ?? 'all', isDefaultTarget: to === undefined };
-    this.deps.messenger.send(agentId, { type: 'signal', requestId, attemptId, signal, ...target });
-  }
 
-  /** Fails with NOT_RUNNING or LAUNCH_FAILED, or with TIMEOUT if the agent does not reply. */
-  exec(framework: Framework, request: Exec, respond: Respond, refuse: Refuse): void {
-    const { task_id, env, terminal, stdin = '', timeoutSeconds = limits.execSeconds } = request;
-    const notRunning = () =>
-      new MesozooError('NOT_RUNNING', `task ${task_id.value} is not running`);
-    const launch = framework.launches.get(task_id.value);
-    if (launch === undefined) throw notRunning();
-    const { attemptId, agentId } = launch;
-    if (this.deps.agents.get(agentId)?.chart.state !== 'active')
-      throw new MesozooError('UNAVAILABLE', `the task's agent ${agentId} is not connected`);
+  exec: AttemptRelay['exec'] = (target, request, respond, refuse) => {
+    const { messenger, subjects } = this.deps;
+    const { env, terminal, stdin = '', timeoutSeconds = limits.execSeconds } = request;
     const buffered = request.stream ? undefined : { stdin, timeoutMs: timeoutSeconds * 1000 };
-    const onReply: PendingRequest['onReply'] = (message) => {
-      const { token, result, failure } = message.type === 'executed' ? message : {};
-      if (token !== undefined) respond({ subject: this.deps.subjects.taskAt(agentId, token) });
-      else if (result !== undefined) respond(result);
-      else
-        refuse(failure === undefined ? notRunning() : new MesozooError('LAUNCH_FAILED', failure));
-    };
-    // Not UNAVAILABLE: the client would retry, and the command could run twice.
-    const onTimeout: Refuse = ({ message }) => refuse(new MesozooError('TIMEOUT', message));
-    const requestId = this.addPending(framework, agentId, onTimeout, onReply, buffered?.timeoutMs);
-    const argv = request.argv ?? ['/bin/sh', '-c', request.command!];
-    this.deps.messenger.send(agentId, {
-      type: 'exec',
-      requestId,
-      attemptId,
-      argv,
-      env,
-      ...this.getSessionUser(framework, request),
-      ...(terminal && { terminal }),
-      ...(buffered && { buffered }),
+    this.start(target, {
+      error: this.checkExec(target),
+      send: (agentId, ids) =>
+        messenger.send(agentId, {
+          type: 'exec',
+          ...ids,
+          argv: request.argv ?? ['/bin/sh', '-c', request.command!],
+          env,
+          ...this.nameUser(request.onBehalfOf),
+          ...(terminal && { terminal }),
+          ...(buffered && { buffered }),
+        }),
+      onReply: (message) => {
+        const { token, result, failure } = message.type === 'executed' ? message : {};
+        if (token !== undefined) respond({ subject: subjects.taskAt(message.agentId, token) });
+        else if (result !== undefined) respond(result);
+        else if (failure !== undefined) refuse(new MesozooError('LAUNCH_FAILED', failure));
+        else refuse(describeNotRunning(target));
+      },
+      refuse,
+      // Not UNAVAILABLE: the client would retry, and the command could run twice.
+      timeoutCode: 'TIMEOUT',
+      extraTimeoutMs: buffered?.timeoutMs,
     });
-  }
+  };
 
-  /**
-   * Names the session's user, so that the agent can close the session when the user's permission is
-   * revoked (actors/agent/exec/exec-sessions.ts).
-   */
-  private getSessionUser(framework: Framework, request: Attach | Exec) {
-    const name = (framework.isBundled && request.onBehalfOf) || framework.owner;
-    if (name === LOCAL_USER) return {};
-    return { user: { name, credentialVersion: this.deps.getCredentialVersion(name) } };
-  }
-
-  onReply(message: OutputRead | Following | Attached | Signalled | Executed): void {
+  onReply(message: AgentReply): void {
     const pending = this.pending.get(message.requestId);
     // The reply is late, a duplicate, or from the wrong agent.
     if (pending?.agentId !== message.agentId) return;
@@ -223,75 +160,75 @@ export class AgentRelay {
     for (const [id, pending] of this.pending) {
       if (pending.deadlineMs > nowMs) continue;
       this.removePending(id, pending);
-      pending.refuse(new MesozooError('UNAVAILABLE', "the task's agent did not reply in time"));
+      const { refuse, timeoutCode = 'UNAVAILABLE' } = pending;
+      refuse(new MesozooError(timeoutCode, "the task's agent did not reply in time"));
     }
   }
 
   /**
-   * Finds the attempt and agent that have a task's output. A bundled framework's task ids are attempt
-   * ids. The master forgets a task once its terminal update is acknowledged; the framework must then
-   * name the agent, which still has the output. Throws NO_OUTPUT.
+   * Names the session's user, so that the agent can close the session when the user's permission is
+   * revoked (actors/agent/exec/exec-sessions.ts).
    */
-  private locateOutput(
-    framework: Framework,
-    request: { readonly task_id: { value: string }; readonly agent_id?: { value: string } },
-  ): { readonly attemptId: AttemptId; readonly agentId: AgentId } {
-    const taskId = request.task_id.value;
-    const launch = framework.launches.get(taskId);
-    // The tasks of a custom executor share the executor's sandbox.
-    const sandboxOwner = launch?.membership?.isCustom
-      ? launch.membership.executor
-      : launch?.attemptId;
-    const attemptId = framework.isBundled
-      ? (taskId as AttemptId)
-      : (sandboxOwner ?? buildLatestAttemptId(getAttemptIdPrefix(framework, taskId)));
-    const agentId = launch?.agentId ?? (request.agent_id?.value as AgentId | undefined);
-    if (agentId === undefined)
-      throw new MesozooError(
-        'NO_OUTPUT',
-        `unknown task ${taskId}: if its terminal update was acknowledged, specify its agent in "agent_id"`,
-      );
-    const state = this.deps.agents.get(agentId)?.chart.state;
-    if (state !== 'active')
-      throw new MesozooError(
-        'NO_OUTPUT',
-        `agent ${agentId}, which has the output, is ${state ?? 'not registered'}`,
-      );
-    return { attemptId, agentId };
+  private nameUser(name: string) {
+    if (name === LOCAL_USER) return {};
+    return { user: { name, credentialVersion: this.deps.getCredentialVersion(name) } };
   }
 
-  private removePending(id: string, { framework }: PendingRequest): void {
-    this.pending.delete(id);
-    const remaining = this.pendingCounts.get(framework)! - 1;
-    if (remaining > 0) this.pendingCounts.set(framework, remaining);
-    else this.pendingCounts.delete(framework);
+  private checkOutput({ agentId }: RelayTarget): MesozooError | undefined {
+    const state = this.deps.agents.get(agentId as AgentId)?.chart.state ?? 'not registered';
+    if (state === 'active') return undefined;
+    return new MesozooError('NO_OUTPUT', `agent ${agentId}, which has the output, is ${state}`);
   }
 
-  private addPending(
-    framework: Framework,
-    agentId: AgentId,
-    refuse: Refuse,
-    onReply: PendingRequest['onReply'],
-    extraTimeoutMs = 0,
-  ): string {
-    const count = this.pendingCounts.get(framework) ?? 0;
-    const isFull = count >= limits.outputRequestsPerFramework && !framework.isBundled;
-    if (isFull || this.pending.size >= limits.operationsWaiting)
-      throw new MesozooError(
-        'TOO_MANY_REQUESTS',
-        'too many requests to agents are pending; try again later',
-      );
-    this.pendingCounts.set(framework, count + 1);
-    const id = String(++this.lastId);
+  private checkSignal(target: RelayTarget): MesozooError | undefined {
+    const launch = this.deps.launches.get(target.attemptId as AttemptId);
+    if (launch === undefined) return describeNotRunning(target);
+    if (!launch.membership?.isCustom) return undefined;
+    return new MesozooError('BAD_REQUEST', 'a custom executor runs this task: send it a MESSAGE');
+  }
+
+  private checkExec(target: RelayTarget): MesozooError | undefined {
+    const launch = this.deps.launches.get(target.attemptId as AttemptId);
+    if (launch === undefined) return describeNotRunning(target);
+    if (this.deps.agents.get(launch.agentId)?.chart.state === 'active') return undefined;
+    return new MesozooError('UNAVAILABLE', `the task's agent ${launch.agentId} is not connected`);
+  }
+
+  private start({ attemptId, agentId, external }: RelayTarget, request: RelayedRequest): void {
+    const { error, refuse, extraTimeoutMs = 0 } = request;
+    const count = (external && this.pendingCounts.get(external.frameworkId)) ?? 0;
+    const isFull =
+      count >= limits.outputRequestsPerFramework || this.pending.size >= limits.operationsWaiting;
+    if (error !== undefined || isFull) {
+      const tooMany = 'too many requests to agents are pending; try again later';
+      refuse(error ?? new MesozooError('TOO_MANY_REQUESTS', tooMany));
+      return;
+    }
+    if (external !== undefined) this.pendingCounts.set(external.frameworkId, count + 1);
+    const requestId = String(++this.lastId);
     const deadlineMs = this.deps.clock.monotonicMs() + this.deps.timeoutMs + extraTimeoutMs;
-    this.pending.set(id, { framework, agentId, deadlineMs, onReply, refuse });
-    return id;
+    this.pending.set(requestId, { ...request, attemptId, agentId, external, deadlineMs });
+    request.send(agentId as AgentId, { requestId, attemptId: attemptId as AttemptId });
+  }
+
+  private removePending(id: string, { external }: PendingRequest): void {
+    this.pending.delete(id);
+    if (external === undefined) return;
+    const remaining = this.pendingCounts.get(external.frameworkId)! - 1;
+    if (remaining > 0) this.pendingCounts.set(external.frameworkId, remaining);
+    else this.pendingCounts.delete(external.frameworkId);
   }
 }
 
-function createNoOutputError(
-  agentId: AgentId,
-  { task_id }: ReadOutput | FollowOutput,
-): MesozooError {
-  return new MesozooError('NO_OUTPUT', `agent ${agentId} has no output of task ${task_id.value}`);
+function getTaskId({ attemptId, external }: RelayTarget): string {
+  return external?.taskId ?? attemptId;
+}
+
+function describeNoOutput(target: RelayTarget): MesozooError {
+  const message = `agent ${target.agentId} has no output of task ${getTaskId(target)}`;
+  return new MesozooError('NO_OUTPUT', message);
+}
+
+function describeNotRunning(target: RelayTarget): MesozooError {
+  return new MesozooError('NOT_RUNNING', `task ${getTaskId(target)} is not running`);
 }

@@ -38,7 +38,7 @@ export const schedulingMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/tasks/lifecycle/resource-requests.ts',
-        find: 'requested: requested as ResourcesRequest,',
+        find: '    requested,',
         replace: 'requested: { ...requested, kind: id },',
       },
     ],

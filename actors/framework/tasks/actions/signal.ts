@@ -2,10 +2,11 @@
  * Sends a signal to a running task, to every rank of a gang, or to every running element of an
  * array. Signals are not persisted.
  */
+
+import type { AttemptRelay } from '#actors/client/system/attempt-relay.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
-import type { Scheduler } from '../../sdk/scheduler.ts';
 import { listLaunched } from '../lifecycle/launches.ts';
 import type { Task } from '../model/task.ts';
 
@@ -14,7 +15,7 @@ import type { Task } from '../model/task.ts';
  * if an agent does not reply.
  */
 export function signalTask(
-  scheduler: Scheduler,
+  relay: AttemptRelay,
   task: Task,
   { signal, to }: { readonly signal: TaskSignal; readonly to?: SignalTarget },
   respond: (reply: TaskReplies['signal']) => void,
@@ -34,10 +35,10 @@ export function signalTask(
     else refuse(new MesozooError('NOT_RUNNING', `task ${task.id} is not running`));
   };
   if (pending === 0) finish();
-  for (const { attemptId: value } of running)
-    scheduler.signal({ taskId: { value }, signal, to }, (result) => {
-      if (result.ok) signalled += 1;
-      else if (result.error.code !== 'NOT_RUNNING') unanswered += 1;
-      if (--pending === 0) finish();
-    });
+  const onOutcome = (error?: MesozooError) => {
+    if (error === undefined) signalled += 1;
+    else if (error.code !== 'NOT_RUNNING') unanswered += 1;
+    if (--pending === 0) finish();
+  };
+  for (const target of running) relay.signal(target, { signal, to }, () => onOutcome(), onOutcome);
 }

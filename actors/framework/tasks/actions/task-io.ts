@@ -3,6 +3,7 @@
  * each request to the task's agent.
  */
 
+import type { AttemptRelay, RelayTarget } from '#actors/client/system/attempt-relay.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
 import { toDataField } from '#protocol/core/codec.ts';
@@ -13,11 +14,12 @@ import type { ExecFields } from '#protocol/tasks/exec-api.ts';
 import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { AttemptView } from '#protocol/tasks/task-views.ts';
-import type { Scheduler } from '../../sdk/scheduler.ts';
 import { getAttempt } from '../model/earlier-attempts.ts';
 import type { Task } from '../model/task.ts';
 
 type Refuse = (error: MesozooError) => void;
+
+const ignore = () => undefined;
 
 interface Lease {
   readonly rank: number;
@@ -33,16 +35,16 @@ interface SessionTarget {
 
 export class TaskIo {
   private readonly clock: Clock;
-  private readonly scheduler: Scheduler;
+  private readonly relay: AttemptRelay;
   /**
    * Active follow leases by task. An attempt that is launched during a lease is followed from its
    * start.
    */
   private readonly leases = new Map<Task, Map<string, Lease>>();
 
-  constructor(clock: Clock, scheduler: Scheduler) {
+  constructor(clock: Clock, relay: AttemptRelay) {
     this.clock = clock;
-    this.scheduler = scheduler;
+    this.relay = relay;
   }
 
   /** Fails with NO_OUTPUT if the task has no output or its agent is gone. */
@@ -58,16 +60,16 @@ export class TaskIo {
     respond: Respond,
     refuse: Refuse,
   ): void {
-    const { stream, offset, length, rank } = range;
+    const { rank } = range;
     validateRank(task, rank);
     const attempt = range.attempt === undefined ? task.attempt : getAttempt(task, range.attempt);
     if (attempt === undefined) throw createNoOutputError(task);
-    const target = { ...locateRank(attempt, rank), stream, offset, length };
-    this.scheduler.readOutput(target, (result) => {
-      if (!result.ok) return refuse(result.error);
-      const { data, ...position } = result.reply;
-      respond({ ...toDataField(data as Uint8Array, respond.format), ...position });
-    });
+    this.relay.readOutput(
+      locateRank(attempt, rank),
+      range,
+      ({ data, ...position }) => respond({ ...toDataField(data, respond.format), ...position }),
+      refuse,
+    );
   }
 
   /**
@@ -77,21 +79,14 @@ export class TaskIo {
   follow(
     task: Task,
     { rank, follower }: Omit<Lease, 'untilMs'>,
-    respond: Respond,
+    respond: (reply: TaskReplies['follow']) => void,
     refuse: Refuse,
   ): void {
     validateRank(task, rank);
     const leaseMs = limits.followLeaseMs;
     const { isFinal, isActive } = task.chart;
-    const sendReply = (stdoutOffset: number, stderrOffset: number) => {
-      const reply: TaskReplies['follow'] = {
-        taskId: task.id,
-        leaseMs,
-        stdoutOffset,
-        stderrOffset,
-      };
-      respond(reply);
-    };
+    const sendReply = (offsets = { stdoutOffset: 0, stderrOffset: 0 }) =>
+      respond({ taskId: task.id, leaseMs, ...offsets });
     if (!isFinal) {
       const leases = this.leases.get(task) ?? new Map<string, Lease>();
       const untilMs = this.clock.monotonicMs() + leaseMs;
@@ -99,14 +94,14 @@ export class TaskIo {
     }
     if (task.attempt === undefined || (!isActive && !isFinal)) {
       if (isFinal) throw createNoOutputError(task);
-      sendReply(0, 0);
+      sendReply();
       return;
     }
-    this.scheduler.followOutput(buildFollowCall(task, rank, follower), (result) => {
-      if (result.ok) sendReply(result.reply.stdout_offset, result.reply.stderr_offset);
+    const target = locateRank(task.attempt, rank);
+    this.relay.follow(target, buildFollowRequest(task, rank, follower), sendReply, (error) => {
       // The attempt was just launched; the lease will cover it.
-      else if (result.error.code === 'NO_OUTPUT' && task.chart.value === 'staging') sendReply(0, 0);
-      else refuse(result.error);
+      if (error.code === 'NO_OUTPUT' && task.chart.value === 'staging') sendReply();
+      else refuse(error);
     });
   }
 
@@ -123,10 +118,8 @@ export class TaskIo {
     if (task.attempt === undefined || !task.chart.isActive)
       throw new MesozooError('NO_OUTPUT', `task ${task.id} is not running yet`);
     const target = locateRank(task.attempt, rank);
-    this.scheduler.attach({ ...target, onBehalfOf }, (result) => {
-      if (!result.ok) refuse(result.error);
-      else respond({ taskId: task.id, attemptId: target.taskId.value, ...result.reply });
-    });
+    const ids = { taskId: task.id, attemptId: target.attemptId };
+    this.relay.attach(target, { onBehalfOf }, (reply) => respond({ ...ids, ...reply }), refuse);
   }
 
   /** Throws TASK_ENDED, NOT_RUNNING, or BAD_REQUEST for a whole array. */
@@ -147,18 +140,18 @@ export class TaskIo {
         'NOT_RUNNING',
         `task ${id} is not running yet: mesozoo explain shows why`,
       );
-    const { taskId } = locateRank(attempt, rank);
-    this.scheduler.exec(taskId, command, (result) => {
-      if (result.ok) respond({ taskId: id, attemptId: taskId.value, ...result.reply });
-      else refuse(result.error);
-    });
+    const target = locateRank(attempt, rank);
+    const ids = { taskId: id, attemptId: target.attemptId };
+    this.relay.exec(target, command, (reply) => respond({ ...ids, ...reply }), refuse);
   }
 
   /** Applies the active leases to the task's new attempt. */
   onLaunched(task: Task): void {
-    for (const { rank, follower, untilMs } of this.leases.get(task)?.values() ?? [])
-      if (untilMs > this.clock.monotonicMs())
-        this.scheduler.followOutput(buildFollowCall(task, rank, follower), () => undefined);
+    for (const { rank, follower, untilMs } of this.leases.get(task)?.values() ?? []) {
+      if (untilMs <= this.clock.monotonicMs()) continue;
+      const request = buildFollowRequest(task, rank, follower);
+      this.relay.follow(locateRank(task.attempt!, rank), request, ignore, ignore);
+    }
   }
 
   tick(): void {
@@ -179,18 +172,17 @@ function validateRank({ id, request }: Task, rank: number): void {
     );
 }
 
-function locateRank(attempt: AttemptView, rank: number) {
-  const { attemptId, agentId } = attempt.ranks?.[rank] ?? attempt;
-  return { taskId: { value: attemptId }, agentId: { value: agentId } };
+function locateRank(attempt: AttemptView, rank: number): RelayTarget {
+  return attempt.ranks?.[rank] ?? attempt;
 }
 
 /**
  * A role manager cannot subscribe to the owner's subjects, so the output is also published for the
  * follower.
  */
-function buildFollowCall({ id, owner, attempt }: Task, rank: number, follower: string) {
+function buildFollowRequest({ id, owner }: Task, rank: number, follower: string) {
   const listeners = follower === owner ? [owner] : [owner, follower];
-  return { ...locateRank(attempt!, rank), topic: outputTopic(id, rank), listeners };
+  return { topic: outputTopic(id, rank), listeners };
 }
 
 function createNoOutputError(task: Task): MesozooError {

@@ -2,7 +2,6 @@
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { TimeSlicer } from '#actors/core/time-slicer.ts';
-import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { TaskIo } from '../actions/task-io.ts';
 import type { WaitRegistry } from '../completion/waits.ts';
 import type { CronScheduler } from '../cron/schedules.ts';
@@ -22,7 +21,6 @@ export interface TaskComponents {
   readonly lifecycle: TaskLifecycle;
   readonly metricsCollector: MetricsCollector;
   readonly events: TaskEventPublisher;
-  readonly scheduler: Scheduler;
   readonly output: TaskIo;
   readonly directories: TaskDirectories;
   readonly schedules: CronScheduler;

@@ -13,7 +13,6 @@ import { limits } from '#protocol/core/limits.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import type { PlanReply } from '#protocol/tasks/task-views.ts';
 import { scopeToCaller } from '../actions/bulk.ts';
 import { holdTask, releaseTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
@@ -35,7 +34,7 @@ import {
   toAuthorizedView,
 } from '../queries/authorization.ts';
 import { addExpectedStart } from '../queries/expected-start.ts';
-import { askMaster, explainTask } from '../queries/explain.ts';
+import { explainTask } from '../queries/explain.ts';
 import { listTasks } from '../queries/list.ts';
 import { createProjection } from '../queries/projection.ts';
 import { applyToMatches, retryMatches } from '../search/bulk-actions.ts';
@@ -55,20 +54,11 @@ export function createTaskHandlers(
 ): EndpointHandlers<
   Exclude<BundledEndpoint, EndpointsIn<'cron' | 'service' | 'config'> | 'agent.request.task'>
 > {
-  const {
-    taskStore,
-    lifecycle,
-    metricsCollector,
-    output,
-    scheduler,
-    directories,
-    deps,
-    archiver,
-    health,
-  } = framework;
+  const { taskStore, lifecycle, metricsCollector, output, directories, deps, archiver, health } =
+    framework;
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
-  const { getTimeLimits, requireUsableRole } = deps;
+  const { launches, getTimeLimits, requireUsableRole } = deps;
   const actionDeps = { clock, lifecycle, taskStore, getTimeLimits, requireUsableRole };
   /** A gang is refused for its directory only if every agent has just answered the probe. */
   const submit = (submission: Submission, isProbeComplete = false) => {
@@ -86,10 +76,10 @@ export function createTaskHandlers(
         getRecordBytesMax: deps.getRecordBytesMax,
         checkVolumes: deps.checkVolumes,
         explainImpossible: (checked) => {
-          const found = askMaster(scheduler, {
-            request: toResourceRequest({ request: checked, owner }, directoryAgents),
-          });
-          return found?.never ? found.summary : undefined;
+          const found = launches.dryRun(
+            toResourceRequest({ request: checked, owner }, directoryAgents),
+          );
+          return found.never ? found.summary : undefined;
         },
       },
       submission,
@@ -189,7 +179,7 @@ export function createTaskHandlers(
         const sendReply = (page: TaskReplies['list']) =>
           respond(warnings.length === 0 ? page : { ...page, warnings });
         const toView = createProjection(
-          { deps, taskStore, scheduler, clock, caller },
+          { deps, taskStore, launches, clock, caller },
           filter.fields,
         );
         framework.scans.answer(listTasks(taskStore, filter, toView), sendReply, refuse);
@@ -303,10 +293,16 @@ export function createTaskHandlers(
     },
     'task.signal': {
       handle: (request, { caller, respond, refuse }) =>
-        signalTask(scheduler, findControllable(caller, request.taskId), request, respond, refuse),
+        signalTask(
+          launches.relay,
+          findControllable(caller, request.taskId),
+          request,
+          respond,
+          refuse,
+        ),
     },
     'task.explain': ({ taskId }, caller) =>
-      explainTask({ taskStore, scheduler, clock, caller }, findTask(taskStore, taskId)),
+      explainTask({ taskStore, launches, clock, caller }, findTask(taskStore, taskId)),
     'task.wait': {
       handle: (request, { caller, respond, refuse }) =>
         framework.waits.add(request, caller, respond, refuse),
@@ -326,13 +322,11 @@ export function createTaskHandlers(
         authorizeSubmission(deps, taskStore, submission);
         if (body.volumes !== undefined) deps.checkVolumes(body.volumes, owner);
         const plan = (directoryAgents?: readonly AgentId[], probed?: number) => {
+          const reply = planTask({ taskStore, launches, clock }, submission, directoryAgents);
+          if (!reply.never || probed !== 0) return respond(reply);
           // An agent that has not answered the probe may still make the task possible.
-          const onPlanned = (reply: PlanReply) => {
-            if (!reply.never || probed !== 0) return respond(reply);
-            const summary = `it would wait for an agent that has not yet confirmed its directory; without that agent, ${reply.summary}`;
-            respond({ ...reply, never: undefined, summary });
-          };
-          planTask({ taskStore, scheduler, clock }, submission, onPlanned, directoryAgents);
+          const summary = `it would wait for an agent that has not yet confirmed its directory; without that agent, ${reply.summary}`;
+          respond({ ...reply, never: undefined, summary });
         };
         const findAgents = () => {
           leases.requireLive(submission);
@@ -350,7 +344,7 @@ export function createTaskHandlers(
         output.follow(
           findControllable(caller, taskId),
           { rank, follower: caller.name },
-          respond as never,
+          respond,
           refuse,
         ),
     },

@@ -1,16 +1,15 @@
 /** Runs the instances of services as tasks. */
+
+import type { AttemptRelay } from '#actors/client/system/attempt-relay.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
-import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import type { ResourceRequest } from '#protocol/resources/resources.ts';
-import type { Scheduler } from '../../sdk/scheduler.ts';
 import type { InstanceTasks } from '../../services/model/contract.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { authorizeSubmission } from '../queries/authorization.ts';
-import { askMaster } from '../queries/explain.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import type { TaskComponents } from './components.ts';
 
@@ -18,7 +17,7 @@ const TAIL_BYTES = 4096;
 
 /** `submit` must authorize the submission. */
 export function createInstanceTasks(
-  { deps, taskStore, lifecycle, scheduler }: TaskComponents,
+  { deps, taskStore, lifecycle }: TaskComponents,
   submit: (submission: Submission) => Task,
 ): InstanceTasks {
   const find = (taskId: string) => taskStore.get(taskId as TaskId);
@@ -31,8 +30,7 @@ export function createInstanceTasks(
       const { unnamed, constraints = [] } = demand;
       return { resources: resources as ResourceRequest, unnamed, constraints };
     },
-    toResourceRequest: (request, owner) =>
-      toResourceRequest({ request, owner }) as ResourcesRequest,
+    toResourceRequest: (request, owner) => toResourceRequest({ request, owner }),
     submit: (template, owner) => submit({ ...template, owner, isForService: true }).id,
     get(taskId) {
       const task = find(taskId);
@@ -51,18 +49,18 @@ export function createInstanceTasks(
       };
     },
     kill: (taskId, graceSeconds) => lifecycle.kill(find(taskId)!, graceSeconds),
-    explain: (requestId) => askMaster(scheduler, { requestId, skipQueuePosition: true })?.summary,
+    explain: (requestId) => deps.launches.explainRequest(requestId, true)?.summary,
     explainQuota(request, owner) {
-      const found = askMaster(scheduler, { request: toResourceRequest({ request, owner }) });
-      return found?.waitingFor === 'quota' ? found.summary : undefined;
+      const found = deps.launches.dryRun(toResourceRequest({ request, owner }));
+      return found.waitingFor === 'quota' ? found.summary : undefined;
     },
-    readTail: (taskId, stream, done) => readTail(scheduler, find(taskId), stream, done),
+    readTail: (taskId, stream, done) => readTail(deps.launches.relay, find(taskId), stream, done),
   };
 }
 
 /** The first read returns the size of the stream, and a second one its end. */
 function readTail(
-  scheduler: Scheduler,
+  relay: AttemptRelay,
   task: Task | undefined,
   stream: 'stdout' | 'stderr',
   done: (text: string) => void,
@@ -72,12 +70,9 @@ function readTail(
     done('');
     return;
   }
-  const { attemptId, agentId } = task.attempt;
-  const target = { taskId: { value: attemptId }, agentId: { value: agentId } };
-  scheduler.readOutput({ ...target, stream, offset, length: TAIL_BYTES }, (result) => {
-    if (!result.ok) done('');
-    else if (offset === 0 && result.reply.size > TAIL_BYTES)
-      readTail(scheduler, task, stream, done, result.reply.size - TAIL_BYTES);
-    else done(new TextDecoder().decode(result.reply.data as Uint8Array));
-  });
+  const onRead = ({ data, size }: { data: Uint8Array; size: number }) => {
+    if (offset === 0 && size > TAIL_BYTES) readTail(relay, task, stream, done, size - TAIL_BYTES);
+    else done(new TextDecoder().decode(data));
+  };
+  relay.readOutput(task.attempt, { stream, offset, length: TAIL_BYTES }, onRead, () => done(''));
 }

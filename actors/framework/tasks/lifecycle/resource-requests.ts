@@ -4,7 +4,6 @@ import type { LaunchHost, PlacementRequest } from '#actors/client/system/launch-
 import type { Clock } from '#actors/ports/actor.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import { getBorrowsAfterMs, toLendingFields } from '../model/revocable.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { mayPrefetch } from './prefetcher.ts';
@@ -103,7 +102,7 @@ function toPlacementRequest(task: Task): PlacementRequest {
   const requested = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
   return {
     id,
-    requested: requested as ResourcesRequest,
+    requested,
     // The fraction keeps the elements of an array in order, between the neighbouring tasks.
     order: element === undefined ? order : order + element.position / limits.arrayElements,
     mayPrefetch: mayPrefetch(task),

@@ -5,7 +5,7 @@
 
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
-import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
+import type { ResourcesRequest, TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import { type Constraint, EVERYWHERE, toGroupKind } from '#protocol/resources/constraints.ts';
 import { DEFAULT_CPUS } from '#protocol/resources/defaults.ts';
 import { toMesos } from '#protocol/resources/mesos-resources.ts';
@@ -20,7 +20,6 @@ import {
 } from '#protocol/tasks/spec/mpi.ts';
 import { UNLIMITED } from '#protocol/tasks/spec/task-limits.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import type { RequestInput } from '../../sdk/scheduler.ts';
 import { taskInfo } from '../../sdk/task-info.ts';
 import { resolveOutputFiles } from '../files/file-names.ts';
 import { declareArtifacts } from '../files/files.ts';
@@ -132,7 +131,7 @@ function resolveLimits({ resources, limits }: TaskRequest): TaskRequest['limits'
 export function toResourceRequest(
   { request, owner, element }: Pick<Task, 'request' | 'owner' | 'element'>,
   directoryAgents?: readonly AgentId[],
-): RequestInput {
+): ResourcesRequest {
   const { resources, queue, priority, placement, name, gang, singleton, cwd = '' } = request;
   const constraints: Constraint[] = [...containerConstraints(request), ...request.constraints];
   if (singleton) constraints.push({ attribute: EVERYWHERE, unique: true });
@@ -148,7 +147,7 @@ export function toResourceRequest(
   const cpus = resources.cpus ?? Math.min(DEFAULT_CPUS, Number(cpusMax));
   const mem = resources.mem ?? (memMax === UNLIMITED ? 0 : memMax);
   return {
-    resources: toMesos(toAmounts(resources, cpus, mem)),
+    resources: toMesos(toAmounts(resources, cpus, mem)) as ResourcesRequest['resources'],
     unnamed: getUnnamed(resources),
     port_count: gang?.mpi ? STEP_PORTS : countPorts(request),
     queue,
@@ -174,7 +173,7 @@ const UNNAMED = {
   both: { cpus: true, mem: true },
 } as const;
 
-function getUnnamed({ cpus, mem }: TaskRequest['resources']): RequestInput['unnamed'] {
+function getUnnamed({ cpus, mem }: TaskRequest['resources']): ResourcesRequest['unnamed'] {
   if (cpus === undefined) return mem === undefined ? UNNAMED.both : UNNAMED.cpus;
   return mem === undefined ? UNNAMED.mem : undefined;
 }

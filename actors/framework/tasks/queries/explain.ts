@@ -1,10 +1,9 @@
+import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
-import type { CallReplies } from '#protocol/frameworks/framework-api.ts';
 import type { Requirement } from '#protocol/resources/constraints.ts';
 import { containerConstraints } from '#protocol/tasks/spec/container-request.ts';
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
-import type { ExplainTarget, Scheduler } from '../../sdk/scheduler.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { formatChecks } from '../model/checks.ts';
@@ -16,25 +15,13 @@ import { mayControlTask } from './authorization.ts';
 
 export interface ExplainDeps {
   readonly taskStore: TaskStore;
-  readonly scheduler: Scheduler;
+  readonly launches: LaunchHost;
   readonly clock: Clock;
   readonly caller: Caller;
   /** Skips computing the queue position, which is expensive. */
   readonly skipQueuePosition?: boolean;
 }
 type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
-
-/** Returns undefined if the master refuses. It runs in this process, and replies synchronously. */
-export function askMaster(
-  scheduler: Scheduler,
-  target: ExplainTarget,
-): CallReplies['EXPLAIN'] | undefined {
-  let explanation: CallReplies['EXPLAIN'] | undefined;
-  scheduler.explain(target, (result) => {
-    if (result.ok) explanation = result.reply;
-  });
-  return explanation;
-}
 
 export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
   if (task.array !== undefined && !task.chart.isFinal && task.chart.state !== 'TASK_BLOCKED')
@@ -52,13 +39,12 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
     ...(mayControl && directory && { directory }),
   };
   const unreachableRank = task.attempt?.ranks?.find(({ state }) => state === 'TASK_UNREACHABLE');
-  const target =
+  const reply =
     task.chart.value === 'queued'
-      ? { requestId: task.id, skipQueuePosition: deps.skipQueuePosition }
+      ? deps.launches.explainRequest(task.id, deps.skipQueuePosition)
       : task.chart.isActive
-        ? { taskId: { value: (unreachableRank ?? task.attempt!).attemptId } }
+        ? deps.launches.explainLaunch((unreachableRank ?? task.attempt!).attemptId)
         : undefined;
-  const reply = target && askMaster(deps.scheduler, target);
   if (reply === undefined) return { ...common, ...known };
   return {
     ...common,

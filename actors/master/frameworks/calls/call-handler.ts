@@ -38,6 +38,7 @@ import type { AcceptHandler } from './accept.ts';
 import type { Explainer } from './explain.ts';
 import type { RateLimiter } from './rate-limiter.ts';
 import type { Reconciler } from './reconcile.ts';
+import { relayCall } from './relayed.ts';
 import { listOperationTasks } from './reserve.ts';
 
 export interface CallHandlerDeps {
@@ -63,7 +64,7 @@ export interface CallHandlerDeps {
 }
 
 /** It cannot collide: ids of submitted tasks contain no space, and other request ids contain a slash. */
-const DRY_RUN_ID = 'not made' as RequestId;
+export const DRY_RUN_ID = 'not made' as RequestId;
 
 type CallOf<Type extends MutatingCall['type']> = Extract<MutatingCall, { type: Type }>;
 
@@ -89,19 +90,11 @@ export class CallHandler {
     const { relay, explain, offerBackoff } = this.deps;
     switch (call.type) {
       case 'READ_OUTPUT':
-        relay.readOutput(framework, call.read_output, respond, refuse);
-        return;
       case 'FOLLOW_OUTPUT':
-        relay.follow(framework, call.follow_output, respond, refuse);
-        return;
       case 'ATTACH':
-        relay.attach(framework, call.attach, respond, refuse);
-        return;
       case 'EXEC':
-        relay.exec(framework, call.exec, respond, refuse);
-        return;
       case 'SIGNAL':
-        relay.signal(framework, call.signal, respond, refuse);
+        relayCall(relay, framework, call, respond, refuse);
         return;
       case 'EXPLAIN':
         respond(
@@ -282,12 +275,10 @@ export class CallHandler {
     framework: Framework,
     requestId: RequestId,
     requested: ResourcesRequest,
-    task?: PlacementRequest,
+    task?: PlacementRequest | LendingFields,
   ): PendingRequest {
     const pinned = this.pinToVolumes(framework, requested);
-    // Only a dry run's request has the lending fields: the schema of other frameworks lacks them.
-    const { revocable, hasImage } = requested as Partial<LendingFields>;
-    const queueing = task ?? { order: this.lastOrder + 1, revocable, hasImage };
+    const queueing = task && 'order' in task ? task : { ...task, order: this.lastOrder + 1 };
     return toPendingRequest(this.deps, framework, requestId, pinned, queueing);
   }
 }

@@ -1,11 +1,12 @@
 /** Handles EXPLAIN: reports why a request is pending, or why a launched task makes no progress. */
 
+import type { Explanation } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
-import type { CallReplies, FrameworkCall } from '#protocol/frameworks/framework-api.ts';
+import type { FrameworkCall } from '#protocol/frameworks/framework-api.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
 import { explainWait } from '../../agents/unreachable-wait.ts';
@@ -38,7 +39,6 @@ import type { AgentRegistry } from '../../state/agent-registry.ts';
 import type { LeaderStatus } from '../../state/leader-status.ts';
 
 type ExplainCall = Extract<FrameworkCall, { type: 'EXPLAIN' }>['explain'];
-type Explanation = CallReplies['EXPLAIN'];
 
 export interface ExplainerDeps extends DrainBackfillDeps {
   readonly clock: Clock;
@@ -67,21 +67,22 @@ export class Explainer {
   }
 
   /** Throws NO_REQUEST, NO_TASK. */
-  explain(
-    framework: Framework,
-    { request_id, task_id, skip_queue_position }: ExplainCall,
-  ): Explanation {
-    if (request_id !== undefined) {
-      const requestId = qualifyRequestId(framework, request_id);
-      const request = this.deps.allocator.getPending(requestId);
-      if (request === undefined)
-        throw new MesozooError('NO_REQUEST', `there is no pending request ${request_id}`);
-      return skip_queue_position
-        ? this.explainCause(requestId, request)
-        : this.explainRequest(requestId, request, this.deps.forecast.get(requestId));
+  explain(framework: Framework, call: ExplainCall): Explanation {
+    const { request_id: id, task_id, skip_queue_position } = call;
+    if (id !== undefined) {
+      const found = this.explainPending(qualifyRequestId(framework, id), skip_queue_position);
+      if (found !== undefined) return found;
+      throw new MesozooError('NO_REQUEST', `there is no pending request ${id}`);
     }
     if (task_id !== undefined) return this.explainTask(framework, task_id.value);
     throw new MesozooError('BAD_REQUEST', 'give either request_id or task_id');
+  }
+
+  explainPending(requestId: RequestId, skipQueuePosition?: boolean): Explanation | undefined {
+    const request = this.deps.allocator.getPending(requestId);
+    if (request === undefined) return undefined;
+    if (skipQueuePosition) return this.explainCause(requestId, request);
+    return this.explainRequest(requestId, request, this.deps.forecast.get(requestId));
   }
 
   /** Dry run: explains the request as if it were pending, and leaves no trace of it. */
@@ -117,7 +118,7 @@ export class Explainer {
     };
   }
 
-  private explainTask(framework: Framework, taskId: string): Explanation {
+  explainTask(framework: Framework, taskId: string): Explanation {
     const launch = framework.launches.get(taskId);
     if (launch === undefined) throw new MesozooError('NO_TASK', `there is no task ${taskId}`);
     const { agentId, chart } = launch;
