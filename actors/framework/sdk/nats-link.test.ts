@@ -3,10 +3,10 @@ import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
-import type { CallResult } from '../../shared/scheduler/scheduler-link.ts';
 import { SdkCluster } from '../testing/sdk-cluster.ts';
 import { TestFramework } from '../testing/test-framework.ts';
 import { NatsLink } from './nats-link.ts';
+import type { CallResult } from './scheduler-link.ts';
 
 let cluster: SdkCluster;
 

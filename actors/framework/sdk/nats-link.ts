@@ -21,12 +21,6 @@ import { type Call, type Outcome, RequestMultiplexer } from '../../client/reques
 import { followLeadingMaster, type ServerSelector } from '../../client/server-selector.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Delivery, Logger, Ports, Subscription, Timer } from '../../ports/actor.ts';
-import type {
-  CallBody,
-  CallBodyFor,
-  CallResult,
-  SchedulerLink,
-} from '../../shared/scheduler/scheduler-link.ts';
 import { EventStream, type NumberedEvent, readEvent } from './event-stream.ts';
 import { PendingCalls } from './pending-calls.ts';
 import {
@@ -36,6 +30,7 @@ import {
   readOnlyCalls,
   subscriptionLostErrors,
 } from './retry-policy.ts';
+import type { CallBody, CallBodyFor, CallResult, SchedulerLink } from './scheduler-link.ts';
 
 export interface NatsLinkOptions {
   readonly cluster: string;

@@ -1,7 +1,7 @@
 /** Classifies failed scheduler calls: which errors cause a resubscription, and which end the subscription. */
 
 import { type ErrorCode, isTransient, type MesozooError } from '#protocol/core/errors.ts';
-import type { CallBody } from '../../shared/scheduler/scheduler-link.ts';
+import type { CallBody } from './scheduler-link.ts';
 
 /**
  * Calls that do not change the master's state. If one times out, there is no need to resubscribe.

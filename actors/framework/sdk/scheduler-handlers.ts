@@ -9,7 +9,7 @@ import type {
   TaskStatus,
 } from '#protocol/frameworks/framework-events.ts';
 import type { OperationStatus } from '#protocol/frameworks/operation-api.ts';
-import type { CallBody } from '../../shared/scheduler/scheduler-link.ts';
+import type { CallBody } from './scheduler-link.ts';
 
 export interface Subscribed {
   readonly frameworkId: string;

@@ -23,13 +23,8 @@ import type { MesosResource } from '#protocol/resources/mesos-resources.ts';
 import type { ExecInput } from '#protocol/tasks/exec-api.ts';
 import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
-import type {
-  CallBody,
-  CallBodyFor,
-  CallResult,
-  SchedulerLink,
-} from '../../shared/scheduler/scheduler-link.ts';
 import type { SchedulerHandlers } from './scheduler-handlers.ts';
+import type { CallBody, CallBodyFor, CallResult, SchedulerLink } from './scheduler-link.ts';
 import { nanoseconds } from './task-info.ts';
 
 /** A `TaskInfo` in which fields with defaults may be omitted. */
