@@ -165,24 +165,24 @@ export class Roles {
   private computeGuarantee(role: Role): Quantities {
     const { parent } = role;
     if (parent === undefined) return this.clusterTotal;
-    const clusterTotal = this.getGuarantee(parent);
-    const { guaranteed, weights } = this.sumChildGuarantees(parent, clusterTotal);
+    const parentGuarantee = this.getGuarantee(parent);
+    const { guaranteed, weights } = this.sumChildGuarantees(parent, parentGuarantee);
     const guarantee: Tally = {};
     const { guarantee: own, weight } = role.settings;
-    for (const name in clusterTotal) {
-      const [available, guaranteedAmount] = [clusterTotal[name]!, guaranteed[name] ?? 0];
+    for (const name in parentGuarantee) {
+      const [available, guaranteedAmount] = [parentGuarantee[name]!, guaranteed[name] ?? 0];
       if (own === undefined)
         guarantee[name] = (Math.max(0, available - guaranteedAmount) * weight) / weights;
       else
         guarantee[name] =
-          resolveAmount(own, clusterTotal, name) *
+          resolveAmount(own, parentGuarantee, name) *
           (guaranteedAmount > available ? available / guaranteedAmount : 1);
     }
     return guarantee;
   }
 
   /** Sums the explicit guarantees of the children, and the weights of those without one. */
-  private sumChildGuarantees(parent: Role, clusterTotal: Quantities) {
+  private sumChildGuarantees(parent: Role, parentGuarantee: Quantities) {
     const known = this.childGuarantees.get(parent);
     if (known !== undefined) return known;
     const guaranteed: Tally = {};
@@ -190,9 +190,9 @@ export class Roles {
     for (const { settings } of parent.children.values()) {
       if (settings.guarantee === undefined) weights += settings.weight;
       else
-        for (const name in clusterTotal)
+        for (const name in parentGuarantee)
           guaranteed[name] =
-            (guaranteed[name] ?? 0) + resolveAmount(settings.guarantee, clusterTotal, name);
+            (guaranteed[name] ?? 0) + resolveAmount(settings.guarantee, parentGuarantee, name);
     }
     const found = { guaranteed, weights };
     this.childGuarantees.set(parent, found);
@@ -208,9 +208,9 @@ export class Roles {
     if (maximum === undefined) return undefined;
     if ('amounts' in maximum) return maximum.amounts;
     const above = role.parent === undefined ? undefined : this.getInheritedMaximum(role.parent);
-    const clusterTotal = above ?? this.clusterTotal;
+    const parentMaximum = above ?? this.clusterTotal;
     const bound: Tally = {};
-    for (const name in clusterTotal) bound[name] = resolveAmount(maximum, clusterTotal, name);
+    for (const name in parentMaximum) bound[name] = resolveAmount(maximum, parentMaximum, name);
     return bound;
   }
 
