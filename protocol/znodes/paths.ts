@@ -39,8 +39,6 @@ export const treePaths = {
   reservations: '/mesozoo/reservations',
   /** Metadata about tasks that have moved from the tree to the history. Created on first use. */
   history: '/mesozoo/history',
-  /** Their resource usage, by day since 1970. */
-  usage: (day: number) => `/mesozoo/history/${day}`,
   /** Which leader has numbered which ends of tasks. Created on first use. */
   endTerms: '/mesozoo/end-terms',
   /** Receipts of the latest task requests. Created when the cluster first has a standby master. */

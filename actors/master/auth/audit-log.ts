@@ -10,10 +10,10 @@ import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
-import { ZnodeRecords } from '../persistence/znode-records.ts';
 
 export interface AuditEvent {
   /** The subject without the cluster name, or the HTTP call. */
@@ -47,7 +47,7 @@ export class AuditLog {
   private readonly clock: Clock;
   private readonly log: Logger;
   private readonly pages = new Map<number, Entry[]>();
-  private readonly records = new ZnodeRecords<string>(treePaths.audit);
+  private readonly records = new RecordStore(treePaths.audit);
   private nextId = 0;
   /** The aggregated entries of the current minute, by user. */
   private readonly aggregates = new Map<
@@ -93,7 +93,7 @@ export class AuditLog {
 
   /** Loads the entries that earlier leaders have stored. */
   recover(reader: RecordReader): void {
-    this.records.recover(reader, (name, data) => {
+    this.records.recoverAll(reader, (name, data) => {
       const entries = requireValid(data, storedPage) as Entry[];
       this.nextId = Math.max(this.nextId, entries.at(-1)!.id + 1);
       this.pages.set(Number(name), entries);
@@ -153,7 +153,9 @@ export class AuditLog {
   }
 
   private save(page: number): void {
-    this.records.set(String(page), this.pages.get(page));
+    const entries = this.pages.get(page);
+    if (entries === undefined) this.records.delete(String(page));
+    else this.records.put(String(page), entries);
   }
 }
 

@@ -6,6 +6,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 
 /**
@@ -18,8 +19,7 @@ const STORED_DOCKER = { right: 'image-user', role: 'mesozoo-docker-as-root' } as
 export class GrantStore {
   /** By default every user may submit. */
   private list: readonly Grant[] = [{ to: `@${EVERYBODY}`, right: 'submit' }];
-  private isPersisted = false;
-  private isDirty = false;
+  private readonly record = new RecordStore(treePaths.grants);
 
   all(): readonly Grant[] {
     return this.list;
@@ -49,7 +49,7 @@ export class GrantStore {
         `the limit of ${limits.grants} grants has been reached: revoke some, and grant to groups instead of users`,
       );
     this.list = [...this.list, grant];
-    this.isDirty = true;
+    this.record.put(ROOT, this.list.map(toStored));
   }
 
   remove(grant: Grant): void {
@@ -62,31 +62,20 @@ export class GrantStore {
 
   /** Loads the grants that an earlier leader has stored. */
   recover(reader: RecordReader): void {
-    reader.get(treePaths.grants, (data) => {
-      if (data === undefined) return;
-      this.isPersisted = true;
-      // Fail closed: unparsable data grants nothing.
-      this.list = [];
-      try {
-        this.list = grantsRecord.parse(JSON.parse(new TextDecoder().decode(data))).map(fromStored);
-      } catch (error) {
-        reader.skip(treePaths.grants, error);
-      }
-    });
+    const load = (stored: unknown) => {
+      this.list = grantsRecord.parse(stored).map(fromStored);
+    };
+    // Fail closed: unparsable data grants nothing.
+    this.record.recover(reader, ROOT, load, { onSkipped: () => load([]) });
   }
 
-  takeChanges(acl: AclEntry[]): WriteGroup {
-    if (!this.isDirty) return [];
-    this.isDirty = false;
-    const node = { path: treePaths.grants, data: JSON.stringify(this.list.map(toStored)) };
-    if (this.isPersisted) return [{ op: 'set', ...node }];
-    this.isPersisted = true;
-    return [{ op: 'create', ...node, acl }];
+  takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
+    return this.record.takeChanges(acl);
   }
 
   private retain(shouldRetain: (grant: Grant) => boolean): void {
     const retained = this.list.filter(shouldRetain);
-    this.isDirty ||= retained.length < this.list.length;
+    if (retained.length < this.list.length) this.record.put(ROOT, retained.map(toStored));
     this.list = retained;
   }
 }

@@ -22,12 +22,12 @@ import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Random } from '../../ports/actor.ts';
 import { type Caller, hasGrant, toAction } from '../../shared/auth/caller.ts';
 import { deriveLogins, hasPassword } from '../../shared/auth/user-logins.ts';
 import { passwordSha256 } from '../../shared/auth/user-password.ts';
-import { ZnodeRecords } from '../persistence/znode-records.ts';
 import { GrantStore } from './grant-store.ts';
 
 export interface UserStoreDeps {
@@ -49,7 +49,7 @@ export class UserStore {
   listener: PermissionListener | undefined;
   private readonly deps: UserStoreDeps;
   private readonly users = new Map<string, UserRecord>();
-  private readonly records = new ZnodeRecords<string>(treePaths.users);
+  private readonly records = new RecordStore(treePaths.users);
   private readonly grants = new GrantStore();
   /** Caches the applicable grants by user. Cleared on each change. */
   private readonly grantsByUser = new Map<string, readonly Grant[]>();
@@ -223,7 +223,7 @@ export class UserStore {
   /** Loads the users and grants that earlier leaders have stored. */
   recover(reader: RecordReader): void {
     this.grants.recover(reader);
-    this.records.recover(reader, (name, data) => this.users.set(name, userRecord.parse(data)));
+    this.records.recoverAll(reader, (name, data) => this.users.set(name, userRecord.parse(data)));
   }
 
   /**
@@ -231,8 +231,7 @@ export class UserStore {
    * `isOperator`.
    */
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
-    const grants = this.grants.takeChanges(acl);
-    return [...(grants.length > 0 ? [grants] : []), ...this.records.takeChanges(acl)];
+    return [...this.grants.takeChanges(acl), ...this.records.takeChanges(acl)];
   }
 
   private find(name: string): UserRecord | undefined {
@@ -272,7 +271,7 @@ export class UserStore {
     this.grantsByUser.delete(name);
     const saved = { ...record, isOperator: this.may(name, 'operate') };
     this.users.set(name, saved);
-    this.records.set(name, saved);
+    this.records.put(name, saved);
     this.listener?.onPermissionsChanged();
   }
 

@@ -9,9 +9,9 @@ import type { AgentId, RequestId } from '#protocol/core/ids.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { RecordStore } from '../../client/system/record-store.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';
-import { ZnodeRecords } from '../persistence/znode-records.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 
 const RESERVATIONS_INTERVAL_MS = 1_000;
@@ -31,7 +31,7 @@ export interface BackfillStoreDeps {
 
 export class BackfillStore {
   private readonly deps: BackfillStoreDeps;
-  private readonly records = new ZnodeRecords<'reservations' | 'run-times'>(treePaths.backfill);
+  private readonly records = new RecordStore(treePaths.backfill);
   private storedHolders = '';
   private storedRunTimesVersion = 0;
   private reservationsDueMs = 0;
@@ -43,7 +43,7 @@ export class BackfillStore {
 
   recover(reader: TreeReader): void {
     const { allocator } = this.deps;
-    this.records.recover(reader, (id, record) => {
+    this.records.recoverAll(reader, (id, record) => {
       if (id === 'run-times') allocator.runTimes.restore(storedRunTimes.parse(record));
       else {
         const holders = storedReservations.parse(record);
@@ -61,7 +61,7 @@ export class BackfillStore {
     if (nowMs >= this.runTimesDueMs && runTimes.version !== this.storedRunTimesVersion) {
       this.runTimesDueMs = nowMs + RUN_TIMES_INTERVAL_MS;
       this.storedRunTimesVersion = runTimes.version;
-      this.records.set('run-times', runTimes.listRecords(PROFILES_STORED_MAX));
+      this.records.put('run-times', runTimes.listRecords(PROFILES_STORED_MAX));
     }
   }
 
@@ -76,6 +76,6 @@ export class BackfillStore {
     if (holders.join() === this.storedHolders) return;
     this.reservationsDueMs = nowMs + RESERVATIONS_INTERVAL_MS;
     this.storedHolders = holders.join();
-    this.records.set('reservations', holders);
+    this.records.put('reservations', holders);
   }
 }

@@ -4,6 +4,7 @@ import { type PolicySetting, policyRequests } from '#protocol/cluster/role-api.t
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { policies } from '../scheduling/policies/policies.ts';
@@ -19,8 +20,7 @@ export interface PolicyStoreDeps {
 export class PolicyStore {
   private readonly deps: PolicyStoreDeps;
   private setting: PolicySetting;
-  private isPersisted = false;
-  private isDirty = false;
+  private readonly record = new RecordStore(treePaths.policy);
 
   constructor(deps: PolicyStoreDeps) {
     this.deps = deps;
@@ -35,27 +35,19 @@ export class PolicyStore {
   set(setting: PolicySetting): PolicySetting {
     const { halfLifeSeconds = this.setting.halfLifeSeconds } = setting;
     this.apply({ ...setting, ...(halfLifeSeconds !== undefined && { halfLifeSeconds }) });
-    this.isDirty = true;
+    this.record.put(ROOT, this.setting);
     return this.setting;
   }
 
   /** Loads the stored policy. If there is none, the initial one will be written. */
   recover(reader: RecordReader): void {
-    reader.get(treePaths.policy, (data) => {
-      this.isPersisted = data !== undefined;
-      this.isDirty = data === undefined;
-      if (data !== undefined) this.recoverFrom(reader, data);
+    this.record.recover(reader, ROOT, (stored) => this.apply(policyRequests.set.parse(stored)), {
+      onMissing: () => this.record.put(ROOT, this.setting),
     });
   }
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
-    if (!this.isDirty) return [];
-    this.isDirty = false;
-    const path = treePaths.policy;
-    const data = JSON.stringify(this.setting);
-    if (this.isPersisted) return [[{ op: 'set', path, data }]];
-    this.isPersisted = true;
-    return [[{ op: 'create', path, data, acl }]];
+    return this.record.takeChanges(acl);
   }
 
   private apply(setting: PolicySetting): void {
@@ -67,17 +59,5 @@ export class PolicyStore {
     if (setting.halfLifeSeconds !== undefined)
       allocator.fairShare.setHalfLife(setting.halfLifeSeconds * 1000);
     this.setting = setting;
-  }
-
-  /**
-   * Unparsable data can only come from a manual write with the system secret. It is logged and left
-   * in place.
-   */
-  private recoverFrom(reader: RecordReader, data: Uint8Array): void {
-    try {
-      this.apply(policyRequests.set.parse(JSON.parse(new TextDecoder().decode(data))));
-    } catch (error) {
-      reader.skip(treePaths.policy, error);
-    }
   }
 }

@@ -14,7 +14,9 @@ import { limits } from '#protocol/core/limits.ts';
 import { type Quantities, toAmounts } from '#protocol/resources/quantities.ts';
 import { validateRoleName } from '#protocol/resources/role-names.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { getParentName, RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import type { Loans } from '../scheduling/ledger/loans.ts';
@@ -32,7 +34,6 @@ import {
   encodeSettings,
   toSettingsView,
 } from './role-settings.ts';
-import { getRolePath, ROOT, RoleZnodes } from './role-znodes.ts';
 
 export interface RoleStoreDeps {
   readonly roles: Roles;
@@ -45,7 +46,8 @@ export interface RoleStoreDeps {
 
 export class RoleStore {
   private readonly deps: RoleStoreDeps;
-  private readonly znodes = new RoleZnodes();
+  /** A role's znode is a child of its parent role's, which is empty unless that has settings. */
+  private readonly znodes = new RecordStore(treePaths.roles);
   /** The roles with unsaved changes. */
   private dirty = new Set<string>();
 
@@ -130,11 +132,7 @@ export class RoleStore {
 
   /** Loads the roles that earlier leaders have stored, and applies each as it arrives. */
   recover(reader: RecordReader): void {
-    reader.get(getRolePath(ROOT), (data) => {
-      if (data === undefined) return;
-      this.znodes.markExisting(ROOT);
-      this.recoverBelow(reader, ROOT);
-    });
+    this.znodes.readData(reader, ROOT, (data) => data && this.recoverBelow(reader, ROOT));
   }
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
@@ -146,8 +144,8 @@ export class RoleStore {
     return [...changes]
       .map((name) =>
         isSet(name)
-          ? this.znodes.save(name, encodeSettings(roles.find(name)!.settings), acl)
-          : this.znodes.remove(name, isSet),
+          ? this.znodes.buildPut(name, encodeSettings(roles.find(name)!.settings), acl)
+          : this.buildRemoval(name, isSet, acl),
       )
       .filter((group) => group.length > 0);
   }
@@ -203,16 +201,27 @@ export class RoleStore {
     };
   }
 
+  /** Also deletes ancestors that existed only for this role. A znode with children is emptied. */
+  private buildRemoval(name: string, isSet: (name: string) => boolean, acl: AclEntry[]) {
+    const { znodes } = this;
+    if (!znodes.has(name)) return [];
+    if (znodes.hasChildren(name)) return znodes.buildPut(name, '', acl);
+    const writes = znodes.buildDelete(name);
+    const isUnused = (at: string) => at !== ROOT && !isSet(at) && !znodes.hasChildren(at);
+    for (let at = getParentName(name); isUnused(at); at = getParentName(at))
+      writes.push(...znodes.buildDelete(at));
+    return writes;
+  }
+
   private recoverBelow(reader: RecordReader, parent: string): void {
-    reader.children(getRolePath(parent), (part) => {
+    reader.children(this.znodes.getPath(parent), (part) => {
       const name = parent === ROOT ? part : `${parent}/${part}`;
       if (validateRoleName(name) !== undefined) {
-        reader.skip(getRolePath(name), 'its name is not that of a role');
+        this.znodes.skip(reader, name, 'its name is not that of a role');
         return;
       }
-      reader.get(getRolePath(name), (data) => {
+      this.znodes.readData(reader, name, (data) => {
         if (data === undefined) return;
-        this.znodes.markExisting(name);
         if (data.length > 0) this.recoverOne(reader, name, data);
         this.recoverBelow(reader, name);
       });
@@ -228,7 +237,7 @@ export class RoleStore {
     try {
       roles.set(name, decodeSettings(data));
     } catch (error) {
-      reader.skip(getRolePath(name), error);
+      this.znodes.skip(reader, name, error);
     }
   }
 }

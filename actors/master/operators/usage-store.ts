@@ -7,9 +7,9 @@ import { z } from 'zod';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';
-import { ZnodeRecords } from '../persistence/znode-records.ts';
 import type { UsageRecord } from '../scheduling/fair-share/fair-share.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 
@@ -35,7 +35,7 @@ export interface UsageStoreDeps {
 
 export class UsageStore {
   private readonly deps: UsageStoreDeps;
-  private readonly records = new ZnodeRecords<'usage'>(treePaths.fairShare);
+  private readonly records = new RecordStore(treePaths.fairShare);
   private storedVersion = 0;
   private delayMs = DELAY_MS;
   /** The monotonic time of the next checkpoint. */
@@ -47,7 +47,7 @@ export class UsageStore {
 
   recover(reader: RecordReader): void {
     const { clock, ledger } = this.deps;
-    this.records.recover(reader, (_, record) => {
+    this.records.recoverAll(reader, (_, record) => {
       const { atMs, users } = checkpoint.parse(record);
       const ageMs = Math.max(0, clock.wallMs() - atMs);
       ledger.fairShare.restore(users, ageMs, Math.min(ageMs, EXTRAPOLATED_MS_MAX));
@@ -68,7 +68,7 @@ export class UsageStore {
       characters += JSON.stringify(record).length + 1;
       return characters <= CHARACTERS_MAX;
     });
-    this.records.set('usage', { atMs: clock.wallMs(), users });
+    this.records.put('usage', { atMs: clock.wallMs(), users });
     this.storedVersion = fairShare.version;
     this.delayMs = DELAY_MS + users.length * DELAY_PER_RECORD_MS;
     this.dueMs = users.some(isHolding) ? nowMs + HOLDING_INTERVAL_MS : Number.POSITIVE_INFINITY;

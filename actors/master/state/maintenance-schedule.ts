@@ -10,10 +10,10 @@ import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Agent } from '../model/agent.ts';
-import { ZnodeRecords } from '../persistence/znode-records.ts';
 import type { AgentMessenger } from './agent-messenger.ts';
 import type { AgentRegistry } from './agent-registry.ts';
 
@@ -56,7 +56,7 @@ export class MaintenanceSchedule {
   private machines = new Map<string, ScheduledMachine>();
   /** Agents that were rejected because their host is down. */
   private readonly rejectedAgents = new Set<AgentId>();
-  private readonly znodes = new ZnodeRecords<'schedule'>(treePaths.hostMaintenance);
+  private readonly znodes = new RecordStore(treePaths.hostMaintenance);
 
   constructor(deps: MaintenanceScheduleDeps) {
     this.deps = deps;
@@ -129,7 +129,7 @@ export class MaintenanceSchedule {
   }
 
   recover(reader: RecordReader): void {
-    this.znodes.recover(reader, (_, data) => {
+    this.znodes.recoverAll(reader, (_, data) => {
       const { windows, down } = record.parse(data);
       this.load(windows, down);
     });
@@ -160,7 +160,7 @@ export class MaintenanceSchedule {
       machines: this.machines.size,
       down: down.length,
     });
-    this.znodes.set('schedule', { windows, down });
+    this.znodes.put('schedule', { windows, down });
   }
 
   private downKeys(): readonly string[] {

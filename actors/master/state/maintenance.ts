@@ -10,8 +10,8 @@ import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
+import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-import { ZnodeRecords } from '../persistence/znode-records.ts';
 
 /**
  * Data of `/mesozoo/maintenance/<agent>`. Times are wall times, so that they are valid under the
@@ -55,9 +55,9 @@ export function toDrainView(drain: DrainRecord, nowMs: number): DrainView {
 
 export class MaintenanceStore {
   private readonly records = new Map<AgentId, MaintenanceRecord>();
-  private readonly znodes = new ZnodeRecords<AgentId>(treePaths.maintenance);
+  private readonly znodes = new RecordStore(treePaths.maintenance);
   private readonly restarting = new Set<AgentId>();
-  private readonly restartZnodes = new ZnodeRecords<AgentId>(treePaths.restarts);
+  private readonly restartZnodes = new RecordStore(treePaths.restarts);
 
   all(): Iterable<readonly [AgentId, MaintenanceRecord]> {
     return this.records;
@@ -84,11 +84,11 @@ export class MaintenanceStore {
         `the limit of ${limits.agentsInMaintenance} drained or gone agents is reached: undrain some first`,
       );
     this.records.set(agentId, found);
-    this.znodes.set(agentId, found);
+    this.znodes.put(agentId, found);
   }
 
   remove(agentId: AgentId): void {
-    if (this.records.delete(agentId)) this.znodes.set(agentId, undefined);
+    if (this.records.delete(agentId)) this.znodes.delete(agentId);
   }
 
   isRestarting(agentId: AgentId): boolean {
@@ -99,14 +99,15 @@ export class MaintenanceStore {
     if (isRestarting === this.isRestarting(agentId)) return;
     if (isRestarting) this.restarting.add(agentId);
     else this.restarting.delete(agentId);
-    this.restartZnodes.set(agentId, isRestarting ? {} : undefined);
+    if (isRestarting) this.restartZnodes.put(agentId, {});
+    else this.restartZnodes.delete(agentId);
   }
 
   /** Reads the records that earlier leaders have written. */
   recover(reader: RecordReader): void {
     const restarts = (agentId: AgentId) => this.restarting.add(agentId);
-    this.restartZnodes.recover(reader, restarts);
-    this.znodes.recover(reader, (agentId, data) => this.records.set(agentId, record.parse(data)));
+    this.restartZnodes.recoverAll(reader, restarts);
+    this.znodes.recoverAll(reader, (id: AgentId, data) => this.records.set(id, record.parse(data)));
   }
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {

@@ -134,7 +134,7 @@ export class ServiceStore {
     return {
       puts,
       deferred,
-      deletes: all.toReversed().flatMap((records) => records.takeDeletes()),
+      deletes: all.toReversed().flatMap((records) => records.takeChanges(acl)),
     };
   }
 

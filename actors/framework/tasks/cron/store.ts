@@ -1,6 +1,7 @@
 /** Holds the cron schedules in the leader's memory and persists them as znodes. */
 
-import type { Write, WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { RecordStore, ROOT } from '#actors/client/system/record-store.ts';
 import { TreeReader, type TreeReaderDeps } from '#actors/client/tree-reader.ts';
 import { decodeStored } from '#protocol/core/checks.ts';
 import type { ScheduledJobTask, ScheduleView } from '#protocol/tasks/cron-api.ts';
@@ -44,10 +45,10 @@ export interface Schedule {
 export class ScheduleStore {
   private readonly reader: TreeReader;
   private readonly schedules = new Map<string, Schedule>();
-  /** The definitions that are written or being written. */
-  private readonly written = new Map<string, Definition>();
+  private readonly records = new RecordStore(treePaths.schedules);
   private readonly dirty = new Set<string>();
-  private hasRoot = false;
+  /** The dirty schedules whose definition has changed too. */
+  private readonly redefined = new Set<string>();
 
   constructor(deps: TreeReaderDeps) {
     this.reader = new TreeReader(deps);
@@ -59,6 +60,7 @@ export class ScheduleStore {
 
   put(schedule: Schedule): void {
     this.schedules.set(schedule.name, schedule);
+    this.redefined.add(schedule.name);
     this.dirty.add(schedule.name);
   }
 
@@ -74,18 +76,12 @@ export class ScheduleStore {
 
   /** Loads the schedules from the tree. Calls `done` once. */
   recover(done: () => void): void {
-    const { reader } = this;
+    const { reader, records } = this;
     const read = (name: string) =>
-      reader.get(treePaths.schedule(name), (definition) =>
-        reader.get(treePaths.scheduleState(name), (state) => this.load(name, definition, state)),
+      records.readData(reader, name, (definition) =>
+        records.readData(reader, `${name}/state`, (state) => this.load(name, definition, state)),
       );
-    const begin = () =>
-      reader.children(treePaths.root, (child) => {
-        if (`${treePaths.root}/${child}` !== treePaths.schedules) return;
-        this.hasRoot = true;
-        reader.children(treePaths.schedules, read);
-      });
-    reader.start(treePaths.root, begin, done);
+    reader.start(treePaths.root, () => records.list(reader, read), done);
   }
 
   /**
@@ -94,31 +90,21 @@ export class ScheduleStore {
    */
   takeChanges(acl: AclEntry[], rootAcl: AclEntry[]): WriteGroup[] {
     if (this.dirty.size === 0) return [];
+    const root = this.records.has(ROOT) ? [] : [this.records.buildPut(ROOT, '', rootAcl)];
     const groups = [...this.dirty].map((name) => this.buildWrites(name, acl));
-    if (!this.hasRoot) groups.unshift([{ op: 'create', path: treePaths.schedules, acl: rootAcl }]);
-    this.hasRoot = true;
     this.dirty.clear();
-    return groups;
+    this.redefined.clear();
+    return [...root, ...groups];
   }
 
   private buildWrites(name: string, acl: AclEntry[]): WriteGroup {
-    const [path, statePath] = [treePaths.schedule(name), treePaths.scheduleState(name)];
+    const { records } = this;
     const schedule = this.schedules.get(name);
     if (schedule === undefined)
-      return this.written.delete(name)
-        ? [statePath, path].map((each) => ({ op: 'delete', path: each }))
-        : [];
-    const write = (to: string, value: object): Write => {
-      const data = new TextEncoder().encode(JSON.stringify(value));
-      return this.written.has(name)
-        ? { op: 'set', path: to, data }
-        : { op: 'create', path: to, data, acl };
-    };
-    const { definition, progress } = schedule;
-    const group = [write(statePath, progress)];
-    if (this.written.get(name) !== definition) group.unshift(write(path, definition));
-    this.written.set(name, definition);
-    return group;
+      return [...records.buildDelete(`${name}/state`), ...records.buildDelete(name)];
+    if (this.redefined.has(name)) records.put(name, schedule.definition);
+    records.put(`${name}/state`, schedule.progress);
+    return records.takeChanges(acl).flat();
   }
 
   /**
@@ -131,7 +117,6 @@ export class ScheduleStore {
       const progress = decodeStored<Progress>(state, storedProgress);
       const calendar = new Calendar(definition.schedule, definition.timeZone);
       this.schedules.set(name, { name, definition, calendar, progress });
-      this.written.set(name, definition);
     } catch (error) {
       this.reader.skip(treePaths.schedule(name), error, state && [treePaths.scheduleState(name)]);
     }

@@ -5,8 +5,9 @@
  */
 
 import type { BundledDeps, WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { RecordStore, ROOT } from '#actors/client/system/record-store.ts';
 import type { RecordReader } from '#actors/client/tree-reader.ts';
-import { decodeStored } from '#protocol/core/checks.ts';
+import { requireValid } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { storedEndTerms } from '#protocol/znodes/stored-records.ts';
@@ -29,8 +30,7 @@ export class EndPositions {
   private readonly deps: Pick<BundledDeps, 'ports' | 'acl'>;
   private node: TermsNode = { restoreId: '', terms: [] };
   private ownTerm: string | undefined;
-  private hasZnode = false;
-  private isDirty = false;
+  private readonly record = new RecordStore(treePaths.endTerms);
 
   constructor(deps: Pick<BundledDeps, 'ports' | 'acl'>) {
     this.deps = deps;
@@ -46,14 +46,8 @@ export class EndPositions {
   }
 
   recover(reader: RecordReader): void {
-    reader.get(treePaths.endTerms, (data) => {
-      if (data === undefined) return;
-      try {
-        this.node = decodeStored(data, storedEndTerms);
-        this.hasZnode = true;
-      } catch (error) {
-        reader.skip(treePaths.endTerms, error);
-      }
+    this.record.recover(reader, ROOT, (stored) => {
+      this.node = requireValid(stored, storedEndTerms) as TermsNode;
     });
   }
 
@@ -65,7 +59,7 @@ export class EndPositions {
     const first = this.oldest === undefined ? last : last + 1;
     this.node.terms = [...this.node.terms, { id, first }].slice(-TERMS_MAX);
     this.ownTerm = id;
-    this.isDirty = true;
+    this.record.put(ROOT, this.node);
     return id;
   }
 
@@ -85,7 +79,7 @@ export class EndPositions {
     if (number <= last && position === this.format(number)) return number;
     // A deposed leader does not know its successor's positions. The refusal waits for this write,
     // which only the real leader can commit.
-    this.isDirty = true;
+    this.record.put(ROOT, this.node);
     throw new MesozooError(
       'POSITION_INVALID',
       `the position ${position} is from another cluster, or from before this one was restored: ${REMEDY}`,
@@ -94,12 +88,7 @@ export class EndPositions {
 
   /** Must be written before the ends of a new term. */
   takeChanges(): WriteGroup[] {
-    if (!this.isDirty) return [];
-    const write = { path: treePaths.endTerms, data: JSON.stringify(this.node) };
-    const isNew = !this.hasZnode;
-    this.isDirty = false;
-    this.hasZnode = true;
-    return [[isNew ? { op: 'create', ...write, acl: this.deps.acl } : { op: 'set', ...write }]];
+    return this.record.takeChanges(this.deps.acl);
   }
 }
 

@@ -6,9 +6,11 @@
  */
 
 import type { PastAllocation, Write } from '#actors/client/system/bundled-framework.ts';
+import { RecordStore, ROOT } from '#actors/client/system/record-store.ts';
 import type { TreeReader } from '#actors/client/tree-reader.ts';
 import type { Watermark } from '#actors/ports/history-store.ts';
 import { anyNumber, list, record, requireValid, table } from '#protocol/core/checks.ts';
+import { assert } from '#protocol/core/errors.ts';
 import { addUsageRecords, DAY_MS, type Usage, type UsageRow } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
@@ -37,40 +39,22 @@ export class Accounting {
   /** By owner: the highest number of an archived end. */
   lastEnds = new Map<string, number>();
   private readonly days: Days = new Map();
-  /** The paths of the existing accounting znodes. */
-  private readonly paths = new Set<string>();
+  /** The root has the numbers and watermarks, and each child the usage of one day. */
+  private readonly records = new RecordStore(treePaths.history);
 
   recover(reader: TreeReader): void {
-    const read = <Value>(path: string, apply: (value: Value) => void) =>
-      reader.get(path, (data) => {
-        if (data === undefined) return;
-        this.paths.add(path);
-        try {
-          apply(JSON.parse(new TextDecoder().decode(data)));
-        } catch (error) {
-          reader.skip(path, error);
-        }
-      });
-    read<Pick<Accounting, 'numbersUpTo' | 'watermarks'> & { lastEnds?: unknown }>(
-      treePaths.history,
-      ({ numbersUpTo, watermarks, lastEnds = [] }) => {
-        requireValid(
-          watermarks,
-          list(record({ epoch: anyNumber, upTo: anyNumber, untilMs: anyNumber })),
-        );
-        this.watermarks = watermarks;
-        this.numbersUpTo = requireValid(numbersUpTo, storedTaskNumber);
-        this.lastEnds = new Map(requireValid(lastEnds, storedLastEnds));
-      },
-    );
-    reader.children(treePaths.history, (day) =>
-      read<Record<string, Usage>>(treePaths.usage(Number(day)), (owners) =>
-        this.days.set(
-          Number(day),
-          new Map(Object.entries(requireValid(owners, table(record({}))) as typeof owners)),
-        ),
-      ),
-    );
+    this.records.recover(reader, ROOT, (stored) => {
+      const { numbersUpTo, watermarks, lastEnds = [] } = stored as Record<string, unknown>;
+      const watermark = record({ epoch: anyNumber, upTo: anyNumber, untilMs: anyNumber });
+      this.watermarks = requireValid(watermarks, list(watermark)) as readonly RequiredWatermark[];
+      this.numbersUpTo = requireValid(numbersUpTo, storedTaskNumber);
+      this.lastEnds = new Map(requireValid(lastEnds, storedLastEnds));
+    });
+    this.records.recoverAll(reader, (day, stored) => {
+      assert(/^(0|[1-9]\d*)$/.test(day), 'its name is not the number of a day');
+      const owners = requireValid(stored, table(record({}))) as Record<string, Usage>;
+      this.days.set(Number(day), new Map(Object.entries(owners)));
+    });
   }
 
   /**
@@ -78,27 +62,20 @@ export class Accounting {
    * be committed atomically with the tasks' removal.
    */
   recordArchived(tasks: readonly Task[], acl: AclEntry[]): Write[] {
-    const put = (path: string, value: object): Write => {
-      const data = JSON.stringify(value);
-      if (this.paths.has(path)) return { op: 'set', path, data };
-      this.paths.add(path);
-      return { op: 'create', path, data, acl };
-    };
     for (const task of tasks) this.numbersUpTo = Math.max(this.numbersUpTo, getLastNumber(task));
     const { numbersUpTo, watermarks, lastEnds } = this;
     for (const { owner, ends = [] } of tasks)
       for (const { number = 0 } of ends)
         lastEnds.set(owner, Math.max(lastEnds.get(owner) ?? 0, number));
-    const writes = [put(treePaths.history, { numbersUpTo, watermarks, lastEnds: [...lastEnds] })];
+    this.records.put(ROOT, { numbersUpTo, watermarks, lastEnds: [...lastEnds] });
     for (const day of addUsage(this.days, tasks))
-      writes.push(put(treePaths.usage(day), Object.fromEntries(this.days.get(day)!)));
+      this.records.put(String(day), Object.fromEntries(this.days.get(day)!));
     if (this.days.size > DAYS_KEPT) {
       const oldest = Math.min(...this.days.keys());
       this.days.delete(oldest);
-      this.paths.delete(treePaths.usage(oldest));
-      writes.push({ op: 'delete', path: treePaths.usage(oldest) });
+      this.records.delete(String(oldest));
     }
-    return writes;
+    return this.records.takeChanges(acl).flat();
   }
 
   /** Returns the usage of the archived tasks plus that of `ended`, which are still in the tree. */

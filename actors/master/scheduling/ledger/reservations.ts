@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { RecordStore } from '#actors/client/system/record-store.ts';
 import type { RecordReader } from '#actors/client/tree-reader.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import {
@@ -24,7 +25,6 @@ import {
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { ZnodeRecords } from '../../persistence/znode-records.ts';
 
 const volume = z.object({
   /**
@@ -74,7 +74,7 @@ export class Reservations {
   readonly destroyed = new Map<AgentId, readonly string[]>();
   /** By name. A new volume may have the same name. */
   private readonly lost = new Map<string, LostVolume>();
-  private readonly records = new ZnodeRecords<AgentId>(treePaths.reservations);
+  private readonly records = new RecordStore(treePaths.reservations);
 
   /** Returns the agent's reservations, by reservation key. */
   on(agentId: AgentId): ReadonlyMap<string, Reserved> {
@@ -193,7 +193,7 @@ export class Reservations {
   }
 
   recover(reader: RecordReader): void {
-    this.records.recover(reader, (agentId, data) => {
+    this.records.recoverAll(reader, (agentId: AgentId, data) => {
       const { resources, volumes, destroyed, lost } = record.parse(data);
       for (const one of lost) this.lost.set(one.name, one);
       this.byAgent.set(agentId, new Map(splitByReservation(resources).reserved));
@@ -242,7 +242,8 @@ export class Reservations {
     const lost = this.listLostVolumes().filter((one) => one.agentId === agentId);
     const isEmpty =
       resources.length === 0 && (volumes ?? destroyed) === undefined && lost.length === 0;
-    this.records.set(agentId, isEmpty ? undefined : { resources, volumes, destroyed, lost });
+    if (isEmpty) this.records.delete(agentId);
+    else this.records.put(agentId, { resources, volumes, destroyed, lost });
   }
 }
 
