@@ -1,6 +1,6 @@
 /** Builds the nodes and workloads that a profile describes. No process is started yet. */
 
-import { FIRST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { checkAgentRoutes } from './checkers/agent-routes.ts';
 import { checkAgentProtocol } from './checkers/agents/protocol.ts';
 import { checkAttachments } from './checkers/quorum/attachments.ts';
@@ -46,7 +46,7 @@ type WorkloadWithNodes = Workload &
   ({ readonly nodes: readonly ClusterNode[] } | { readonly node: ClusterNode });
 
 export class Cluster {
-  /** Whether the cluster starts at the first cluster version. */
+  /** Whether the cluster starts at the oldest cluster version. */
   readonly isUpgraded: boolean;
   readonly logOracle: LogOracle;
   readonly loadCycle: LoadCycle;
@@ -97,7 +97,7 @@ export class Cluster {
         world,
         logOracle,
         member: index + 1,
-        clusterVersion: this.isUpgraded ? FIRST_CLUSTER_VERSION : undefined,
+        clusterVersion: this.isUpgraded ? OLDEST_CLUSTER_VERSION : undefined,
         members,
         isObserver: index >= members,
         hasGateway: hasGateway(profile),
@@ -112,7 +112,6 @@ export class Cluster {
       this.workloads.push(new ObserversWorkload({ world, members, observers }));
     const servers = this.coords.map(({ name }) => name);
     const znodes = this.add(new ZnodeWorkload(world, logOracle, profile, servers));
-    znodes.context.leases.allowsUnnumberedOpenings = this.isUpgraded;
     if (world.random.fork('reconfigs').chance(profile.reconfigChance ?? 0))
       this.add(new ReconfigWorkload(znodes.context, members));
     if (profile.locks) this.add(new LocksWorkload(znodes.context, profile));

@@ -1,4 +1,4 @@
-/** Finalizes the upgrade of a cluster that was created at the first cluster version. */
+/** Finalizes the upgrade of a cluster that was created at the oldest cluster version. */
 import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { makeClientNode, SYSTEM_DIGEST } from './nodes/node.ts';

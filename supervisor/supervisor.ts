@@ -181,6 +181,8 @@ export class Supervisor {
     const credentials = options.credentials && resolveCredentialsPath(options.credentials);
     // Validate the file now; otherwise every master and agent would exit because of it.
     if (credentials) readCredentials(credentials);
+    // Refuses the data of another release before anything is written.
+    data.readCluster();
     await (handover === undefined ? lockForSupervisor(data) : lockDirectory(data.path));
     if (this.isStopping) return;
     startLogRotation(data);

@@ -91,7 +91,6 @@ export class AgentActor implements Actor {
     this.log = ports.log.child({ agentId });
     this.journal = new Journal(storage, this.log, {
       compactBytes: this.timing.journalCompactBytes,
-      isFinalized: () => this.registration.writesFiles2,
     });
     // A new agent ignores the journal of a previous id; `start` kills those processes as orphans.
     this.replayed = known && this.journal.recover();
@@ -183,7 +182,6 @@ export class AgentActor implements Actor {
       },
       stateChanged: () => this.presence.changed(),
       onPing: (nextInMs) => this.presence.expectPing(nextInMs),
-      onVersionStored: () => this.chooseSandboxLayout(),
       settleAttempts: () => this.shutdown?.begin(),
       listEndingInstances: () => this.shutdown?.instances?.listForMaster(),
       leave: () => this.leave(),
@@ -230,7 +228,6 @@ export class AgentActor implements Actor {
 
   start(): void {
     const { transport } = this.ports;
-    this.chooseSandboxLayout();
     this.sandboxes.adopt((sandbox) => this.replayed?.attempts.has(sandbox as AttemptId) === true);
     this.sandboxes.killOrphans(this.log);
     this.ports.files?.open(this.agentId, [...(this.replayed?.attempts.keys() ?? [])]);
@@ -359,10 +356,6 @@ export class AgentActor implements Actor {
       findOutage: () =>
         registration.isAdmitted && ports.transport.isConnected() ? undefined : 'NO_MASTER',
     });
-  }
-
-  private chooseSandboxLayout(): void {
-    if (this.registration.writesFiles2) this.ports.processes.allowCompactSandboxes?.();
   }
 
   private recovered(): void {

@@ -16,51 +16,38 @@ const countInJournal = (world: AgentWorld, text: string) =>
   Buffer.from(world.storage.files.get('attempts.journal')!).toString('latin1').split(text).length -
   1;
 
-function createWorld(clusterVersion: string): AgentWorld {
-  const world = AgentWorld.registered();
-  world.sendFromMaster({ type: 'ping', clusterVersion });
-  world.run(10);
-  return world;
-}
-
 function send(world: AgentWorld, items: readonly BatchItem[], epoch?: number): void {
   world.sendFromMaster(toBatch(items), { epoch });
   world.run(50);
 }
 
-test.each([
-  ['1.0', 3],
-  ['1.1', 1],
-])(
-  'at the cluster version %s, three similar tasks are in the journal %i times',
-  (version, count) => {
-    const world = createWorld(version);
-    // The agent dies between the checkpoint and the first start.
-    world.storage.crashAt = world.storage.done + 1;
-    send(world, [
-      launch('a.1', withVariable('1')),
-      launch('b.1', withVariable('2')),
-      launch('c.1', { value: 'false' }),
-    ]);
-    expect([world.processes.launches, countInJournal(world, '/common')]).toEqual([[], count]);
-    world.restart();
-    expect(
-      world.processes.launches.map(({ env, argv, directory }) => [
-        env.MESOZOO_ATTEMPT_ID,
-        env.N,
-        argv.at(-1),
-        directory,
-      ]),
-    ).toEqual([
-      ['a.1', '1', 'true', '/common'],
-      ['b.1', '2', 'true', '/common'],
-      ['c.1', undefined, 'false', '/common'],
-    ]);
-  },
-);
+test('similar tasks are in the journal once', () => {
+  const world = AgentWorld.registered();
+  // The agent dies between the checkpoint and the first start.
+  world.storage.crashAt = world.storage.done + 1;
+  send(world, [
+    launch('a.1', withVariable('1')),
+    launch('b.1', withVariable('2')),
+    launch('c.1', { value: 'false' }),
+  ]);
+  expect([world.processes.launches, countInJournal(world, '/common')]).toEqual([[], 1]);
+  world.restart();
+  expect(
+    world.processes.launches.map(({ env, argv, directory }) => [
+      env.MESOZOO_ATTEMPT_ID,
+      env.N,
+      argv.at(-1),
+      directory,
+    ]),
+  ).toEqual([
+    ['a.1', '1', 'true', '/common'],
+    ['b.1', '2', 'true', '/common'],
+    ['c.1', undefined, 'false', '/common'],
+  ]);
+});
 
 test('an invalid task of a batch is rejected alone, and no task inherits from another', () => {
-  const world = createWorld('1.1');
+  const world = AgentWorld.registered();
   send(world, [
     launch('a.1', withVariable('1')),
     launch('b.1', { value: undefined }),
@@ -80,16 +67,13 @@ test('an invalid task of a batch is rejected alone, and no task inherits from an
 });
 
 test("a deposed master's batch has no effect", () => {
-  const world = createWorld('1.1');
+  const world = AgentWorld.registered();
   send(world, [launch('a.1'), launch('b.1')], 9);
   expect([world.processes.launches, world.messages('refused').length]).toEqual([[], 2]);
 });
 
-test.each([
-  ['1.0', { status: 40, statuses: 0 }],
-  ['1.1', { status: 0, statuses: 1 }],
-])('at the cluster version %s, the updates of one turn travel as %j', (version, counts) => {
-  const world = createWorld(version);
+test('the updates of one turn travel in one message', () => {
+  const world = AgentWorld.registered();
   world.acknowledges = false;
   const ids = Array.from({ length: 40 }, (_, index) => `a.${index}` as AttemptId);
   const types: string[] = [];
@@ -100,7 +84,10 @@ test.each([
     ids.map((id) => ({ ...launch(id), executor: 'noop' })),
   );
   const count = (type: string) => types.filter((one) => one === type).length;
-  expect({ status: count('status'), statuses: count('statuses') }).toEqual(counts);
+  expect({ status: count('status'), statuses: count('statuses') }).toEqual({
+    status: 0,
+    statuses: 1,
+  });
   send(
     world,
     ids.map((attemptId) => ({ type: 'acknowledge', attemptId, number: 1 })),

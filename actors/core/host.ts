@@ -366,7 +366,6 @@ export class Host<P extends HostedPorts> {
       measureSandboxes: (sandboxes, measured) =>
         processes.measureSandboxes(sandboxes, (bytes) => this.input(() => measured(bytes))),
       removeSandbox: (sandbox) => processes.removeSandbox(sandbox),
-      allowCompactSandboxes: () => processes.allowCompactSandboxes?.(),
     };
   }
 

@@ -12,8 +12,8 @@ import { SmallCluster } from './testing/small-cluster.ts';
 let cluster: SmallCluster;
 afterEach(() => expect(cluster.crashes).toEqual([]));
 
-function start(options: Parameters<SmallCluster['master']>[1] = {}, clusterVersion?: string) {
-  cluster = new SmallCluster(clusterVersion);
+function start(options: Parameters<SmallCluster['master']>[1] = {}) {
+  cluster = new SmallCluster();
   const master = cluster.master('m1', options);
   cluster.lead(master);
   return master;
@@ -185,15 +185,4 @@ test('large ends take several pages', () => {
   const { ends, position, more } = read('oldest');
   expect(more).toBe(true);
   expect([...ends.map(({ taskId }) => taskId), ...readIds(position)]).toEqual(ids);
-});
-
-test('ends have positions once an upgrade is finalized', () => {
-  start({}, '1.1');
-  endTask();
-  expect(getErrorCode('now')).toBe('NOT_FINALIZED');
-  expect([listPublished(), cluster.coord.nodes.has(treePaths.endTerms)]).toEqual([[], false]);
-  cluster.coord.write('set', { path: treePaths.root, data: '1.2' });
-  cluster.run(1000);
-  const taskId = endTask();
-  expect(readIds('oldest')).toEqual([taskId]);
 });

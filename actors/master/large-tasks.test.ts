@@ -8,8 +8,8 @@ import { OWN_PAYLOAD_BYTES, PAYLOAD_BYTES_MIN } from '#protocol/nats/payload-siz
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
-function started(clusterVersion?: string) {
-  const cluster = new SmallCluster(clusterVersion);
+function started() {
+  const cluster = new SmallCluster();
   const master = cluster.master('m1');
   master.transport.maxPayloadBytes = PAYLOAD_BYTES_MIN;
   cluster.lead(master);
@@ -90,14 +90,11 @@ function buildEscaped(bytes: number) {
   return { name: 'large', argv, dependsOn: [], held: true };
 }
 
-test.each([
-  ['1.2', 780_000, 810_000],
-  ['1.1', 540_000, 570_000],
-])('the limit of a record follows max_payload at the cluster version %s', (version, fits, more) => {
-  const { cluster, master } = started(version);
+test('the limit of a record follows max_payload', () => {
+  const { cluster, master } = started();
   const epoch = master.actor.epoch();
-  const task = buildEscaped(more);
-  expect(cluster.ask('task.submit', buildEscaped(fits), 'msgpack')).toHaveProperty('taskId');
+  const task = buildEscaped(810_000);
+  expect(cluster.ask('task.submit', buildEscaped(780_000), 'msgpack')).toHaveProperty('taskId');
   for (const [name, request] of Object.entries({
     'task.submit': task,
     'cron.add': { schedule: '@daily', task: { ...task, held: false } },

@@ -9,8 +9,8 @@ let cluster: SmallCluster;
 afterEach(() => expect(cluster.crashes).toEqual([]));
 
 /** One agent with 2 cpus and 4096 MiB, whose cpus two idle tasks with default resources hold. */
-function start(clusterVersion?: string) {
-  cluster = new SmallCluster(clusterVersion);
+function start() {
+  cluster = new SmallCluster();
   const master = cluster.master('m1');
   cluster.lead(master);
   const agent = addAgent('a1', master);
@@ -121,13 +121,6 @@ describe('lending', () => {
       expect(cluster.refusal('task.submit', request).message).toContain('cannot be revocable');
     },
   );
-
-  test('is refused until the upgrade is finalized', () => {
-    start('1.0');
-    const request = { name: 'a', command: 'true', revocable: true };
-    expect(cluster.refusal('task.submit', request).code).toBe('NOT_FINALIZED');
-    expect(cluster.refusal('role.set', { role: 'a', revocable: true }).code).toBe('NOT_FINALIZED');
-  });
 
   test("explains the agent's reason, and that it cannot run an image", () => {
     const { agent } = start();

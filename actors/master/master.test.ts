@@ -263,6 +263,16 @@ describe('an agent with another protocol version', () => {
 });
 
 describe('the cluster version', () => {
+  test.each(['', '1.1'])(
+    '"%s" is refused, because only release 1.2 upgrades from it',
+    (version) => {
+      const cluster = new SmallCluster(version);
+      cluster.master('m1');
+      cluster.run(1000);
+      expect(String(cluster.crashes.splice(0))).toContain('upgrades only from 1.2');
+    },
+  );
+
   test('rises while the master leads, shuts out older agents, and never falls', () => {
     const cluster = new SmallCluster();
     const finalize = (data: string) => {
@@ -270,17 +280,17 @@ describe('the cluster version', () => {
       cluster.run(1000);
       return cluster.ask('cluster.state', {}).clusterVersion;
     };
-    cluster.coord.write('set', { path: treePaths.root, data: '' });
+    cluster.coord.write('set', { path: treePaths.root, data: '1.2' });
     const master = cluster.master('m1');
     cluster.run(1000);
     const agent = cluster.agent('a1', master);
-    agent.version = '1.0.0+f6744b8a';
+    agent.version = '1.2.0+a7c812a9';
     agent.register();
-    expect(finalize('')).toBe('1.0');
+    expect(finalize('1.2')).toBe('1.2');
     const before = cluster.submit({ name: 'before', resources: { cpus: 0.1 } });
-    expect(finalize('1.1')).toBe('1.1');
+    expect(finalize('1.3')).toBe('1.3');
     cluster.submit({ name: 'after', resources: { cpus: 0.1 } });
-    expect(finalize('')).toBe('1.1');
+    expect(finalize('1.2')).toBe('1.3');
     agent.register();
     cluster.run(1000);
     expect(agent.started).toEqual([cluster.attempt(before)]);

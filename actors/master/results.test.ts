@@ -63,7 +63,7 @@ describe('the report and the labels', () => {
   test.each([
     [10, false],
     [limits.reportBytes / 2, true],
-  ])('%i two-byte characters from an agent of release 1.1 are truncated: %s', (count, expected) => {
+  ])('%i two-byte characters without a mark are truncated: %s', (count, expected) => {
     endAttemptsWith(0, { report: 'ä'.repeat(count) });
     expect(wait(cluster.submit(order))[0]!.reportTruncated).toBe(expected);
   });
@@ -120,14 +120,6 @@ describe('retries', () => {
     expect(wait(taskId)).toMatchObject([{ state: 'TASK_FAILED', exitCode: 65, attempts: 1 }]);
     expect(cluster.ask('task.explain', { taskId }).summary).toContain(
       'exit code 65 is not retried',
-    );
-  });
-
-  test('have no policy that release 1.1 would ignore after a rollback', () => {
-    cluster = new SmallCluster('1.1');
-    cluster.lead(cluster.master('m1'));
-    expect(() => cluster.submit({ name: 'a', retry })).toThrow(
-      /NOT_FINALIZED.*retry.backoffFactor/,
     );
   });
 });

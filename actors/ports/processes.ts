@@ -288,6 +288,4 @@ export interface Processes {
     measured: (bytes: ReadonlyMap<string, number>) => void,
   ): void;
   removeSandbox(sandbox: string): void;
-  /** From now on, new sandboxes may have a layout that release 1.0 could not read. */
-  allowCompactSandboxes?(): void;
 }

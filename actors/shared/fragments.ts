@@ -3,7 +3,7 @@
  * more, although it may have been written under a higher `max_payload` than the current one.
  *
  * A fragment consists of a marker byte, its index, the number of fragments, the SHA-256 of the whole
- * message, and data. Release 1.1 drops it as unreadable.
+ * message, and data.
  */
 
 import { createHash } from 'node:crypto';

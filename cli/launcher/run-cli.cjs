@@ -14,7 +14,6 @@ if (command === 'up' && process.env.MALLOC_ARENA_MAX === undefined && process.se
     [process.execPath, ...process.execArgv, __filename, ...process.argv.slice(2)],
     { ...process.env, MALLOC_ARENA_MAX: '1' },
   );
-if (command === 'up' && process.env.MESOZOO_HANDOVER !== undefined) require('./login-socket.cjs');
 // A supervisor (a detached one has an IPC channel to its parent) runs for months. It loads a
 // single-file bundle, because an upgrade could remove chunks that it would load later.
 if (command === 'up' || process.send !== undefined) runProgram(source);

@@ -198,8 +198,7 @@ function buildGpuLine({ kind, allocation }: JobStart): string {
   const assignments = [
     `${GPUS_VARIABLE}="$CUDA_VISIBLE_DEVICES"`,
     `${GPU_UUIDS_VARIABLE}="$NVIDIA_VISIBLE_DEVICES"`,
-    // An agent of release 1.1 sets no indices.
-    ...names.map((name) => `${name}="\${MESOZOO_GPU_INDICES:-$CUDA_VISIBLE_DEVICES}"`),
+    ...names.map((name) => `${name}="$MESOZOO_GPU_INDICES"`),
   ];
   // MPICH's mpirun would copy the first node's GPU ids over those of the others. Its ranks still
   // get the job's environment, through srun.

@@ -30,7 +30,7 @@ async function readWaits(
   const listed = new Map<string, WaitView | undefined>();
   for await (const page of listProjectedPages(await call.connect(), filter, ['taskId', 'wait']))
     for (const { taskId, wait } of page.tasks) listed.set(taskId, wait);
-  // The list has no elements of arrays, and no `wait` from release 1.1 or for a task without a login.
+  // The list has no elements of arrays, and no `wait` for a task without a login.
   const explain = async ({ taskId }: JobTask): Promise<WaitView> => {
     const { ahead = 0, ...reply } = await requestTask(call, 'task.explain', { taskId });
     return { ...reply, hasOthersAhead: ahead > 0 };

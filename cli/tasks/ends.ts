@@ -33,8 +33,7 @@ export function followEnds(
 }
 
 /**
- * Keeps trying while no master answers. Fails with
- * POSITION_EXPIRED, POSITION_INVALID, NO_HISTORY or NOT_FINALIZED.
+ * Keeps trying while no master answers. Fails with POSITION_EXPIRED, POSITION_INVALID or NO_HISTORY.
  */
 export function readEnds(
   connection: Connection,

@@ -196,19 +196,8 @@ export function listTaskPages(connection: Pick<Connection, 'call'>, filter: Task
   return pages(connection, 'task.list', { limit: limits.listPage, ...filter }, LONG_REPLY);
 }
 
-async function readTaskPage(
-  connection: Connection,
-  request: TaskFilter,
-): Promise<TaskReplies['list']> {
-  try {
-    return await connection.call('task.list', request, LONG_REPLY);
-  } catch (error) {
-    // A master of release 1.1 lists only whole tasks. It may take over between two pages.
-    if (!(error instanceof MesozooError && error.code === 'UNKNOWN_FIELD' && 'fields' in request))
-      throw error;
-    const { fields: _, ...filter } = request;
-    return readTaskPage(connection, filter);
-  }
+function readTaskPage(connection: Connection, request: TaskFilter): Promise<TaskReplies['list']> {
+  return connection.call('task.list', request, LONG_REPLY);
 }
 
 /**

@@ -108,7 +108,6 @@ const clusterFields = {
    * users.
    */
   hasUsers: optional(flag),
-  /** Absent from a master of release 1.0. */
   clusterVersion: optional(refine(longText, (text) => CLUSTER_VERSION_PATTERN.test(text))),
 };
 
@@ -164,7 +163,7 @@ const masterMessages = {
    * up.
    */
   registered: {
-    /** Counts the registrations with this leader, from 1. Absent up to release 1.1. */
+    /** Counts the registrations with this leader, from 1. */
     serial: optional(numberIn(1, Number.MAX_SAFE_INTEGER)),
     pingIntervalMs: milliseconds,
     pingTimeoutMs: numberIn(1, 86_400_000),
@@ -188,13 +187,11 @@ const masterMessages = {
     partitioned: optional(list(attemptId)),
     /** The next ping may take this long, because the agent is idle (decision 97). */
     nextInMs: optional(numberIn(1, 86_400_000)),
-    /** Tells an agent of release 1.1, which starts with a quorum session, to send `presence` instead. */
-    closeSession: optional(flag),
   },
   /** The reply to `draining`: the master drains and kills these of its `instances`. */
   retiring: { attemptIds: list(attemptId) },
   launch: launchFields,
-  /** The launches and acknowledgements of one turn (batches.ts). Since protocol 9. */
+  /** The launches and acknowledgements of one turn (batches.ts). */
   batch: {
     launches: batchOf(record({ first: record(launchFields), others: batchOf(launchDifference) })),
     acknowledgements: batchOf(record({ attemptId, number })),
@@ -249,7 +246,7 @@ const masterMessages = {
       record({ path: longText, data: longText, signal: optional(oneOf([...taskSignals])) }),
     ),
   },
-  /** Repeated until `imageFetched` has a result. Since release 1.2. */
+  /** Repeated until `imageFetched` has a result. */
   fetchImage: { service: longText, requestId: integer(), ...imageRequestFields },
   /** The volume was destroyed. Repeated until the agent replies with `volumeRemoved`. */
   removeVolume: { volumeId },
@@ -294,7 +291,7 @@ const masterMessages = {
     attemptId,
     signal: oneOf([...taskSignals]),
     to: signalTarget,
-    /** No target was chosen. `to` is then `all`, the default of agents before 1.2. */
+    /** No target was chosen, so the agent ignores `to`. */
     isDefaultTarget: optional(flag),
   },
   /**
@@ -372,7 +369,7 @@ const statusUpdate = record({
   signal: optional(text(32)),
   /** The program was missing or not executable. */
   notExecuted: optional(flag),
-  /** See `KillDetails`. Agents before 1.2 send neither. */
+  /** See `KillDetails`. */
   killedAfterSeconds: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
   memoryKill: optional(text(200)),
   /** The launch failed because the directories of these volumes are missing. */
@@ -384,7 +381,7 @@ const statusUpdate = record({
   container: optional(record({ id: text(128), network: text(128), address: optional(text(64)) })),
   /** The report file of an ended attempt. */
   report: optional(text(limits.reportBytes)),
-  /** See `Report`. Agents before 1.2 send neither. */
+  /** See `Report`. */
   reportTruncated: optional(flag),
   reportAltered: optional(flag),
   /** The total usage of an ended attempt. `memMiB` is the observed peak. */
@@ -426,7 +423,7 @@ const agentMessages = {
     epoch,
     info: agentInfo,
     attempts: list(attemptReport),
-    /** The `serial` of this leader's last `registered`, or 0. Absent up to release 1.1. */
+    /** The `serial` of this leader's last `registered`, or 0. */
     afterSerial: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
   },
   /**
@@ -444,7 +441,7 @@ const agentMessages = {
     ended: optional(list(attemptId)),
   },
   status: { epoch, update: statusUpdate },
-  /** Several `status` messages, in order. Since protocol 9. */
+  /** Several `status` messages, in order. */
   statuses: { epoch, updates: batchOf(statusUpdate) },
   /** Sent each second while attempts run, and sooner if `lendableCpus` rises while cpus are lent. */
   usage: {

@@ -63,7 +63,7 @@ export interface FrameworkView {
 }
 export interface ClusterState {
   readonly cluster: string;
-  /** The minor release that was last finalized, such as `1.1`. Absent from a master of 1.0. */
+  /** The minor release that was last finalized, such as `1.2`. */
   readonly clusterVersion?: string;
   readonly leader: { readonly masterId: string; readonly epoch: number; readonly since: number };
   readonly agents: readonly AgentView[];
@@ -72,7 +72,7 @@ export interface ClusterState {
   readonly warnings?: readonly string[];
   /** Volumes that are lost or nearly full. They concern their owners, not the cluster's health. */
   readonly volumeWarnings?: readonly string[];
-  /** The same warnings, with their volumes. Since 1.2. */
+  /** The same warnings, with their volumes. */
   readonly volumeAlerts?: readonly VolumeAlert[];
   /**
    * The work that lacks the permission `docker`. Unlike `warnings`, it does not degrade the cluster's
@@ -108,7 +108,7 @@ export interface ResourceShares {
 export interface Ratios {
   /** RAR: allocated to ordinary tasks ÷ total of the reachable agents. */
   readonly resourceAllocationRatio: ResourceShares;
-  /** Lent to revocable tasks ÷ the same total. Absent from a master of 1.0. */
+  /** Lent to revocable tasks ÷ the same total. */
   readonly resourceLentRatio?: Ratios['resourceUtilization'];
   /** Offered ÷ the same total. */
   readonly resourceOfferedRatio: ResourceShares;
@@ -116,7 +116,7 @@ export interface Ratios {
   readonly resourceReservedRatio: ResourceShares;
   /** RU: used ÷ the same total, as the agents measure it. */
   readonly resourceUtilization: { readonly cpus: number | null; readonly mem: number | null };
-  /** The part of RU that revocable tasks use. Absent from a master of 1.0. */
+  /** The part of RU that revocable tasks use. */
   readonly revocableUtilization?: Ratios['resourceUtilization'];
   /**
    * TSD of submitted tasks: run time ÷ time from submission to end, and the mean time from

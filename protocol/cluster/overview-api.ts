@@ -162,7 +162,7 @@ export interface Overview {
   readonly columns: Readonly<Record<string, readonly (Column | null)[]>>;
   /** The first few unreachable or draining agents. */
   readonly unavailableAgents: readonly AgentRow[];
-  /** The first few agents with a fault. Absent from a master before 1.2. */
+  /** The first few agents with a fault. */
   readonly faultyAgents?: readonly AgentRow[];
   /** The most recent agents that this leader removed because they were unreachable. */
   readonly removedAgents: readonly { agentId: string; hostname: string; lastHeartbeatMs: number }[];
@@ -174,7 +174,7 @@ export interface Overview {
     readonly frameworkId: string;
     /** Set if the request belongs to a submitted task. */
     readonly taskId?: string | undefined;
-    /** The name and number of that task. Since 1.2. */
+    /** The name and number of that task. */
     readonly name?: string;
     readonly number?: number;
     readonly role: string;
@@ -184,7 +184,7 @@ export interface Overview {
   /** The first few disconnected frameworks that still have tasks. */
   readonly disconnectedFrameworks: readonly FrameworkRow[];
   readonly warnings: readonly string[];
-  /** Those of the warnings that are about a volume. Since 1.2. */
+  /** Those of the warnings that are about a volume. */
   readonly volumeAlerts?: readonly VolumeAlert[];
   /**
    * The last hour, oldest first; the last minute is incomplete. Null values are unknown, or 0 ÷ 0.

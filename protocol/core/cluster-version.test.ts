@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import {
   assertClusterVersion,
+  assertUpgradable,
   decodeClusterVersion,
   isFeatureEnabled,
   isOlderMinorRelease,
-  LATEST_CLUSTER_VERSION,
   refuseFeature,
 } from './cluster-version.ts';
 
@@ -18,14 +18,9 @@ test.each([
   expect(isOlderMinorRelease(one, other)).toBe(expected);
 });
 
-test('a feature is refused on the data of release 1.0, with the reason and the remedy', () => {
-  const clusterVersion = decodeClusterVersion(new Uint8Array());
-  expect(isFeatureEnabled('largeRequests', clusterVersion)).toBe(false);
-  expect(isFeatureEnabled('largeRequests', LATEST_CLUSTER_VERSION)).toBe(true);
-  expect(refuseFeature('largeRequests', clusterVersion)).toMatchObject({
-    code: 'NOT_FINALIZED',
-    message: expect.stringMatching(/version 1\.1, because release 1\.0 .*upgrade finalize/),
-  });
+test.each(['', '1.1', '1.1.0+7dc58e4b'])('data of "%s" must go through release 1.2', (data) => {
+  const found = decodeClusterVersion(Buffer.from(data));
+  expect(() => assertUpgradable(found, 'the disk')).toThrow(/release 1\.2.*upgrade finalize/);
 });
 
 test.each(['1.99', '2.0', '2', 'garbage'])(
@@ -34,3 +29,12 @@ test.each(['1.99', '2.0', '2', 'garbage'])(
     expect(() => assertClusterVersion(found, 'the disk')).toThrow('upgrade mesozoo on this host');
   },
 );
+
+test('a feature is refused before its cluster version, with the reason and the remedy', () => {
+  expect(isFeatureEnabled('namedSenders', '1.2')).toBe(false);
+  expect(isFeatureEnabled('namedSenders', '1.3')).toBe(true);
+  expect(refuseFeature('namedSenders', '1.2')).toMatchObject({
+    code: 'NOT_FINALIZED',
+    message: expect.stringMatching(/version 1\.3, because release 1\.2 .*upgrade finalize/),
+  });
+});

@@ -330,7 +330,7 @@ export type ErrorCode = keyof typeof errorCatalogue;
 
 const FIELD_CHARACTERS_MAX = 200;
 
-/** What a program may need beyond an error's code. Releases before 1.2 send none of it. */
+/** What a program may need beyond an error's code. */
 export interface ErrorDetails {
   /** The path of the request's field whose value was refused, such as `resources.cpus`. */
   readonly field?: string | undefined;

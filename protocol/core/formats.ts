@@ -33,27 +33,17 @@ export const formatVersions = {
 } as const;
 export type FormatName = keyof typeof formatVersions;
 
-/**
- * The previous number of each format that has changed since 1.0. This release reads both, and writes
- * the earlier one until the upgrade is finalized (cluster-version.ts).
- */
+/** The earlier numbers that this release reads, because release 1.2 writes them or leaves them on disk. */
 export const previousFormatVersions = {
-  /** Both files now have the cluster version. Release 1.0 would ignore it, but not the number. */
+  /** A new coord or agent of release 1.2 has these until it stores a cluster version. */
   coordIdentity: 2,
   agentFiles: 1,
-  /** An entry without a ballot, and a tree to which only such entries were applied. */
+  agentProtocol: 8,
+  /** Without a ballot: the log from before the cluster version 1.2, and a backup's tree. */
   logEntry: 1,
   znodeTree: 1,
-  /** The messages are the same, but their entries may have operations that release 1.0 lacks. */
+  /** The messages are the same under both numbers. */
   coordProtocol: 1,
-  /** An agent registers with this number until it has stored a cluster version of 1.1 or later. */
-  agentProtocol: 8,
-  /**
-   * Release 1.1's: a service's version has numbers in place of `auto`. Records of release 1.0 are
-   * still read, but its masters cannot run beside this release.
-   */
-  systemZnodes: 2,
-  /** Written until a service has named ports, which the proxy of release 1.0 would ignore. */
   proxyProtocol: 1,
 } as const satisfies Partial<Record<FormatName, number>>;
 

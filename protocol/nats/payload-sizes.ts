@@ -1,9 +1,3 @@
-/**
- * The sizes that follow from the `max_payload` that a NATS server announces (decision 114). What
- * mesozoo batches or pages itself fits the minimum, because the receiver's server, or the sender's
- * next one, may have a lower limit. What a user sends in one piece follows the current limit.
- */
-import { isFeatureEnabled } from '../core/cluster-version.ts';
 import { MesozooError } from '../core/errors.ts';
 import { limits } from '../core/limits.ts';
 
@@ -38,11 +32,8 @@ export function computeMessageBytesMax(maxPayloadBytes: number): number {
  * Returns the size limit of a stored task, schedule or service version. It leaves room for the
  * state and the receipt that are written in the same multi.
  */
-export function computeRecordBytesMax(maxPayloadBytes: number, clusterVersion: string): number {
-  const messageBytes = isFeatureEnabled('fragments', clusterVersion)
-    ? maxPayloadBytes
-    : computeMessageBytesMax(maxPayloadBytes);
-  const missingBytes = Math.max(0, limits.multiBytes + HEADROOM_BYTES - messageBytes);
+export function computeRecordBytesMax(maxPayloadBytes: number): number {
+  const missingBytes = Math.max(0, limits.multiBytes + HEADROOM_BYTES - maxPayloadBytes);
   return limits.storedTaskBytes - missingBytes;
 }
 

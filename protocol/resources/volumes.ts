@@ -2,9 +2,6 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 
-/** Release 1.1 cannot launch a task whose volume has a longer name. */
-export const VOLUME_NAME_LENGTH_MAX_V1_1 = 63;
-
 export const volumeName = z
   .string()
   .regex(

@@ -80,7 +80,6 @@ export const catalogEntry = record({
   localImages: optional(list(anyText)),
   /** While this is set, the proxies count the requests to each version, from zero. */
   countsRequests: flag,
-  /** Absent from a master of release 1.0. */
   stop: optional(stopSettings),
 });
 export type CatalogEntry = Checked<typeof catalogEntry>;
@@ -91,7 +90,7 @@ export const proxyReport = record({
   proxyId: optional(text(64)),
   /** The ids of the endpoints that have left the catalog, and whose work postpones their signal. */
   draining: list(text(128)),
-  /** The number of such requests and connections. The proxy of release 1.0 does not count them. */
+  /** The number of such requests and connections. */
   awaited: optional(list(record({ id: text(128), count: integer() }))),
   /** The ports that the proxy cannot bind. */
   errors: list(record({ port: integer(1), message: text(512) })),
@@ -100,9 +99,7 @@ export const proxyReport = record({
 export type ProxyReport = Checked<typeof proxyReport>;
 
 /** Returns undefined for a current proxy. A proxy outlives upgrades. */
-export function describeOutdatedProxy({ awaited, proxyId }: ProxyReport): string | undefined {
-  if (awaited === undefined)
-    return 'release 1.0, which waits for idle connections and holds no clients';
+export function describeOutdatedProxy({ proxyId }: ProxyReport): string | undefined {
   if (proxyId === undefined)
     return 'release 1.1, which may cut transactions and streamed replies when an instance stops';
   return undefined;

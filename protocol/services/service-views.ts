@@ -196,7 +196,6 @@ export interface ServiceSummary
   readonly deploymentState: DeploymentState;
   /** Set once the latest deployment has ended. */
   readonly deploymentEndedAtMs?: number;
-  /** Since 1.2, like the next field. */
   readonly blockedBy?: Blocker;
   /** A missing instance fits on no active agent even if that is idle, or alone exceeds a quota. */
   readonly isUnschedulable?: true;
@@ -209,17 +208,17 @@ export interface ServiceStatus extends ServiceSummary, Pick<ResolvedSettings, 'u
   readonly imageCheck?: ImageCheck;
   /** What the service waits for before it starts, replaces or stops instances. */
   readonly waitingFor?: string;
-  /** The sums over the running instances that their agents have measured, if any. Since 1.2. */
+  /** The sums over the running instances that their agents have measured, if any. */
   readonly usage?: Readonly<Record<'allocated' | 'used', { cpus: number; mem: number }>>;
   /** By index, then by age. */
   readonly instances: readonly InstanceView[];
-  /** By index. Absent in the reply of a 1.0 master. */
+  /** By index. */
   readonly lastEnds?: readonly InstanceEnd[];
   /** While canaries run: the requests (with `tcp`: connections) that the proxies have forwarded. */
   readonly canary?: { readonly requests: number; readonly totalRequests: number };
   /** The existing and the lost volumes of the wanted indexes; at most 1,000. */
   readonly volumes?: readonly VolumeView[];
-  /** What its managers should know about the version of `deployment`. Since 1.2. */
+  /** What its managers should know about the version of `deployment`. */
   readonly notes?: readonly string[];
   /** For example, that an agent's proxy cannot bind the port. */
   readonly warnings: readonly string[];
@@ -251,7 +250,7 @@ export interface ServicePlan {
   readonly name: string;
   readonly action: 'create' | 'update' | 'none';
   readonly changes: readonly FieldChange[];
-  /** The fields whose value is `auto`, written or by default. A master before 1.2 omits this. */
+  /** The fields whose value is `auto`, written or by default. */
   readonly auto?: readonly string[];
   /** Instance indexes, by what would happen to them. */
   readonly instances: Readonly<Record<'start' | 'replace' | 'stop' | 'keep', readonly number[]>>;

@@ -24,7 +24,7 @@ export const checkResults = record({
    */
   failures: optional(integer()),
   readiness: optional(checkStatus),
-  /** While checks fail: whether all of them merely time out. Agents before 1.2 do not say. */
+  /** While checks fail: whether all of them merely time out. */
   timedOut: optional(flag),
 });
 export type CheckResults = Checked<typeof checkResults>;

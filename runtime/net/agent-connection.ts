@@ -84,7 +84,7 @@ async function post(address: AgentAddress, name: string, request: object, signal
   if (body === undefined)
     throw new MesozooError(
       'BAD_REQUEST',
-      `the server at ${url} is not an agent of release 1.2 or later: upgrade the task's agent, or free its port`,
+      `the server at ${url} is not an agent: free the port of the task's agent`,
     );
   const { value } = decode(body);
   if (value.error !== undefined) throw MesozooError.fromBody(value.error as ErrorBody);

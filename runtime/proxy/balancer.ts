@@ -87,15 +87,12 @@ export class Balancer {
     const listed = new Set(this.listed);
     const listedIds = this.listed.map(({ endpoint }) => endpoint.id);
     const states = new Map(entry?.unlisted?.map(({ id, state }) => [id, state]));
-    // A master of release 1.0 does not say why an instance is missing, which may then return.
-    const defaultState =
-      entry !== undefined && entry.unlisted === undefined ? 'unready' : 'stopping';
     // An instance whose address has changed keeps its connections.
     for (const id of listedIds) states.set(id, 'unready');
     for (const backend of this.backends.values()) {
       backend.drain = listed.has(backend) ? undefined : (backend.drain ?? new Drain(backend.flows));
       if (backend.drain === undefined) continue;
-      backend.drain.state = states.get(backend.endpoint.id) ?? defaultState;
+      backend.drain.state = states.get(backend.endpoint.id) ?? 'stopping';
       backend.drain.hasAlternative = listed.size > 0;
       this.removeIfDrained(backend);
     }

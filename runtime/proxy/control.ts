@@ -22,7 +22,7 @@ import {
   text,
   union,
 } from '#protocol/core/checks.ts';
-import { formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
 import { catalogEntry, proxyMetrics, proxyReport } from '#protocol/services/catalog.ts';
 
 export const proxyFiles = {
@@ -55,7 +55,7 @@ export type ControlRequest =
       readonly type: 'apply';
       readonly catalog: Catalog;
       readonly settings: ProxySettings;
-      /** An agent of release 1.0 does not know the MetricsMessage. */
+      /** Subscribes to the MetricsMessage. */
       readonly wantsMetrics?: boolean;
     }
   | ({ readonly type: 'withdraw' } & Withdrawal)
@@ -119,18 +119,8 @@ export async function connectToProxy(directory: string): Promise<Socket | undefi
 }
 
 /** A proxy exits if it does not know the `format`, and its agent then starts a newer one. */
-export function sendMessage<Message>(
-  socket: Socket,
-  message: Message,
-  format: number = previousFormatVersions.proxyProtocol,
-): void {
-  socket.write(`${JSON.stringify({ ...message, format })}\n`);
-}
-
-/** The proxy of release 1.0 keeps its connections, unless it would misroute or miss clients. */
-export function getRequiredFormat({ entries }: Catalog): number {
-  const isNew = entries.some(({ portNames, bridgedLinks }) => portNames ?? bridgedLinks);
-  return (isNew ? formatVersions : previousFormatVersions).proxyProtocol;
+export function sendMessage<Message>(socket: Socket, message: Message): void {
+  socket.write(`${JSON.stringify({ ...message, format: formatVersions.proxyProtocol })}\n`);
 }
 
 export function receiveMessages(socket: Socket, handle: (message: object) => void): void {

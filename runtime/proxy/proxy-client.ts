@@ -23,7 +23,6 @@ import { getProgramArgs } from '../process/programs.ts';
 import {
   type ControlRequest,
   connectToProxy,
-  getRequiredFormat,
   HEARTBEAT_MS,
   isMetricsMessage,
   isProxyStatus,
@@ -94,8 +93,7 @@ export class ProxyClient implements ServiceProxy {
 
   /** No request needs to be queued, because each connection begins with `apply`. */
   private send(request: ControlRequest): void {
-    if (this.socket !== undefined)
-      sendMessage(this.socket, request, getRequiredFormat(this.catalog));
+    if (this.socket !== undefined) sendMessage(this.socket, request);
     else if (!this.isSupervising) void this.supervise();
   }
 

@@ -129,7 +129,8 @@ export const clusterProfiles = {
   },
   upgrade: {
     name: 'upgrade',
-    description: "release 1.0's formats until a finalization, while masters and agents crash",
+    description:
+      'the previous cluster version until a finalization, while masters and agents crash',
     coords: [1],
     masters: 2,
     agents: 3,

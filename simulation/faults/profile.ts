@@ -82,7 +82,7 @@ export interface Profile {
   readonly lending?: 'timed' | 'untimed';
   /** Adds masters and agents of its own, with large services beside a full batch queue. */
   readonly fullQueue?: boolean;
-  /** Starts at the cluster version 1.0, and finalizes the upgrade at a random time. */
+  /** Starts at the oldest cluster version, and finalizes the upgrade at a random time. */
   readonly upgrade?: boolean;
   /** Adds masters of its own, and publishes task requests. With `masterFaults`, NATS stays up. */
   readonly publishes?: 'masterFaults' | 'allFaults';

@@ -1,6 +1,6 @@
 /**
  * Finds the changes of launches in the applied operations. A launch is stored in a znode of its
- * own, or in the state znode of its task, which then takes precedence.
+ * own, or in the state znode of its task.
  */
 import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import { restoreLaunch } from '#actors/master/bundled/launch-record.ts';
@@ -10,7 +10,6 @@ import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import { toMesos } from '#protocol/resources/mesos-resources.ts';
 import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { allocatedStates } from './task-oracle.ts';
 
 /** Id of the bundled framework that runs submitted tasks. */
 export const TASKS = 'tasks';
@@ -29,13 +28,6 @@ export class LaunchChanges {
   private readonly owners = new Map<string, string>();
   /** The attempts that each task's state znode has launch records for. */
   private readonly inTasks = new Map<string, readonly string[]>();
-  /** The ids of each task's active attempt, or of its active ranks. */
-  private readonly activeIds = new Map<string, readonly string[]>();
-
-  /** A leader ignores a launch znode of release 1.0 unless its task still has that attempt. */
-  isOutdated(attemptId: string): boolean {
-    return this.activeIds.get(attemptId.split('.', 1)[0]!)?.includes(attemptId) === false;
-  }
 
   *find(operation: ZnodeOperation): Generator<LaunchChange> {
     if (operation.kind !== 'create' && operation.kind !== 'set' && operation.kind !== 'delete')
@@ -46,8 +38,7 @@ export class LaunchChanges {
         : JSON.parse(new TextDecoder().decode(operation.data));
     const [, frameworkId, attemptId] = launchPath.exec(operation.path) ?? [];
     if (frameworkId !== undefined && attemptId !== undefined) {
-      const isFolded = this.inTasks.get(attemptId.split('.', 1)[0]!)?.includes(attemptId);
-      if (!isFolded) yield { frameworkId, attemptId, node: parse() };
+      yield { frameworkId, attemptId, node: parse() };
     }
     const [, taskId, state] = taskPath.exec(operation.path) ?? [];
     if (taskId === undefined || operation.kind === 'delete') return;
@@ -61,13 +52,8 @@ export class LaunchChanges {
   private *findInState(
     taskId: string,
     path: string,
-    { state, attempt, launches = [] }: TaskStateNode,
+    { attempt, launches = [] }: TaskStateNode,
   ): Generator<LaunchChange> {
-    const ranks = attempt?.ranks ?? (attempt ? [{ ...attempt, state }] : []);
-    this.activeIds.set(
-      taskId,
-      ranks.filter((rank) => allocatedStates.has(rank.state)).map(({ attemptId }) => attemptId),
-    );
     const changes = launches.flatMap((record, rank) => {
       if (record === null) return [];
       const { attemptId, agentId, resources } = attempt!.ranks?.[rank] ?? attempt!;

@@ -133,7 +133,7 @@ export class LaunchOracle {
   private checkAgent(slot: number, agentId: string): void {
     // An ordinary launch may have the memory of a revocable one. The process oracle checks its eviction.
     const ordinary = [...this.liveLaunches(agentId)].filter(
-      ({ node, attemptId }) => node.revocable !== 'lent' && !this.changes.isOutdated(attemptId),
+      ({ node }) => node.revocable !== 'lent',
     );
     const allocations = ordinary.map(({ attemptId, node }) => ({
       attemptId,

@@ -112,7 +112,7 @@ export class TaskWorkload implements Workload {
     );
     this.cleanup = new Cleanup(this.checker.tasks);
     const taskOracle = new TaskOracle(violations, AGENT, this.checker);
-    this.ends = new EndChecker(violations, profile.upgrade === true);
+    this.ends = new EndChecker(violations);
     taskOracle.stateListeners.push(this.ends);
     this.startEndConsumer();
     this.launches = new LaunchOracle(violations, AGENT, () => world.nowMs);

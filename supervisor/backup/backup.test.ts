@@ -62,7 +62,12 @@ beforeEach(async () => {
   data = createDirectory('data');
   const image = createImage();
   const acl = internAcl(systemAcl(`system:${data.loadSecrets().system}`));
-  image.tree.restore({ ...image.tree.find('/')!.record(), path: '/mesozoo', acl });
+  image.tree.restore({
+    ...image.tree.find('/')!.record(),
+    path: '/mesozoo',
+    data: Buffer.from('1.2'),
+    acl,
+  });
   await writeQuorum(data, image, [1, 2]);
 });
 
@@ -145,9 +150,9 @@ test('a recovery asks first, and fences the old disks', async () => {
 });
 
 test('a recovery does not finalize an upgrade', async () => {
-  data.write('cluster.json', { ...data.readCluster(), version: '0.9.0' });
+  data.write('cluster.json', { ...data.readCluster(), version: '1.2.0' });
   await recoverQuorum(data, async () => true);
-  expect(data.readCluster()!.version).toBe('0.9.0');
+  expect(data.readCluster()!.version).toBe('1.2.0');
 });
 
 test('the highest ballot wins an undecided slot, and a gap is reported', async () => {

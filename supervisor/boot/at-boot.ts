@@ -8,8 +8,6 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { CGROUP_MOUNT } from '#runtime/agent/cgroups/systemd.ts';
-import { disableControllers } from '#runtime/agent/cgroups/task-scope.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { makeTraversable } from '#runtime/storage/traversable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
@@ -58,8 +56,6 @@ export async function startAtBoot(
   systemd.systemctl('daemon-reload');
   systemd.systemctl('stop', unit);
   await stopSupervisor(data, KEEP_TASKS_SIGNAL, reporter);
-  const cgroup = systemd.systemctl('show', '--property=ControlGroup', '--value', unit);
-  if (cgroup !== '') disableControllers({ directory: join(CGROUP_MOUNT, cgroup) });
   systemd.systemctl('start', unit);
   await waitUntilReady(systemd, unit, data);
   reporter.success('running', data.readProcesses().natsUrl);
@@ -154,6 +150,8 @@ function writeUnit(systemd: Systemd, data: DataDirectory, rawOptions: RawOptions
       'WRONG_DATA_DIRECTORY',
       `${data.path} belongs to another account (uid ${owner}): run --at-boot as that account`,
     );
+  // Refuses the data of another release before that release's unit is replaced.
+  data.readCluster();
   const environmentFile = data.resolve(ENVIRONMENT_FILE);
   const command = [program, ...buildUpArguments(data, rawOptions)] as const;
   const unit = systemd.findUnit(data.path) ?? findFreeUnitName(systemd.directory);

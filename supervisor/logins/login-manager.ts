@@ -209,7 +209,7 @@ export class LoginManager {
 
 /**
  * Opens the login socket if the previous supervisor's nats-server still runs. Call this before
- * anything slow: clients wait at an open socket, also those of 1.1.0. Rejects with PORT_TAKEN.
+ * anything slow: clients wait at an open socket. Rejects with PORT_TAKEN.
  */
 export async function openEarlySocket(
   data: DataDirectory,

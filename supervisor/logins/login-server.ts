@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { chmodSync, lstatSync, mkdtempSync, rmdirSync } from 'node:fs';
-import { createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Login } from '#protocol/auth/logins.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -68,14 +68,14 @@ export async function startLoginServer(
   };
   const address = getLoginSocketAddress(natsPort);
   // A client on Node 20 pads the name with zeros, which makes it another name.
-  const servers = [address, address.padEnd(ADDRESS_BYTES, '\0')].map(
-    (name) => adoptLauncherSocket(name, accept) ?? createServer(accept).listen(name),
+  const servers = [address, address.padEnd(ADDRESS_BYTES, '\0')].map((name) =>
+    createServer(accept).listen(name),
   );
   const close = () => {
     for (const server of servers) server.close();
     for (const socket of callers) socket.destroy();
   };
-  const listening = servers.map((server) => server.listening || once(server, 'listening'));
+  const listening = servers.map((server) => once(server, 'listening'));
   await Promise.all(listening).catch((cause: unknown) => {
     close();
     throw new MesozooError(
@@ -88,17 +88,6 @@ export async function startLoginServer(
   // A failed accept affects only that client.
   for (const server of servers) server.on('error', () => undefined);
   return { close };
-}
-
-/** Returns the server that cli/launcher/login-socket.cjs has opened at `address`, if there is one. */
-function adoptLauncherSocket(address: string, accept: (socket: Socket) => void) {
-  const { mesozooLoginSocket: opened } = globalThis as {
-    mesozooLoginSocket?: { server: Server; waiting: Socket[] };
-  };
-  if (!opened?.server.listening || opened.server.address() !== address) return undefined;
-  const resume = (socket: Socket) => accept(socket.resume());
-  for (const socket of opened.waiting.splice(0)) resume(socket);
-  return opened.server.removeAllListeners('connection').on('connection', resume);
 }
 
 async function serve(socket: Socket, natsPort: number, resolveLogin: LoginResolver): Promise<void> {

@@ -226,7 +226,12 @@ test('znodes that cannot be served are all named, and can be excluded', async ()
 });
 
 test('a stopped cluster keeps its znodes, secrets and higher zxid', async () => {
-  const own = createImage({ '/mesozoo': {}, '/config': {}, '/config/own': {}, '/both': {} });
+  const own = createImage({
+    '/mesozoo': { data: Buffer.from('1.2') },
+    '/config': {},
+    '/config/own': {},
+    '/both': {},
+  });
   await writeCluster({ ...own, zxid: 1.8e15 as Zxid });
   const [secrets, cluster] = [data.loadSecrets(), data.readCluster()];
   writeSource({ '/config': {}, '/config/topics': {}, '/both': {} });
@@ -256,7 +261,7 @@ test("an export leaves out the cluster's znodes and the sessions that began on i
   const [imported] = (await read()).sessions.all.values();
   const id = '0100000000000001' as SessionId;
   const image = createImage({
-    '/mesozoo': {},
+    '/mesozoo': { data: Buffer.from('1.2') },
     '/old': { owner: imported!.id },
     '/new': { owner: id },
   });

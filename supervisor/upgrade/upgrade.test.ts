@@ -21,6 +21,7 @@ import {
   finalizeUpgrade,
   type ProcessRelease,
   rollBackUpgrade,
+  upgradeCluster,
 } from './upgrade.ts';
 
 const target = { version: '2.0.0', digest: '0'.repeat(64) };
@@ -47,7 +48,7 @@ function createCluster(rollout: object = { state: 'upgraded', target }) {
   });
   const store = {
     read: async () => registry,
-    readClusterVersion: async () => (steps.includes('raise') ? LATEST_CLUSTER_VERSION : '1.0'),
+    readClusterVersion: async () => (steps.includes('raise') ? LATEST_CLUSTER_VERSION : '1.2'),
     raiseClusterVersion: async () => void steps.push('raise'),
     async update(change: (registry: HostRegistry) => HostRegistry) {
       // Twice, as after a lost reply.
@@ -126,6 +127,12 @@ test('the next minor release must wait until this one is finalized', async () =>
   await expect(assertFinalizedBefore(connect(), '2.0.0')).rejects.toThrow('finalize" first');
   await finalize(connect());
   await assertFinalizedBefore(connect(), '2.0.0');
+});
+
+test('a cluster that the previous release has not finalized is refused before anything is staged', async () => {
+  const upgrader = createCluster({ state: 'idle' }).connect();
+  upgrader.store.readClusterVersion = async () => '1.1';
+  await expect(upgradeCluster(upgrader, 'unread.tgz')).rejects.toThrow('finalize" first');
 });
 
 test('the latest cluster version is that of this release', () => {

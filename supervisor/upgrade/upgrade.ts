@@ -3,7 +3,11 @@
 import { hash } from 'node:crypto';
 import { transition } from 'xstate';
 import { type UpgradeEvent, upgradeMachine } from '#machines/supervisor/upgrade.ts';
-import { isOlderMinorRelease, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import {
+  assertUpgradable,
+  isOlderMinorRelease,
+  LATEST_CLUSTER_VERSION,
+} from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { isOlderRelease, version as ownVersion } from '#runtime/process/version.ts';
 import {
@@ -28,6 +32,7 @@ export async function upgradeCluster(
   isDryRun = false,
 ): Promise<string> {
   assertHasHosts(upgrader);
+  assertUpgradable(await upgrader.store.readClusterVersion(), 'the cluster');
   const content = await readPackage(path);
   const digest = hash('sha256', content);
   const version = await stageRelease(upgrader.data, digest, async () => content);

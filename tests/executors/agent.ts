@@ -16,6 +16,7 @@ import { NOTHING } from '#protocol/resources/resources.ts';
 import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
 import { ContainerProcesses } from '#runtime/agent/containers/container-processes.ts';
 import type { ContainerOptions } from '#runtime/agent/containers/engine-setup.ts';
+import { getWorkDirectory } from '#runtime/agent/sandbox/layout.ts';
 
 const seal = new Seal('system:secret');
 export const RESOURCES = { ...NOTHING, cpus: 1, mem: 128 };
@@ -114,7 +115,7 @@ export class TestAgent {
 
   /** Returns the path of a file in the task's sandbox. */
   getPath({ attemptId }: AssignedTask, name: string): string {
-    return join(this.settings.data, 'sandboxes', attemptId, 'work', name);
+    return join(getWorkDirectory(join(this.settings.data, 'sandboxes', attemptId)), name);
   }
 
   async removeOrphans(): Promise<void> {

@@ -16,6 +16,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { getRecordPath, listRuns } from '#runtime/agent/sandbox/layout.ts';
 import { RESOURCES, type Running } from './agent.ts';
 import {
   type ExecutorFixture,
@@ -284,7 +285,8 @@ export function testRecovery(at: ExecutorFixture): void {
  * unrelated pid.
  */
 function withPid(at: ExecutorFixture, running: Running, pid: number): Running {
-  const claim = at.agent.getPath(running.task, '../run.1/started');
+  const sandbox = at.agent.getPath(running.task, `../../${running.task.attemptId}`);
+  const claim = getRecordPath(listRuns(sandbox)[0]!, 'started');
   const note = readlinkSync(claim).replace(/^\d+/, String(pid));
   rmSync(claim);
   symlinkSync(note, claim);

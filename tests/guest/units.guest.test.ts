@@ -145,7 +145,7 @@ test('limits on the slice bound the offer, and leave room for the servers', asyn
   await expectRunning('survivor');
 });
 
-test('the unit of 1.0.0 restarts, even after that release has enabled controllers in it', async () => {
+test('a unit with a limit and without a slice restarts', async () => {
   // systemd moves a unit to another slice only once its cgroup is empty.
   await run(`mesozoo service rm hi; systemctl stop mesozoo
     echo 1 >${SLICE}/mesozoo.service/cgroup.kill || true
@@ -154,13 +154,6 @@ test('the unit of 1.0.0 restarts, even after that release has enabled controller
   expect(await startTask('beside')).toMatch(/^\/system\.slice\/mesozoo-tasks-\w+\.scope\//);
   expect(await run('mesozoo doctor')).toContain('mesozoo.service has no slice of its own');
 
-  // An agent of 1.0.0 did this to a unit with a limit. In an upgrade, the new agent starts there.
-  await run(`cd /sys/fs/cgroup/system.slice/mesozoo.service; mkdir -p supervisor parent/task
-    for pid in $(cat cgroup.procs); do echo $pid >supervisor/cgroup.procs || true; done
-    echo +memory +cpu +pids | tee cgroup.subtree_control parent/cgroup.subtree_control
-    sleep 9999 >/dev/null 2>&1 & echo $! >parent/task/cgroup.procs
-    kill $(${AGENT_PID})`);
-  await awaitAgent();
   await restart();
   await expectRunning('survivor');
   await expectRunning('beside');

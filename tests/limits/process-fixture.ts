@@ -34,7 +34,6 @@ export class ProcessFixture {
     this.processes?.close();
     this.cgroups = new CgroupManager({ ...options, data: this.data });
     this.processes = new LinuxProcesses(join(this.data, 'sandboxes'), silentLog, this.cgroups);
-    this.processes.allowCompactSandboxes();
     if (this.cgroups.findIdleObstacle(1) === undefined) this.processes.enableLending();
   }
 

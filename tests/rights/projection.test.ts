@@ -3,7 +3,6 @@ import { afterEach, beforeAll, expect, expectTypeOf, test, vi } from 'vitest';
 import { createQueueFields, listTaskFields } from '#cli/slurm/fields/queue-fields.ts';
 import type { JobWith } from '#cli/slurm/job.ts';
 import { FakeCluster } from '#cli/testing/fake-cluster.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { viewFields } from '#protocol/tasks/task-search.ts';
 import type { TaskView, TaskWith } from '#protocol/tasks/task-views.ts';
@@ -50,9 +49,8 @@ async function run(
   return { stdout, requests: cli.requests };
 }
 
-/** As release 1.1 does. */
-function refuseFields(request: object): void {
-  if ('fields' in request) throw new MesozooError('UNKNOWN_FIELD');
+function omitFields(request: { fields?: unknown }): void {
+  delete request.fields;
 }
 
 test.each(['ada', 'eve'])('all fields together are the view that %s may see', (user) => {
@@ -103,16 +101,15 @@ test.each([
   const line = text.replace('COLUMNS', declaredColumns.join());
   const { stdout, requests } = await run(user, line);
   expect(requests[0]!.request).toHaveProperty('fields');
-  expect(stdout).toBe((await run(user, line, refuseFields)).stdout);
+  expect(stdout).toBe((await run(user, line, omitFields)).stdout);
 });
 
-test('a listing continues at the next leader, also if that has no projection', async () => {
+test('a listing continues at the next leader', async () => {
   const line = 'slurm squeue -o %i,%j,%T';
   const expected = (await run('ada', line)).stdout;
   let count = 0;
-  const { stdout } = await run('ada', line, (request) => {
+  const { stdout } = await run('ada', line, () => {
     if (++count === 2) failOver(users.cluster);
-    if (count > 2) refuseFields(request);
   });
   expect(stdout).toBe(expected);
 });

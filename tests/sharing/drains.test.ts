@@ -1,7 +1,6 @@
 /** What starts on a draining agent, and what stops last, on a real master with two agents of 4 cpus. */
 import { beforeEach, expect, test } from 'vitest';
 import { ServiceCluster } from '#actors/framework/services/testing/service-cluster.ts';
-import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 
 let world: ServiceCluster;
@@ -85,15 +84,6 @@ test('resources and quotas bound what starts there', () => {
   expect(explain(`${capped}_3`).waitingFor).toBe('quota');
   expect(explain(`${submit(request)}_3`).waitingFor).toBe('resources');
   expect(listOnFirst()).toHaveLength(4);
-});
-
-test('until an upgrade is finalized, an idle agent is drained at once', () => {
-  const cluster = new SmallCluster('1.1');
-  const master = cluster.master('m1');
-  cluster.lead(master);
-  cluster.agent('a1', master);
-  cluster.run(100);
-  expect(cluster.ask('cluster.drain', { agentId: 'a1', withinSeconds: 60 }).state).toBe('drained');
 });
 
 test('a per-agent instance outlasts the tasks, through a failover and its own crash', () => {

@@ -1,7 +1,6 @@
 /** A role's time limits and its maximum per user, on a real master with two agents of 4 cpus. */
 import { beforeEach, expect, test } from 'vitest';
 import { ServiceCluster } from '#actors/framework/services/testing/service-cluster.ts';
-import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 
 let world: ServiceCluster;
@@ -123,15 +122,4 @@ test('no more is preempted than the user may start', () => {
     });
   world.run(30_000);
   expect(world.agents.flatMap(({ killed }) => killed)).toHaveLength(2);
-});
-
-test('the settings wait for the end of an upgrade', () => {
-  const cluster = new SmallCluster('1.1');
-  cluster.lead(cluster.master('m1'));
-  for (const setting of [
-    { maximumPerUser: 'gpus=0' },
-    { timeoutSecondsDefault: 1 },
-    { timeoutSecondsMax: 1 },
-  ])
-    expect(cluster.refusal('role.set', { role: 'lab', ...setting }).code).toBe('NOT_FINALIZED');
 });

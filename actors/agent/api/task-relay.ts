@@ -26,7 +26,7 @@ import type { AgentDeps } from './context/context.ts';
 
 /** For each attempt, so that one task cannot crowd out the others. */
 const PENDING_MAX = 16;
-const NO_LEADER = "the task's agent reaches no leading master of release 1.2 or later";
+const NO_LEADER = "the task's agent reaches no leading master";
 
 const statuses: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 401,

@@ -11,7 +11,7 @@ import { anyText, check, integer, optional, record, unpackChecked } from '#proto
 import { assertClusterVersion } from '#protocol/core/cluster-version.ts';
 import { pack } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { assertFormat, previousFormatVersions } from '#protocol/core/formats.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import type { AgentId, Epoch } from '#protocol/core/ids.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import { frame, readFrames } from './frames.ts';
@@ -76,9 +76,7 @@ export function readIdentity(
 export function newIdentity(random: Random, scope: IdentityScope): AgentIdentity {
   const unique = [...random.bytes(8)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
   const agentId = newAgentId(unique, scope);
-  // The cluster may not be finalized.
-  const format = previousFormatVersions.agentFiles;
-  return { format, cluster: scope.cluster, agentId, epoch: NO_EPOCH };
+  return { format: formatVersions.agentFiles, cluster: scope.cluster, agentId, epoch: NO_EPOCH };
 }
 
 export function saveIdentity(storage: Storage, identity: AgentIdentity, saved: () => void): void {

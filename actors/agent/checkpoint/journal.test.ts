@@ -234,9 +234,11 @@ describe('the journal', () => {
     const clock = new FakeClock();
     const storage = new FakeStorage(clock);
     const journal = open(storage);
-    for (const name of ['a.1', 'b.1', 'c.1']) journal.add(attempt(name), () => undefined);
-    journal.commit();
-    clock.advance(10);
+    for (const name of ['a.1', 'b.1', 'c.1']) {
+      journal.add(attempt(name), () => undefined);
+      journal.commit();
+      clock.advance(10);
+    }
     const content = storage.files.get('attempts.journal')!;
     content[Math.floor(content.length / 2)]! ^= 0xff;
     const errors: unknown[] = [];

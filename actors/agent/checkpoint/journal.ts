@@ -24,8 +24,6 @@ export interface JournalOptions {
    * compaction.
    */
   readonly compactBytes: number;
-  /** Whether records may be written that release 1.0 could not read. */
-  readonly isFinalized?: () => boolean;
 }
 
 export class Journal {
@@ -131,7 +129,7 @@ export class Journal {
   /** Writes what the launches of one commit have in common only once. */
   private shorten(record: JournalRecord): JournalRecord {
     if (record.kind === 'forgotten') this.lastLaunched = undefined;
-    if (record.kind !== 'launch' || !this.options.isFinalized?.()) return record;
+    if (record.kind !== 'launch') return record;
     const { lastLaunched } = this;
     const difference = lastLaunched && findDifference(lastLaunched, record.task);
     if (difference) return { kind: 'similar', to: lastLaunched.attemptId, ...difference };

@@ -16,7 +16,7 @@ import type { AssignedTask } from '../model/task.ts';
 export type JournalRecord =
   /** Written before anything is started. */
   | { readonly kind: 'launch'; readonly task: AssignedTask }
-  /** A launch that differs only so from an earlier one. Release 1.0 cannot read it. */
+  /** A launch that differs only so from an earlier one. */
   | ({ readonly kind: 'similar'; readonly to: AttemptId } & LaunchDifference)
   /** The launch was rejected; the attempt will never start. */
   | { readonly kind: 'refused'; readonly attemptId: AttemptId }
@@ -25,7 +25,6 @@ export type JournalRecord =
   | { readonly kind: 'allowed'; readonly attemptId: AttemptId; readonly allowed: Allowance }
   | { readonly kind: 'amended'; readonly attemptId: AttemptId; readonly amendment: Amendment }
   | { readonly kind: 'promoted'; readonly attemptId: AttemptId }
-  /** Releases before 1.2 skip it. */
   | { readonly kind: 'warned'; readonly attemptId: AttemptId; readonly limitMs: number }
   | { readonly kind: 'update'; readonly update: StatusUpdate }
   | { readonly kind: 'acknowledged'; readonly attemptId: AttemptId; readonly number: number }

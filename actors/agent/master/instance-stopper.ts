@@ -19,7 +19,7 @@ import type { Registration } from './registration.ts';
 const POLL_MS = 200;
 /** What the agent and the servers need for their own stop, before the init system kills them. */
 const EXIT_RESERVE_MS = 10_000;
-/** For the catalog of a 1.0 master, or a lost one. */
+/** For a lost catalog. */
 const DEFAULT_SETTINGS: StopSettings = {
   dependsOn: [],
   delaySeconds: 1,

@@ -28,18 +28,17 @@ describe('registration', () => {
     expect(world.messages('epochAccepted').at(-1)).toMatchObject({ epoch: 10 });
   });
 
-  it('stores the cluster version in a format that release 1.0 refuses, and never lowers it', () => {
+  it('stores the cluster version, and never lowers it', () => {
     const world = AgentWorld.registered();
     const ping = (clusterVersion: string) => {
       world.sendFromMaster({ type: 'ping', clusterVersion });
       world.run(100);
       return readIdentity(world.storage, { cluster: 'mz' }, silentLog);
     };
-    expect(ping('1.0')).toMatchObject({ format: 1 });
-    expect(ping('1.1')).toMatchObject({ format: 2, clusterVersion: '1.1', epoch: 10 });
+    expect(ping('1.3')).toMatchObject({ format: 2, clusterVersion: '1.3', epoch: 10 });
     world.lead('m2', 11);
     world.restart();
-    expect(ping('1.0')).toMatchObject({ format: 2, clusterVersion: '1.1', epoch: 11 });
+    expect(ping('1.2')).toMatchObject({ format: 2, clusterVersion: '1.3', epoch: 11 });
     expect(() => ping('1.99')).toThrow('has the cluster version "1.99"');
   });
 

@@ -16,13 +16,9 @@ import type {
   StatusUpdate,
   Withdrawal,
 } from '#protocol/agents/messages.ts';
-import {
-  FIRST_CLUSTER_VERSION,
-  isFeatureEnabled,
-  isOlderMinorRelease,
-} from '#protocol/core/cluster-version.ts';
+import { isOlderMinorRelease, OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import { formatVersions } from '#protocol/core/formats.ts';
 import type { AgentId, Epoch, MasterId } from '#protocol/core/ids.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger, Random, Storage, Timer } from '../../ports/actor.ts';
@@ -67,7 +63,6 @@ export interface RegistrationDeps {
   ) => void;
   readonly stateChanged: () => void;
   readonly onPing: (nextInMs: number | undefined) => void;
-  readonly onVersionStored: () => void;
   readonly settleAttempts: () => void;
   /** Returns the instances of services that a shutdown waits for. */
   readonly listEndingInstances: () => AttemptReport['attemptId'][] | undefined;
@@ -86,8 +81,6 @@ export class Registration {
   announcedPingIntervalMs: number | undefined;
   private readonly deps: RegistrationDeps;
   private identity: AgentIdentity;
-  /** The cluster version on disk, which `identity` can be ahead of. */
-  private storedVersion: string | undefined;
   /** The highest accepted epoch, which may not be checkpointed yet. */
   private highestEpoch: Epoch;
   private leader: LeadingMaster | undefined;
@@ -111,7 +104,6 @@ export class Registration {
   constructor(deps: RegistrationDeps) {
     this.deps = deps;
     this.identity = deps.identity;
-    this.storedVersion = deps.identity.clusterVersion;
     this.highestEpoch = deps.identity.epoch;
     const machine = agentMachine.provide({
       actions: {
@@ -141,17 +133,6 @@ export class Registration {
   /** The highest checkpointed epoch. */
   get epoch(): Epoch {
     return this.identity.epoch;
-  }
-
-  /** Whether the agent may send what a master of release 1.0 could not read. */
-  get usesProtocol9(): boolean {
-    const { clusterVersion = FIRST_CLUSTER_VERSION } = this.identity;
-    return isFeatureEnabled('agentProtocol9', clusterVersion);
-  }
-
-  /** Whether the stored identity keeps release 1.0 out of the data directory. */
-  get writesFiles2(): boolean {
-    return isFeatureEnabled('agentFiles2', this.storedVersion ?? FIRST_CLUSTER_VERSION);
   }
 
   /** Whether the agent is registered and was not rejected. */
@@ -297,7 +278,7 @@ export class Registration {
 
   /** Sends status updates to the current master. Returns false if there is none. */
   sendUpdates(all: readonly StatusUpdate[]): boolean {
-    if (this.usesProtocol9 && all.length > 1)
+    if (all.length > 1)
       sendInParts(all, (updates) =>
         this.sendToMaster((epoch) => ({ type: 'statuses', epoch, updates })),
       );
@@ -324,8 +305,7 @@ export class Registration {
   private register(): void {
     const { leader } = this;
     if (leader === undefined) return;
-    const versions = this.usesProtocol9 ? formatVersions : previousFormatVersions;
-    const info = { ...this.deps.info(), protocolVersion: versions.agentProtocol };
+    const info = { ...this.deps.info(), protocolVersion: formatVersions.agentProtocol };
     const attempts = this.deps.reports();
     const { epoch } = leader;
     const afterSerial = this.lastReply?.epoch === epoch ? this.lastReply.serial : 0;
@@ -341,14 +321,12 @@ export class Registration {
     }
   }
 
-  private raiseClusterVersion(clusterVersion = FIRST_CLUSTER_VERSION): void {
-    const { clusterVersion: known = FIRST_CLUSTER_VERSION } = this.identity;
+  private raiseClusterVersion(clusterVersion = OLDEST_CLUSTER_VERSION): void {
+    const { clusterVersion: known = OLDEST_CLUSTER_VERSION } = this.identity;
     if (!isOlderMinorRelease(known, clusterVersion)) return;
     this.identity = { ...this.identity, format: formatVersions.agentFiles, clusterVersion };
     // A newer epoch may be on its way to disk, and must not be overwritten.
     saveIdentity(this.deps.storage, { ...this.identity, epoch: this.highestEpoch }, () => {
-      this.storedVersion = clusterVersion;
-      this.deps.onVersionStored();
       this.deps.log.info('cluster version stored', { clusterVersion });
     });
   }

@@ -117,19 +117,10 @@ export interface StoredLaunch {
   buildInfo(): TaskInfo;
 }
 
-/** What release 1.0's launch znode knows and its task may not. */
-export interface LaunchBacklog {
-  /** The unacknowledged statuses, oldest first. */
-  readonly pending: readonly TaskStatus[];
-  readonly state: TaskStatus['state'] | undefined;
-}
-
 /** The new leader's side of the bundled framework's recovery. */
 export interface LaunchRecovery {
   /** Reports and skips an invalid record. */
   add(launch: StoredLaunch): void;
-  /** Like `add`, for an attempt whose task has no launch records. Undefined if it has no znode. */
-  addFromZnode(attemptId: AttemptId): LaunchBacklog | undefined;
   /** For a task whose record was skipped: its agent keeps running the attempt, if it has one. */
   keepRunning(taskId: TaskId): void;
   /** Call after the last `add`, and before the first call of the LaunchHost. */

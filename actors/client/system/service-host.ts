@@ -228,8 +228,6 @@ export interface ServiceHost {
   getAgentsVersion(): number;
   /** Whether all known agents accept tasks, so that what fits on none of them needs a new one. */
   areAllAgentsOpen(): boolean;
-  /** Returns the finalized release, such as `1.1` (protocol/core/cluster-version.ts). */
-  clusterVersion(): string;
   /** Whether the live agents have had time to register with this leader. */
   isSettled(): boolean;
   /** For how long agents have been able to register with this leader. */

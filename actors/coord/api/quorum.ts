@@ -19,7 +19,7 @@ export interface Quorum {
   submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void;
   /**
    * Like `submit`, for a write of up to `limits.largeOperationBytes`. Returns how many write numbers
-   * it has used. May also throw NOT_FINALIZED.
+   * it has used.
    */
   submitInParts(write: Omit<Operation, 'tag'>, done: OperationDone): number;
   /**

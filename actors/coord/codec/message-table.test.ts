@@ -72,7 +72,7 @@ const badRequest = expect.objectContaining({ code: 'BAD_REQUEST' });
 const unreadable = expect.objectContaining({
   code: expect.toBeOneOf(['BAD_REQUEST', 'UNSUPPORTED_FORMAT']),
 });
-const version = previousFormatVersions.coordProtocol;
+const version = formatVersions.coordProtocol;
 
 describe.each(rows)('$type', ({ messages, encoded, decode, again }) => {
   test('survives a round trip', () => {
@@ -116,8 +116,13 @@ describe.each(rows)('$type', ({ messages, encoded, decode, again }) => {
 });
 
 test('the wire format is that of the released protocol version', async () => {
-  const lines = rows.map(({ type, encoded }) => `${type} ${crc32(Buffer.concat(encoded))}\n`);
-  await expect(lines.join('')).toMatchFileSnapshot(`protocol-${version}.txt`);
+  // Only the number differs between the two versions.
+  const previous = previousFormatVersions.coordProtocol;
+  const lines = rows.map(
+    ({ type, encoded }) =>
+      `${type} ${crc32(Buffer.concat(encoded.map((bytes) => bytes.with(2, previous))))}\n`,
+  );
+  await expect(lines.join('')).toMatchFileSnapshot(`protocol-${previous}.txt`);
 });
 
 test.each(codecs)('a newer protocol is named as such, whatever the type', (_, __, decode) => {

@@ -7,7 +7,7 @@
  */
 
 import { assert } from '#protocol/core/errors.ts';
-import { assertFormat, formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import type { Ballot, DiskId, MemberId, SessionId, Slot } from '#protocol/core/ids.ts';
 import type { ByteView } from './byte-view.ts';
 import { ByteReader, ByteWriter, decodeError } from './bytes.ts';
@@ -46,13 +46,6 @@ export interface MessageCodec<Message> {
 
 const writer = new ByteWriter(64 * 1024);
 
-const PROTOCOL_OFFSET = 2;
-
-/** Gives an encoded message the protocol version of a finalized cluster, which release 1.0 drops. */
-export function setLatestProtocol(encoded: Uint8Array): void {
-  encoded[PROTOCOL_OFFSET] = formatVersions.coordProtocol;
-}
-
 /** `first` is the type number of the table's first row. */
 export function createMessageCodec<Of extends Table>(
   first: number,
@@ -69,7 +62,7 @@ export function createMessageCodec<Of extends Table>(
       writer.clear();
       writer.u8(number);
       member.write(writer, from, from);
-      writer.u8(previousFormatVersions.coordProtocol);
+      writer.u8(formatVersions.coordProtocol);
       for (let at = 0; at < names.length; at++)
         fields[at]!.write(writer, (message as Record<string, unknown>)[names[at]!], from);
       return writer.take();

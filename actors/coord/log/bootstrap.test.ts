@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { FakeStorage } from '../../testing/fake-storage.ts';
-import { bootstrap, member, openLog } from '../testing/open-log.ts';
-import { BOOTSTRAP_FILE, encodeBootstrap } from './identity.ts';
+import { ballot, bootstrap, member, openLog, slot } from '../testing/open-log.ts';
+import { encodeEntry } from '../znodes/codec/entry-codec.ts';
+import { BOOTSTRAP_FILE, encodeBootstrap, saveIdentity } from './identity.ts';
 
 const bootstrapFile = { clusterId: 'founded', members: [1, 2, 3].map(member) };
 
@@ -75,4 +76,37 @@ describe('a bootstrap file on an empty disk', () => {
       );
     },
   );
+});
+
+describe('the disk of an earlier release', () => {
+  function createDisk(clusterVersion: string | undefined, bytes: Uint8Array): FakeStorage {
+    const storage = new FakeStorage();
+    const { log } = openLog(storage);
+    log.append(
+      [{ kind: 'accept', slot: slot(1), ballot: ballot(257), value: { kind: 'entry', bytes } }],
+      1,
+    );
+    log.flush();
+    storage.settle();
+    saveIdentity(storage, { ...log.identity, clusterVersion }, () => undefined);
+    storage.settle();
+    return storage;
+  }
+  const withoutBallot = Uint8Array.of(1, 0, 0);
+
+  it.each([undefined, '1.1'])('is refused unchanged with the cluster version %s', (version) => {
+    const storage = createDisk(version, withoutBallot);
+    const readFiles = () => names(storage).map((name) => Buffer.from(storage.read(name)));
+    const before = readFiles();
+    expect(() => openLog(storage)).toThrow('upgrades only from 1.2');
+    storage.settle();
+    expect(readFiles()).toEqual(before);
+  });
+
+  it.each([
+    ['finalized', '1.2', withoutBallot],
+    ['only just created', undefined, encodeEntry(0, [], ballot(257))],
+  ])('is read if release 1.2 has %s it', (_, version, entry) => {
+    expect(openLog(createDisk(version, entry)).recovered.accepted).toHaveLength(1);
+  });
 });

@@ -17,9 +17,9 @@ import {
   record,
   refine,
 } from '#protocol/core/checks.ts';
-import { assertClusterVersion } from '#protocol/core/cluster-version.ts';
+import { assertClusterVersion, OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { assertFormat, previousFormatVersions } from '#protocol/core/formats.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
 import type { SaveCallback, Storage } from '../../ports/actor.ts';
@@ -43,7 +43,7 @@ export interface Identity {
    */
   readonly configuration: Configuration;
   readonly log: LogExtent;
-  /** Absent until the member has applied one. It keeps older releases off this disk. */
+  /** Keeps older releases off this disk. Release 1.2 omits it until the member has applied one. */
   readonly clusterVersion?: string | undefined;
 }
 
@@ -135,7 +135,8 @@ export function bootstrapIdentity(bootstrap: Bootstrap, member: MemberId): Ident
     );
   }
   return {
-    format: previousFormatVersions.coordIdentity,
+    format: formatVersions.coordIdentity,
+    clusterVersion: OLDEST_CLUSTER_VERSION,
     clusterId: bootstrap.clusterId,
     member,
     disk: bootstrapDisk(bootstrap.clusterId, member),
@@ -155,7 +156,8 @@ export function bootstrapIdentity(bootstrap: Bootstrap, member: MemberId): Ident
  */
 export function joiningIdentity(clusterId: string, member: MemberId, disk: DiskId): Identity {
   return {
-    format: previousFormatVersions.coordIdentity,
+    format: formatVersions.coordIdentity,
+    clusterVersion: OLDEST_CLUSTER_VERSION,
     clusterId,
     member,
     disk,

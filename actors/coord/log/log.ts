@@ -4,7 +4,7 @@
  * share the next sync.
  */
 
-import { FIRST_CLUSTER_VERSION, isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { isOlderMinorRelease, OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import { formatVersions } from '#protocol/core/formats.ts';
 import type { Ballot, Slot } from '#protocol/core/ids.ts';
@@ -124,7 +124,7 @@ export class CoordLog {
 
   /** Stores a finalized cluster version, unless the disk has it or a later one. */
   raiseClusterVersion(clusterVersion: string): void {
-    const { clusterVersion: stored = FIRST_CLUSTER_VERSION } = this.currentIdentity;
+    const { clusterVersion: stored = OLDEST_CLUSTER_VERSION } = this.currentIdentity;
     if (!isOlderMinorRelease(stored, clusterVersion)) return;
     const format = formatVersions.coordIdentity;
     this.replaceIdentity({ ...this.currentIdentity, format, clusterVersion });

@@ -6,13 +6,21 @@
  * disk id. It does not vote until it has fetched what it lost and a configuration entry has
  * readmitted it.
  */
+
+import {
+  assertUpgradable,
+  decodeClusterVersion,
+  OLDEST_CLUSTER_VERSION,
+} from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { Ballot, MemberId, Slot } from '#protocol/core/ids.ts';
-import { NO_BALLOT, NO_SLOT } from '#protocol/core/ids.ts';
+import { type Ballot, type MemberId, NO_BALLOT, NO_SLOT, type Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import type { Recovered } from '../paxos/model/contract.ts';
+import { decodeEntry } from '../znodes/codec/entry-codec.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
+import { toImage } from '../znodes/state-machine.ts';
 import {
   BOOTSTRAP_FILE,
   type Bootstrap,
@@ -56,12 +64,17 @@ export interface OpenedData {
   readonly snapshotBytes: number;
 }
 
-/** Throws WRONG_DATA_DIRECTORY, DISK_FAILED, and LOG_DAMAGED for a malformed bootstrap file or record. */
+/**
+ * Throws WRONG_DATA_DIRECTORY, UNSUPPORTED_FORMAT, DISK_FAILED, and LOG_DAMAGED for a malformed
+ * bootstrap file or record.
+ */
 export function openData(options: OpenOptions): OpenedData {
   const { storage, log } = options;
   const { identity: found, isNew, hasBootstrapFile, lost: identityLost } = findIdentity(options);
-  removePartialSnapshot(storage);
   const snapshot = restoreNewest(options, found.configuration);
+  const version = found.clusterVersion ?? inferClusterVersion(storage, found, snapshot.state);
+  assertUpgradable(version, "the coord's data directory");
+  removePartialSnapshot(storage);
   const content = readLog(storage, found.log);
   const contiguousEnd = contiguousUpTo(snapshot.slot, content);
   const knownDecided = Math.max(
@@ -111,6 +124,22 @@ export function openData(options: OpenOptions): OpenedData {
     index: new Map(accepted.map(({ slot, location }) => [slot, location])),
     snapshotBytes: snapshot.bytes,
   };
+}
+
+/** An identity without a cluster version is that of release 1.0, or a new one of a later release. */
+function inferClusterVersion(storage: Storage, identity: Identity, snapshot: ZnodeState): string {
+  const root = toImage(snapshot).tree.find(treePaths.root);
+  if (root !== undefined) return decodeClusterVersion(root.data);
+  const readOnly = {
+    list: () => storage.list(),
+    read: (name: string) => storage.read(name),
+    remove: () => undefined,
+    truncate: () => undefined,
+  };
+  const lacksBallots = [...readLog(readOnly, identity.log).accepted.values()].some(
+    ({ value }) => value.kind === 'entry' && decodeEntry(value.bytes).ballot === NO_BALLOT,
+  );
+  return lacksBallots ? '1.0' : OLDEST_CLUSTER_VERSION;
 }
 
 interface FoundIdentity {

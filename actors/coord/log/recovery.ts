@@ -16,6 +16,8 @@ import type { RecordLocation } from './log-index.ts';
 import { type LocatedRecord, recordKinds, type Scan, scanRecords } from './records.ts';
 import { fromDisk, readHead, segmentName, segmentNumber } from './segments.ts';
 
+type LogStorage = Pick<Storage, 'list' | 'read' | 'remove' | 'truncate'>;
+
 export interface AcceptedValue {
   readonly slot: Slot;
   readonly ballot: Ballot;
@@ -53,7 +55,7 @@ export interface LogContent {
  * Truncates a torn tail and syncs the rest, so that data in the page cache are not mistaken for
  * durable. Removes compacted segments that a crash has left behind.
  */
-export function readLog(storage: Storage, extent: LogExtent): LogContent {
+export function readLog(storage: LogStorage, extent: LogExtent): LogContent {
   const reader = new LogReader(storage, extent);
   reader.read();
   return reader;
@@ -66,12 +68,12 @@ class LogReader implements LogContent {
   readonly segments: SegmentSummary[] = [];
   readonly damage: Damage[] = [];
   tornBytes = 0;
-  private readonly storage: Storage;
+  private readonly storage: LogStorage;
   private readonly extent: LogExtent;
   /** Length of the previous segment, which must match the next segment's head. */
   private lengthBefore: { readonly number: number; readonly bytes: number } | undefined;
 
-  constructor(storage: Storage, extent: LogExtent) {
+  constructor(storage: LogStorage, extent: LogExtent) {
     this.storage = storage;
     this.extent = extent;
   }

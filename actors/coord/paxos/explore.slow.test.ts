@@ -74,23 +74,21 @@ describe('every order of messages, losses and crashes decides one value per slot
   });
 });
 
-const twoLeaders: Partial<World> = { leases: '1.2', candidates: [2], proposalsMax: 0 };
+const twoLeaders: Partial<World> = { leases: true, candidates: [2], proposalsMax: 0 };
 /** The first leader returns, with a write and an expiry that the second may not have seen. */
 const threeLeaders: Partial<World> = {
-  leases: '1.2',
+  leases: true,
   candidates: [2, 1],
   partners: [3, 3, 1],
   proposalsMax: 1,
 };
 const leaseWorlds: typeof worlds = [
   ['two leaders', twoLeaders],
-  ['two leaders, before the upgrade is finalized', { ...twoLeaders, leases: '1.1' }],
   ['three leaders', threeLeaders],
 ];
 const longLeaseWorlds: typeof worlds = [
   ['two leaders and a write', { ...twoLeaders, proposalsMax: 1 }],
   ['two leaders and a crash', { ...twoLeaders, crashesMax: 1 }],
-  ['three leaders, before the upgrade is finalized', { ...threeLeaders, leases: '1.1' }],
   ['three different leaders', { ...threeLeaders, candidates: [2, 3] }],
 ];
 
@@ -122,7 +120,6 @@ describe('a mutant is found', () => {
     ['confirmation-before-fence', twoLeaders],
     ['no-fence-after-election', threeLeaders],
     ['older-ballots-not-skipped', threeLeaders],
-    ['no-ops-too-few', { ...threeLeaders, leases: '1.1' }],
   ])('%s', async (mutant, world) => {
     const result = await callWithMutant(mutant, module, explore, { ...small, ...world });
     console.log(`${mutant}: found after ${result.states} states: ${result.violation?.message}`);

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { type Ballot, NO_BALLOT, type SessionIncarnation, type Slot } from '#protocol/core/ids.ts';
-import { limits } from '#protocol/core/limits.ts';
-import { Cluster, SYSTEM_DIGEST, subjects } from '../testing/cluster.ts';
+import { Cluster } from '../testing/cluster.ts';
 import { encodeEntry } from '../znodes/codec/entry-codec.ts';
 import { encodeOperation } from '../znodes/codec/operation-codec.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
@@ -28,13 +27,8 @@ function copyBySnapshot(state: ZnodeState): ZnodeState {
   return znodeStates.restore(chunks);
 }
 
-test('an election costs a window of no-ops until the upgrade is finalized, and then one entry', () => {
-  const cluster = new Cluster({ clusterVersion: '1.1' }).ready();
-  expect(replaceLeader(cluster)).toBe(limits.slotsInFlight);
-  expect(readTree(cluster).ballot).toBe(NO_BALLOT);
-  const auth = [{ scheme: 'digest', auth: SYSTEM_DIGEST }];
-  cluster.client().request(subjects.znode('set'), { path: '/mesozoo', data: '1.2', auth });
-  cluster.run(100);
+test('an election costs one entry', () => {
+  const cluster = new Cluster().ready();
   expect(readTree(cluster).ballot).toBe(cluster.leader()!.process.actor!.status()!.leaderBallot);
   expect(replaceLeader(cluster)).toBe(1);
 });

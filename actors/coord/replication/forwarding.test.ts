@@ -105,7 +105,7 @@ describe('the stream from a session owner to the leader', () => {
   });
 
   it.each([OWN_PAYLOAD_BYTES, 1024 * 1024, 100_000])(
-    'limits operations to fit a server whose max_payload is %i bytes',
+    'fills its messages for a server whose max_payload is %i bytes',
     (payloadBytesMax) => {
       const outbox = new Outbox(one, 'run', 0, computeMessageBytesMax(payloadBytesMax));
       outbox.beginStream(FIRST);
@@ -121,7 +121,7 @@ describe('the stream from a session owner to the leader', () => {
       for (let index = 0; index < 20; index++) outbox.submit(ofLength(9000), () => undefined);
       for (const forward of outbox.takeForwards())
         expect(encodePeerMessage(forward).length).toBeLessThan(payloadBytesMax);
-      const tooMuch = () => outbox.submit(ofLength(payloadBytesMax), () => undefined);
+      const tooMuch = () => outbox.submit(ofLength(limits.multiBytes), () => undefined);
       expect(tooMuch).toThrow(expect.objectContaining({ code: 'PAYLOAD_TOO_LARGE' }) as Error);
       expect(outbox.size).toBe(21);
     },

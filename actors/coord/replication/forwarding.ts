@@ -70,32 +70,20 @@ export class Outbox {
     );
   }
 
-  /**
-   * `allowsFragments` tells whether every member accepts an operation that may not fit into one
-   * message. Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE.
-   */
-  submit(
-    operation: Omit<Operation, 'tag'>,
-    done: OperationDone,
-    allowsFragments = () => false,
-  ): void {
+  /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
+  submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void {
     this.assertCapacity();
     const tag = this.takeTag();
     const bytes = encodeTagged(operation, tag);
-    if (bytes.length > this.operationBytesMax)
-      assertSize(bytes, allowsFragments() ? limits.multiBytes : this.operationBytesMax);
+    assertSize(bytes, limits.multiBytes);
     this.addEncoded(operation, tag, bytes, done);
   }
 
   /**
    * Like `submit`, but splits a write that exceeds the limits of one operation into parts. Returns
-   * how many write numbers it has used. `assertLargeAllowed` may throw to refuse such a write.
+   * how many write numbers it has used.
    */
-  submitInParts(
-    write: Omit<Operation, 'tag'>,
-    done: OperationDone,
-    assertLargeAllowed: () => void,
-  ): number {
+  submitInParts(write: Omit<Operation, 'tag'>, done: OperationDone): number {
     this.assertCapacity();
     const firstTag = this.takeTag();
     const bytes = encodeTagged(write, firstTag);
@@ -104,7 +92,6 @@ export class Outbox {
       return 1;
     }
     assertSize(bytes, limits.largeOperationBytes);
-    assertLargeAllowed();
     const partBytes = Math.floor(this.operationBytesMax / 2);
     const count = Math.ceil(bytes.length / partBytes);
     for (let index = 0; index < count; index++) {

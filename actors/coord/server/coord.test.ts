@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { defaultTiming } from '../config/timing.ts';
-import { isPeerMessage } from '../peers/peer-messages.ts';
 import {
   type Body,
   type Client,
@@ -34,19 +33,13 @@ describe('three members', () => {
     expect(digests.size).toBe(1);
   });
 
-  it('start finalized, with Paxos messages that release 1.0 refuses', () => {
+  it('start finalized', () => {
     const cluster = new Cluster().ready();
     cluster.run(1000);
     const client = cluster.client();
     expect(client.request(subjects.znode('get'), { path: '/mesozoo' }).data).toBe(
       LATEST_CLUSTER_VERSION,
     );
-    const protocols = new Set<number | undefined>();
-    client.listen(subjects.quorumAll(), (payload) => {
-      if (!isPeerMessage(payload)) protocols.add(payload[2]);
-    });
-    cluster.run(10_000);
-    expect([...protocols]).toEqual([2]);
   });
 
   it('elect another leader when theirs is killed, and keep all writes', () => {

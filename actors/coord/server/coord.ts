@@ -7,14 +7,13 @@
  * records, applies decided slots (applier.ts) and finally replies to clients.
  */
 
-import { isFeatureEnabled, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { assert } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
 import type { Actor, Delivery, Subscription } from '../../ports/actor.ts';
 import { ClusterFilter } from '../../shared/cluster-filter.ts';
-import { setLatestProtocol } from '../codec/message-table.ts';
 import { type CoordLimits, defaultLimits } from '../config/limits.ts';
 import { type CoordTiming, defaultTiming } from '../config/timing.ts';
 import { openData } from '../log/open.ts';
@@ -31,7 +30,6 @@ import { LeaderTracker } from './leader-tracker.ts';
 import { describeMember, replyWithState } from './member-state.ts';
 import type { CoordOptions, CoordPorts } from './options.ts';
 import { PeerDispatcher } from './peer-dispatcher.ts';
-import { readClusterVersion } from './system-tree.ts';
 import { wireComponents } from './wiring.ts';
 
 /** The components, plus the coordinators that use nearly all of them. */
@@ -47,7 +45,6 @@ export class CoordActor implements Actor {
   private readonly options: CoordOptions;
   private readonly timing: CoordTiming;
   private readonly limits: CoordLimits;
-  private readonly initialClusterVersion: string;
   private readonly member: MemberId;
   private readonly subjects: Subjects;
   private readonly filter: ClusterFilter;
@@ -70,7 +67,6 @@ export class CoordActor implements Actor {
     this.options = options;
     this.timing = { ...defaultTiming, ...options.timing };
     this.limits = { ...defaultLimits, ...options.limits };
-    this.initialClusterVersion = options.initialClusterVersion ?? LATEST_CLUSTER_VERSION;
     this.member = options.member;
     this.subjects = createSubjects(options.cluster);
     this.peers = new PeerTransport(this.ports, this.subjects);
@@ -167,7 +163,7 @@ export class CoordActor implements Actor {
       member,
       systemDigest,
       timing,
-      initialClusterVersion: this.initialClusterVersion,
+      initialClusterVersion: this.options.initialClusterVersion ?? LATEST_CLUSTER_VERSION,
       components,
       leaderTracker,
       tree,
@@ -258,8 +254,6 @@ export class CoordActor implements Actor {
     // Send first: peers are waiting, and the disk write may block this member.
     for (const { to, message, bulk } of output.messages) {
       const payload = encodeQuorumMessage(message);
-      // Keeps out an older coord with an empty disk, which no file refuses.
-      if (components.log.identity.clusterVersion !== undefined) setLatestProtocol(payload);
       this.peers.sendEncoded(to, payload, bulk);
     }
     if (output.records.length > 0 || output.token !== undefined) {
@@ -280,11 +274,9 @@ export class CoordActor implements Actor {
   private propose({ paxos, leaderTracker, membership, groupCommit }: Running): void {
     const fence = leaderTracker.leases?.fence;
     this.proposeConfiguration(paxos);
-    fence?.propose(paxos, this.tree(), () =>
-      isFeatureEnabled('entryBallots', readClusterVersion(this.tree(), this.initialClusterVersion)),
-    );
+    fence?.propose(paxos, this.tree());
     membership.decideRequests();
-    if (fence?.entryBallot !== undefined) groupCommit.propose(fence.entryBallot);
+    if (fence?.isProposed) groupCommit.propose(fence.ballot);
   }
 
   /**
@@ -303,9 +295,7 @@ export class CoordActor implements Actor {
   /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
   private submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void {
     this.components.quiescence.unquiesce();
-    this.components.outbox.submit(operation, done, () =>
-      isFeatureEnabled('fragments', readClusterVersion(this.tree())),
-    );
+    this.components.outbox.submit(operation, done);
   }
 
   // ── Time ────────────────────────────────────────────────────────────────────────────────────────────────────

@@ -4,13 +4,12 @@ import { limits } from '#protocol/core/limits.ts';
 import { PAYLOAD_BYTES_MIN } from '#protocol/nats/payload-sizes.ts';
 import { multi } from '#tests/zookeeper/wire/multi.ts';
 import { create, exists, setData } from '#tests/zookeeper/wire/requests.ts';
-import { Cluster, SYSTEM_DIGEST, subjects } from '../testing/cluster.ts';
+import { Cluster, subjects } from '../testing/cluster.ts';
 import { ZooKeeperClient } from '../testing/zookeeper-client.ts';
 import { encodeOperation } from '../znodes/codec/operation-codec.ts';
 import { znodeStates } from '../znodes/state-machine.ts';
 import * as driven from '../znodes/testing/driver.ts';
 
-const BAD_ARGUMENTS = -8;
 const data = 'x'.repeat(limits.znodeDataBytes + 1);
 const gatewaySettings = { maxFrameBytes: limits.largeRequestBytes };
 
@@ -29,19 +28,6 @@ test('a large multi is applied once, although the leader dies between its parts'
   expect(next.body?.stat.dataLength).toBe(data.length);
   expect(client.request(setData('/a', '')).error).toBe(0);
   expect(tree.nodeCount).toBe(nodeCount + 2);
-});
-
-test('a large write is refused until the upgrade is finalized', () => {
-  const cluster = new Cluster({ members: 1, hasGateway: true, gatewaySettings }).ready();
-  const client = new ZooKeeperClient(cluster, cluster.member(1));
-  const auth = [{ scheme: 'digest', auth: SYSTEM_DIGEST }];
-  const setVersion = (version: string) =>
-    cluster.client().request(subjects.znode('set'), { path: '/mesozoo', data: version, auth });
-  setVersion('');
-  expect(client.request(create('/a', { data })).error).toBe(BAD_ARGUMENTS);
-  expect(client.request(create('/small')).error).toBe(0);
-  setVersion('1.1');
-  expect(client.request(create('/a', { data })).error).toBe(0);
 });
 
 test('parts survive a snapshot, end with their incarnation, and may be garbage', () => {
@@ -84,15 +70,12 @@ test('a member catches up on an entry that was written under a higher max_payloa
   expect(behind.process.actor!.tree().get('/a', []).data.length).toBe(limits.znodeDataBytes);
 });
 
-test.each([
-  ['1.2', { path: '/a' }],
-  ['1.1', { error: { code: 'PAYLOAD_TOO_LARGE' } }],
-])('a write that fills a message, at the cluster version %s', (clusterVersion, expected) => {
-  const cluster = new Cluster({ clusterVersion });
+test('a write may fill a message', () => {
+  const cluster = new Cluster();
   cluster.world.server.maxPayloadBytes = PAYLOAD_BYTES_MIN;
   const request = { path: '/a', data: '' };
   request.data = 'x'.repeat(PAYLOAD_BYTES_MIN - JSON.stringify(request).length);
-  expect(cluster.ready().client().request(subjects.znode('create'), request)).toMatchObject(
-    expected,
-  );
+  expect(cluster.ready().client().request(subjects.znode('create'), request)).toMatchObject({
+    path: '/a',
+  });
 });

@@ -4,7 +4,7 @@ import type { SecretSource } from '#protocol/auth/keyring.ts';
 import {
   CLUSTER_VERSION_PATTERN,
   decodeClusterVersion,
-  FIRST_CLUSTER_VERSION,
+  OLDEST_CLUSTER_VERSION,
 } from '#protocol/core/cluster-version.ts';
 import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
@@ -25,11 +25,11 @@ const SYSTEM_PATHS: readonly string[] = [
 ];
 
 /** Returns the version that this member has applied, or `ifMissing` before the system znodes exist. */
-export function readClusterVersion(state: ZnodeState, ifMissing = FIRST_CLUSTER_VERSION): string {
+export function readClusterVersion(state: ZnodeState, ifMissing = OLDEST_CLUSTER_VERSION): string {
   if (state.exists(treePaths.root) === undefined) return ifMissing;
   const found = decodeClusterVersion(state.view(treePaths.root, [superIdentity]).data);
   // A coord must keep serving after a wrong write by hand, so that it can be corrected.
-  return CLUSTER_VERSION_PATTERN.test(found) ? found : FIRST_CLUSTER_VERSION;
+  return CLUSTER_VERSION_PATTERN.test(found) ? found : OLDEST_CLUSTER_VERSION;
 }
 
 /** Returns the operations that create the missing system znodes; empty if all exist. */

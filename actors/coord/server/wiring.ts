@@ -1,10 +1,6 @@
 /** Wiring: constructs the components of a coord and connects them. */
 
-import {
-  isFeatureEnabled,
-  LATEST_CLUSTER_VERSION,
-  refuseFeature,
-} from '#protocol/core/cluster-version.ts';
+import { isFeatureEnabled, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { computeMessageBytesMax } from '#protocol/nats/payload-sizes.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
@@ -193,10 +189,6 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     nowMs,
   );
   const pings = new PendingPings(reports);
-  const assertLargeRequestsEnabled = () => {
-    const version = readClusterVersion(tree());
-    if (!isFeatureEnabled('largeRequests', version)) throw refuseFeature('largeRequests', version);
-  };
   const scheduler = new WorkScheduler(clock, coordLimits.workSliceUs);
   const quorum: Quorum = {
     member,
@@ -206,7 +198,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     submit,
     submitInParts: (write, done) => {
       quiescence.unquiesce();
-      return outbox.submitInParts(write, done, assertLargeRequestsEnabled);
+      return outbox.submitInParts(write, done);
     },
     startSession: (session, body, done) => memberSession.startSession(session, body, done),
     submitForMember: (body, identities, done) => memberSession.write(body, identities, done),

@@ -58,36 +58,35 @@ class LeaseObserver {
   }
 }
 
-test.each([
-  { seed: 1, clusterVersion: '1.2' },
-  { seed: 2, clusterVersion: '1.2' },
-  { seed: 1, clusterVersion: '1.1' },
-])('an expiry that only a deposed leader stores has no effect: %o', (options) => {
-  const cluster = new Cluster(options).ready();
-  const { server, scheduler } = cluster.world;
-  const [client, first] = [cluster.client(), cluster.leader()!];
-  const others = cluster.members.filter((member) => member !== first);
-  const session = openSessionAt(client, others[0]!, { timeoutMs: TIMEOUT_MS });
-  // Cut off the leader at the moment when it proposes the expiry of the silent session.
-  cluster.run(TIMEOUT_MS - 200);
-  const lastSlot = readLastSlot(first);
-  while (readLastSlot(first) === lastSlot) scheduler.step();
-  for (const { process } of others) {
-    server.block(first.process.name, process.name);
-    server.block(process.name, first.process.name);
-  }
-  cluster.run(50);
-  expect(others.map(readLastSlot)).toEqual([lastSlot, lastSlot]);
+test.each([{ seed: 1 }, { seed: 2 }])(
+  'an expiry that only a deposed leader stores has no effect: %o',
+  (options) => {
+    const cluster = new Cluster(options).ready();
+    const { server, scheduler } = cluster.world;
+    const [client, first] = [cluster.client(), cluster.leader()!];
+    const others = cluster.members.filter((member) => member !== first);
+    const session = openSessionAt(client, others[0]!, { timeoutMs: TIMEOUT_MS });
+    // Cut off the leader at the moment when it proposes the expiry of the silent session.
+    cluster.run(TIMEOUT_MS - 200);
+    const lastSlot = readLastSlot(first);
+    while (readLastSlot(first) === lastSlot) scheduler.step();
+    for (const { process } of others) {
+      server.block(first.process.name, process.name);
+      server.block(process.name, first.process.name);
+    }
+    cluster.run(50);
+    expect(others.map(readLastSlot)).toEqual([lastSlot, lastSlot]);
 
-  const lease = new LeaseObserver(cluster, client, session);
-  lease.ping(3000, others[0]!);
-  expect(lease.isValid).toBe(true);
-  cluster.leader()!.process.crash('process');
-  server.healPartitions();
-  cluster.until('a third leader', () => cluster.leader() !== undefined);
-  cluster.run(500);
-  expect(hasSession(cluster.leader()!, session)).toBe(true);
-});
+    const lease = new LeaseObserver(cluster, client, session);
+    lease.ping(3000, others[0]!);
+    expect(lease.isValid).toBe(true);
+    cluster.leader()!.process.crash('process');
+    server.healPartitions();
+    cluster.until('a third leader', () => cluster.leader() !== undefined);
+    cluster.run(500);
+    expect(hasSession(cluster.leader()!, session)).toBe(true);
+  },
+);
 
 /** Opens a session at a follower. `resend` repeats that in a new stream, as after a snapshot. */
 function openRepeatably() {

@@ -3,12 +3,7 @@
  * Each restart opens a new incarnation, which fences the operations of the previous process.
  */
 import { assert, MesozooError } from '#protocol/core/errors.ts';
-import {
-  type MemberId,
-  NO_BALLOT,
-  type SessionId,
-  type SessionIncarnation,
-} from '#protocol/core/ids.ts';
+import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type {
   Identity,
@@ -83,8 +78,7 @@ export class MemberSession {
       if (this.waiting.length >= limits.operationsWaiting)
         throw new MesozooError('TOO_MANY_REQUESTS', NOT_OPEN);
       this.waiting.push({ id, body, done });
-    } else if (isNew && this.tree().ballot !== NO_BALLOT)
-      this.write({ ...body, kind: 'createSession', id }, [], done);
+    } else if (isNew) this.write({ ...body, kind: 'createSession', id }, [], done);
     else this.submit({ session: id, ...UNNUMBERED, body }, done);
   }
 

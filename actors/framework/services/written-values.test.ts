@@ -1,9 +1,7 @@
 /** A value in a service file means what it says, and writing a default changes nothing. */
 import { beforeEach, expect, test } from 'vitest';
-import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
-import { type ServiceInput, serviceSpec, splitSpec } from '#protocol/services/service-spec.ts';
+import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { digestPrivateFields } from './model/definitions.ts';
 import { ServiceCluster, web } from './testing/service-cluster.ts';
 
 const RECORD = `${treePaths.serviceVersions}/web-1`;
@@ -13,7 +11,7 @@ const omitting = {
   update: { minReadySeconds: undefined },
   healthCheck: { http: {} },
 };
-/** Writes the numbers that release 1.0 stored for `omitting`. */
+/** Writes the numbers that a record without `format` has for `omitting`. */
 const writing = {
   ...omitting,
   update: { maxSurge: 1, maxUnavailable: 0, minReadySeconds: 1 },
@@ -78,15 +76,6 @@ test('the defaults of files, downloads and output make no version either', () =>
   expect(world.apply({ ...file, files: [{ ...entry, executable: true }] }).changed).toBe(true);
 });
 
-test('files keep the digest that release 1.1 gave them', () => {
-  const files = [{ path: 'a', data: 'a', executable: false }];
-  const { task } = splitSpec(serviceSpec.parse({ ...omitting, files }));
-  const seal = { deriveName: (text: string) => text };
-  const stored = { files: toCanonicalJson(files) };
-  expect(digestPrivateFields(task, seal, stored).digests).toEqual(stored);
-  expect(digestPrivateFields(task, seal, undefined).digests).not.toEqual(stored);
-});
-
 test('a plan tells a number from auto', () => {
   world.deploy(omitting);
   expect(world.call('service.plan', { ...omitting, update: { maxSurge: 1 } })).toMatchObject({
@@ -111,39 +100,27 @@ test.each([
   },
 );
 
-test('a written delay survives a failover before the upgrade is finalized', () => {
-  overwrite(treePaths.root, '1.1');
-  world.deploy(delayed);
-  expect(JSON.stringify(readRecord())).not.toContain('"auto"');
-  overwrite(treePaths.root, '1.2');
-  world.call('service.restart');
-  world.finish();
-  expect(getLaunchedCheck()).toMatchObject({ delay_seconds: 15, grace_period_seconds: 300 });
-});
-
-const files = [
-  { kind: 'omits values', file: omitting, expected: [0, 300, 30_000] },
-  { kind: 'writes the old defaults', file: writing, expected: [15, 10, 3_000] },
-  { kind: 'writes only the delay', file: delayed, expected: [15, 300, 30_000] },
-];
-
-test.each(['1.0', '1.1'].flatMap((release) => files.map((one) => ({ release, ...one }))))(
-  'a file that $kind is unchanged since release $release, and its values hold',
-  ({ release, file, expected }) => {
-    overwrite(treePaths.root, release);
-    world.deploy(file);
-    const { writtenDelays, ...record } = readRecord();
-    if (release === '1.0') {
-      Object.assign(record, { mayStopFirst: undefined, hasDefaultSurge: undefined });
-      Object.assign(record.settings, { explicit: undefined, killGraceSeconds: undefined });
-      record.request.killGraceSeconds = 3;
-    }
-    world.cluster.coord.write('set', { path: treePaths.root, data: '1.2' });
-    overwrite(RECORD, JSON.stringify(record));
-    const hurried = { ...file, update: { ...file.update, deadlineSeconds: 60 } };
-    expect(world.call('service.plan', hurried).instances.keep).toEqual([0]);
+test.each([
+  ['omits values', omitting, { mayStopFirst: true, hasDefaultSurge: true }, {}, [0, 300, 30_000]],
+  [
+    'writes the same numbers',
+    writing,
+    { writtenDelays: ['healthDelaySeconds', 'shutdownDelaySeconds'] },
+    { explicit: ['minReadySeconds', 'gracePeriodSeconds'], killGraceSeconds: 3 },
+    [15, 10, 3_000],
+  ],
+])(
+  'a record with numbers for auto is read as a file that %s',
+  (_, file, marks, settings, expected) => {
+    world.deploy(writing);
+    const { format, ...record } = readRecord();
+    record.request.healthCheck = {
+      ...record.settings.healthCheck,
+      startIntervalSeconds: undefined,
+    };
+    Object.assign(record.settings, settings, { healthCheck: undefined });
+    overwrite(RECORD, JSON.stringify({ ...record, ...marks }));
     expectUnchanged(file);
-    expect(readRecord()).not.toHaveProperty('alternatives');
 
     world.call('service.restart');
     world.finish();

@@ -7,7 +7,6 @@
  */
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
@@ -42,7 +41,6 @@ import type { Retention } from './history/options.ts';
 import type { HistoryReplica } from './history/replica.ts';
 import { ImageTasks } from './image-tasks.ts';
 import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
-import { addLaunchZnodes, type Backlogs, reconcileLaunchZnodes } from './launch-recovery-v1-0.ts';
 import { AttemptController } from './lifecycle/attempts.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
 import { MetricsCollector } from './lifecycle/metrics.ts';
@@ -51,7 +49,6 @@ import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts'
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
 import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
-import { encodeEarlierTaskState } from './model/task-codec-v1-0.ts';
 import { assertStateConsistent } from './model/task-consistency.ts';
 import { authorizeSubmission } from './queries/authorization.ts';
 import { TaskRecovery } from './recovery.ts';
@@ -229,9 +226,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       this.metricsCollector.onRecovered(task);
     });
     yield* this.ends.restore(withEnds, orphans, this.archiver.accounting.lastEnds);
-    const backlogs = new Map<Task, Backlogs>();
     yield* forEachInSteps(active, (task) => {
-      if (task.storedLaunches === undefined) backlogs.set(task, addLaunchZnodes(launches, task));
       for (const launch of listStoredLaunches(task, taskStore)) launches.add(launch);
       task.storedLaunches = undefined;
     });
@@ -245,12 +240,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       if (!task.chart.isFinal) lifecycle.resume(task, this.recovery.unreadable);
     });
     for (const array of arrays) if (array.chart.isActive) lifecycle.resumeArray(array);
-    yield* forEachInSteps(active, (task) => {
-      const [backlog, atMs] = [backlogs.get(task), deps.ports.clock.wallMs()];
-      if (backlog !== undefined)
-        reconcileLaunchZnodes(deps.launches, attempts, task, backlog, atMs);
-      resumeAttempt(deps.launches, attempts, task, atMs);
-    });
+    yield* forEachInSteps(active, (task) =>
+      resumeAttempt(deps.launches, attempts, task, deps.ports.clock.wallMs()),
+    );
     lifecycle.onRecovered();
     this.deps.secrets.watchUse({
       keptMs: this.historyMs,
@@ -299,13 +291,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   takeChanges(): Iterable<WriteGroup> {
     const acl = this.deps.privateAcl();
     const services = this.services.store.takeChanges();
-    const hasLaunches = isFeatureEnabled(
-      'singleTaskRecord',
-      this.deps.serviceHost.clusterVersion(),
-    );
     const encodeState: StateEncoder = (task) => {
       assertStateConsistent(task);
-      return hasLaunches ? encodeTaskState(task, this.deps.launches) : encodeEarlierTaskState(task);
+      return encodeTaskState(task, this.deps.launches);
     };
     const tasks = this.taskStore.takeChanges(acl, encodeState);
     this.endRequests.answerDue();

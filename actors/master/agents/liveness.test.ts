@@ -1,6 +1,5 @@
 /** The pings and znodes of any number of agents (decision 97). */
 import { describe, expect, test } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { EndToEndCluster } from '../../testing/end-to-end-cluster.ts';
@@ -74,13 +73,9 @@ describe('pings', () => {
 });
 
 describe('an agent', () => {
-  function startCluster(clusterVersion = LATEST_CLUSTER_VERSION) {
+  function startCluster() {
     const fixture = new EndToEndCluster();
     const { cluster } = fixture;
-    if (clusterVersion !== LATEST_CLUSTER_VERSION) {
-      cluster.coord.write('set', { path: treePaths.root, data: clusterVersion });
-      fixture.failOver();
-    }
     fixture.run(2000);
     /** Who owns the agent's znode: the name of an agent's or a master's connection. */
     const getZnodeOwner = () => {
@@ -147,11 +142,5 @@ describe('an agent', () => {
       fixture.run(100);
       expect(getZnodeOwner()).toBe('m1');
     }
-  });
-
-  test('has no session at the cluster version 1.0 either', () => {
-    const { cluster, getZnodeOwner } = startCluster('1.0');
-    expect(cluster.coord.sessions.size).toBe(1);
-    expect(getZnodeOwner()).toBe('m1x');
   });
 });

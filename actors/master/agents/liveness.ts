@@ -6,7 +6,6 @@
 
 import { CUT_SUSPECTED_MS } from '#protocol/agents/attachment.ts';
 import type { AgentMessages, Withdrawal } from '#protocol/agents/messages.ts';
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { contains, NOTHING } from '#protocol/resources/resources.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
@@ -269,7 +268,6 @@ export class LivenessMonitor {
       ...(awaited.length > 0 && { confirmEnded: awaited }),
       ...(partitioned.length > 0 && { partitioned }),
       ...(nextInMs > pingIntervalMs && { nextInMs }),
-      ...(isFeatureEnabled('sessionlessAgents', clusterVersion) && { closeSession: true }),
     });
   }
 

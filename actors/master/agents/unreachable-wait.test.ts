@@ -107,14 +107,6 @@ test('a gang waits for its silent rank, also if the other fails, and explain sho
   expect(getStatesAfter(3)).toBe('QUEUED');
 });
 
-test('the setting is refused while release 1.1 would ignore it', () => {
-  const cluster = new SmallCluster('1.1');
-  cluster.lead(cluster.master('m1'));
-  const setting = { unreachableSeconds: 0 };
-  expect(() => cluster.submit({ name: 'a', ...setting })).toThrow('NOT_FINALIZED');
-  expect(cluster.refusal('role.set', { role: 'a', ...setting }).code).toBe('NOT_FINALIZED');
-});
-
 test('a replaceable task waits as long as a service, unless a wait is written', () => {
   const labels = { 'mesozoo.replaceable': 'true' };
   const { getStatesAfter } = cutOff([{ labels }, { labels, queue: 'lab' }]);

@@ -35,7 +35,6 @@ import type { Loan } from '../scheduling/ledger/loans.ts';
 import type { PlacedLoan } from '../scheduling/lending/lending-pass.ts';
 import { type PendingRequest, type Placement, toKind } from '../scheduling/placement/request.ts';
 import { toLaunchRecord } from './launch-record.ts';
-import { EarlierLaunchZnodes } from './launch-znodes-v1-0.ts';
 
 type Placed = TaskPlacement & {
   readonly request: PendingRequest;
@@ -48,7 +47,6 @@ const RESERVATION_BYTES_MAX = 128 * 1024;
 export class BundledOwner implements LaunchOwner, LaunchHost {
   readonly relay: AttemptRelay;
   readonly framework: Framework;
-  readonly znodes: EarlierLaunchZnodes;
   /** Set once the framework has been created, which needs this object. */
   listener!: LaunchListener;
   private readonly kernel: Kernel;
@@ -59,7 +57,6 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     this.kernel = kernel;
     this.relay = kernel.relay;
     this.framework = kernel.frameworks.addBundled(id, info, this);
-    this.znodes = new EarlierLaunchZnodes(kernel);
   }
 
   request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void {
@@ -191,7 +188,6 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   persist(launch: Launch, change: LaunchChange): void {
     // The terminal status has already changed the task.
     if (change !== 'removed') this.listener.persist(launch.attemptId);
-    this.znodes.persist(launch, change);
   }
 
   isActive(attemptId: AttemptId): boolean {

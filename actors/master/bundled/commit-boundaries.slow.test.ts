@@ -1,6 +1,5 @@
 /** Each run fails a leader at a later commit, while a commit holds only one record. */
 import { expect, test } from 'vitest';
-import { treePaths } from '#protocol/znodes/paths.ts';
 import { isLong } from '#tests/long-form.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
@@ -18,8 +17,8 @@ function runAttempts({ world }: SmallCluster, agent: FakeAgent): void {
 }
 
 /** Returns the number of commits that the first leader has made. */
-function failAtCommit(version: string, isFinalized: boolean, failAt: number): number {
-  const cluster = new SmallCluster(version);
+function failAtCommit(failAt: number): number {
+  const cluster = new SmallCluster();
   const master = cluster.master('m1', { limits: { multiOperationsMax: 3 } });
   cluster.lead(master);
   const agent = cluster.agent('a1', master, { cpus: 2, ports: [[31000, 31001]] });
@@ -40,8 +39,6 @@ function failAtCommit(version: string, isFinalized: boolean, failAt: number): nu
   cluster.coord.refuse = (name, request, member) => {
     if (name !== 'multi') return refuse(name, request, member);
     if (++commits === failAt) master.kill();
-    if (commits === 3 && isFinalized)
-      cluster.coord.write('set', { path: treePaths.root, data: '1.1' });
     return refuse(name, request, member);
   };
   for (const id of lost)
@@ -70,11 +67,7 @@ function failAtCommit(version: string, isFinalized: boolean, failAt: number): nu
   return count;
 }
 
-test.each([
-  ['after finalization', '1.1', false],
-  ['before finalization', '1.0', false],
-  ['during finalization', '1.0', true],
-])('%s, no task, rank or series is lost or repeated', (_, ...upgrade) => {
-  const commits = failAtCommit(...upgrade, 0);
-  for (let failAt = STRIDE; failAt <= commits; failAt += STRIDE) failAtCommit(...upgrade, failAt);
+test('no task, rank or series is lost or repeated', () => {
+  const commits = failAtCommit(0);
+  for (let failAt = STRIDE; failAt <= commits; failAt += STRIDE) failAtCommit(failAt);
 });

@@ -158,7 +158,7 @@ export function addStateLayer(
   });
   const maintenance = new MaintenanceStore();
   const agents = new AgentRegistry(clock, ledger, maintenance, below.clusterVersion);
-  const messenger = new AgentMessenger({ ...below, masterId: options.masterId, agents });
+  const messenger = new AgentMessenger({ ...below, masterId: options.masterId });
   return {
     ...below,
     ledger,

@@ -109,8 +109,7 @@ export class Leadership implements ServingLeadership {
       getCredentialVersion: (name) => users.getCredentialVersion(name),
       afterCommit,
       backlog: () => writes.backlog(),
-      getRecordBytesMax: () =>
-        computeRecordBytesMax(transport.maxPayloadBytes, this.kernel.clusterVersion.current),
+      getRecordBytesMax: () => computeRecordBytesMax(transport.maxPayloadBytes),
       slicer: this.kernel.slicer,
       seal,
       secrets: this.kernel.secrets,
@@ -298,7 +297,6 @@ export class Leadership implements ServingLeadership {
       frameworks.records,
       launches.updates,
       this.bundled.takeChanges(),
-      this.bundledOwner.znodes.takeChanges(this.aclMigration.acl),
       launches.creations,
       frameworks.completions,
       this.aclMigration.takeChanges(),
@@ -307,13 +305,11 @@ export class Leadership implements ServingLeadership {
 
   private createLaunchRecovery(): LaunchRecovery {
     const { recoveredLaunches } = this.deps;
-    const { framework, znodes } = this.bundledOwner;
+    const { framework } = this.bundledOwner;
     const skip: SkipRecord = (...args) => this.kernel.skipped.add(...args);
     recoveredLaunches.attach(framework);
     return {
       add: (stored) => recoveredLaunches.addStored(stored, framework, skip),
-      addFromZnode: (id) =>
-        znodes.claim(id, (found) => recoveredLaunches.addFound(found, framework)),
       keepRunning: (taskId) => this.kernel.skipped.keepRunning(taskId),
       load: () => this.loadLaunches(),
     };
@@ -323,7 +319,6 @@ export class Leadership implements ServingLeadership {
   private *loadLaunches(): Steps<void> {
     const { kernel } = this;
     const { recoveredLaunches } = this.deps;
-    this.bundledOwner.znodes.deleteUnclaimed();
     yield* recoveredLaunches.loadAll((path, error) => kernel.skipped.add(path, error));
     kernel.liveness.awaitAgents(recoveredLaunches.byAgent);
     recoveredLaunches.byAgent.clear();
@@ -357,11 +352,7 @@ export class Leadership implements ServingLeadership {
       kernel.inbox.receive(delivery),
     );
     kernel.joinedHosts.begin((delivery, host) => kernel.inbox.receive(delivery, host));
-    kernel.clusterVersion.follow(kernel.client, () => {
-      kernel.registration.closeOutdatedAgents();
-      this.bundledOwner.znodes.foldIfFinalized();
-    });
-    this.bundledOwner.znodes.foldIfFinalized();
+    kernel.clusterVersion.follow(kernel.client, () => kernel.registration.closeOutdatedAgents());
     // Runs the first tick soon, for deadlines that expired while there was no leader.
     this.scheduleTick(false);
     this.deps.master.onRecovered();

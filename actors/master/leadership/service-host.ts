@@ -35,7 +35,6 @@ export function createServiceHost(
       agents.areAllActive() &&
       agents.listFaulty().length === 0 &&
       agents.size === kernel.allocator.candidates.size,
-    clusterVersion: () => kernel.clusterVersion.current,
     isSettled: () => kernel.leader.isSettled(),
     servingForMs: () => kernel.leader.servingForMs,
     listAgents(constraints) {

@@ -8,7 +8,6 @@ import {
   type agentRequests,
   deriveAgentState,
 } from '#protocol/cluster/agent-api.ts';
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
@@ -36,7 +35,6 @@ export interface AgentControllerDeps {
   readonly clock: Clock;
   readonly timing: MasterTiming;
   readonly log: Logger;
-  readonly clusterVersion: { readonly current: string };
   readonly maintenance: MaintenanceStore;
   readonly agents: AgentRegistry;
   readonly launchLifecycle: LaunchLifecycle;
@@ -75,13 +73,12 @@ export class AgentController {
     const { agent, hostname } = this.requireAgent(agentId);
     this.rejectIfGone(agentId);
     const nowMs = clock.wallMs();
-    const mayBackfill = isFeatureEnabled('drainBackfill', this.deps.clusterVersion.current);
     maintenance.set(agentId, {
       state: 'draining',
       hostname,
       sinceMs: maintenance.getDrain(agentId)?.sinceMs ?? nowMs,
       ...(withinSeconds !== undefined && { untilMs: nowMs + withinSeconds * 1000 }),
-      ...(mayBackfill && Boolean(withinSeconds) && { backfills: true }),
+      ...(Boolean(withinSeconds) && { backfills: true }),
       ...drainOptions,
     });
     log.info('draining agent', { agentId, withinSeconds });

@@ -19,7 +19,6 @@ export interface OperatorsDeps {
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'usePolicy' | 'fairShare' | 'queries'>;
   /** The configured policy, with which the allocator was created. */
   readonly policy: PolicySetting;
-  readonly clusterVersion?: RoleStoreDeps['clusterVersion'];
   readonly ledger?: { readonly loans: RoleStoreDeps['loans'] };
 }
 
@@ -30,13 +29,12 @@ export class Operators {
   readonly maintenance: MaintenanceStore;
 
   constructor(deps: OperatorsDeps) {
-    const { roles, maintenance, allocator, policy: first, clusterVersion } = deps;
+    const { roles, maintenance, allocator, policy: first } = deps;
     this.policy = new PolicyStore({ roles, allocator, first });
     this.maintenance = maintenance;
     this.roles = new RoleStore({
       roles,
       allocator,
-      clusterVersion,
       loans: deps.ledger?.loans,
       policy: () => this.policy.current.policy,
     });

@@ -4,11 +4,6 @@
  */
 
 import type { PolicyName, RoleReplies, RoleView, SetRole } from '#protocol/cluster/role-api.ts';
-import {
-  isFeatureEnabled,
-  LATEST_CLUSTER_VERSION,
-  refuseFeature,
-} from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { type Quantities, toAmounts } from '#protocol/resources/quantities.ts';
@@ -40,8 +35,6 @@ export interface RoleStoreDeps {
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'queries'>;
   readonly loans?: Loans | undefined;
   readonly policy: () => PolicyName;
-  /** Without it, every setting is allowed. */
-  readonly clusterVersion?: { readonly current: string } | undefined;
 }
 
 export class RoleStore {
@@ -69,25 +62,10 @@ export class RoleStore {
 
   /**
    * Applies all changes or none. They are validated together, so one role may gain what another
-   * gives up. Throws BAD_REQUEST or NOT_FINALIZED.
+   * gives up. Throws BAD_REQUEST.
    */
   setAll(requests: readonly SetRole[]): void {
     const { roles, allocator } = this.deps;
-    const version = this.deps.clusterVersion?.current ?? LATEST_CLUSTER_VERSION;
-    // Release 1.0 would skip the whole role, with its quotas.
-    if (
-      !isFeatureEnabled('lending', version) &&
-      requests.some(({ revocable }) => typeof revocable === 'boolean')
-    )
-      throw refuseFeature('lending', version, 'revocable');
-    for (const field of ['maximumPerUser', 'timeoutSecondsDefault', 'timeoutSecondsMax'] as const)
-      if (!isFeatureEnabled('roleLimits', version) && requests.some((request) => request[field]))
-        throw refuseFeature('roleLimits', version, field);
-    if (
-      !isFeatureEnabled('unreachableWait', version) &&
-      requests.some(({ unreachableSeconds }) => typeof unreachableSeconds === 'number')
-    )
-      throw refuseFeature('unreachableWait', version, 'unreachableSeconds');
     const getSettings = (role?: Role) => (role?.isConfigured ? role.settings : undefined);
     const before = new Map(requests.map(({ role }) => [role, getSettings(roles.find(role))]));
     this.enforceRoleLimit([...before.values()].filter((one) => one === undefined).length);

@@ -1,7 +1,7 @@
 /**
  * Maintains an agent's ephemeral znode, for clients that watch the agents. Tasks do not depend on
  * it, so the quorum may be unavailable for any time. The leading master owns the znode. It waits
- * while another session has it, such as that of an agent of release 1.1.
+ * while another session has it, such as that of the previous leader.
  */
 
 import type { SecretSource } from '#protocol/auth/keyring.ts';

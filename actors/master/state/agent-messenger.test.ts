@@ -30,7 +30,7 @@ const repeat = <Item>(length: number, build: (index: number) => Item) =>
   Array.from({ length }, (_, index) => build(index));
 
 /** Returns the payloads of one turn, after checking that they mean the same as `messages`. */
-function sendInOneTurn(messages: readonly MasterMessageBody[], usesProtocol9 = true) {
+function sendInOneTurn(messages: readonly MasterMessageBody[]) {
   const world = new VirtualWorld({ latencyMs: 0 });
   const payloads: Uint8Array[] = [];
   world.ports('agent').transport.subscribe('>', ({ payload }) => payloads.push(payload));
@@ -39,7 +39,6 @@ function sendInOneTurn(messages: readonly MasterMessageBody[], usesProtocol9 = t
     transport: world.ports('master').transport,
     subjects: createSubjects('mz'),
     seal: new Seal('system:secret'),
-    agents: { usesProtocol9: () => usesProtocol9 },
   });
   for (const message of messages) messenger.send('a1' as AgentId, message);
   messenger.endTurn();
@@ -59,10 +58,6 @@ test('the launches and acknowledgements of a turn are one message, with the comm
   const payloads = sendInOneTurn(usual);
   expect(payloads).toHaveLength(1);
   expect(payloads[0]!.length).toBeLessThan(10_000);
-});
-
-test('an agent that may be of release 1.0 gets single messages', () => {
-  expect(sendInOneTurn(usual, false)).toHaveLength(usual.length);
 });
 
 test('a kill does not overtake a launch', () => {

@@ -12,7 +12,6 @@ import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { Transport } from '../../ports/actor.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
-import type { AgentRegistry } from './agent-registry.ts';
 
 export interface AgentMessengerDeps {
   readonly transport: Transport;
@@ -20,7 +19,6 @@ export interface AgentMessengerDeps {
   readonly masterId: MasterId;
   readonly epoch: Epoch;
   readonly seal: Seal;
-  readonly agents: Pick<AgentRegistry, 'usesProtocol9'>;
 }
 
 export class AgentMessenger {
@@ -36,8 +34,7 @@ export class AgentMessenger {
       message.type === 'launch'
         ? { ...message, info: this.resealForAgent(agentId, message.info) }
         : message;
-    const isItem = body.type === 'launch' || body.type === 'acknowledge';
-    if (isItem && this.deps.agents.usesProtocol9(agentId)) {
+    if (body.type === 'launch' || body.type === 'acknowledge') {
       if (!this.waiting.has(agentId)) this.waiting.set(agentId, []);
       this.waiting.get(agentId)!.push(body);
       return;

@@ -7,7 +7,7 @@ import { agentStatusMachine } from '#machines/scheduling/agent-status.ts';
 import type { AgentInfo, AgentMessages } from '#protocol/agents/messages.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import type { AgentView, LendingView } from '#protocol/cluster/cluster-api.ts';
-import { isFeatureEnabled, isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { isSupported } from '#protocol/core/formats.ts';
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import { inUnits, isNothing } from '#protocol/resources/quantities.ts';
@@ -138,19 +138,6 @@ export class AgentRegistry {
     );
   }
 
-  /**
-   * Whether the agent may be sent what release 1.0 could not read. The number in its registration
-   * does not tell, because it may have registered before the upgrade was finalized.
-   */
-  usesProtocol9(agentId: AgentId): boolean {
-    const info = this.get(agentId)?.info;
-    return (
-      info !== undefined &&
-      isFeatureEnabled('agentProtocol9', this.clusterVersion.current) &&
-      this.isCompatible(info)
-    );
-  }
-
   /** Opens the agent for allocation, unless it is stopping, drained, unhealthy or incompatible. */
   open({ id, chart, info, externallyUsed, fault }: Agent): void {
     if (chart.state !== 'active' || info === undefined || !this.isCompatible(info)) return;
@@ -227,8 +214,7 @@ export class AgentRegistry {
   /** Without a report, the agent lends nothing until its next one. */
   recordLendable({ id, info }: Agent, usage?: AgentMessages['usage']): void {
     const { loans } = this.ledger;
-    const mayLend = isFeatureEnabled('lending', this.clusterVersion.current);
-    const cpus = mayLend ? (usage?.lendableCpus ?? 0) : 0;
+    const cpus = usage?.lendableCpus ?? 0;
     const reason = usage?.whyNotLending ?? info?.whyNotLending;
     const before = loans.getEstimate(id);
     if (cpus !== before?.cpus || reason !== before.reason) loans.setEstimate(id, { cpus, reason });

@@ -1,16 +1,19 @@
 /** The leader's view of the cluster version, which `mesozoo upgrade finalize` writes to the tree. */
 import {
   assertClusterVersion,
+  assertUpgradable,
   decodeClusterVersion,
-  FIRST_CLUSTER_VERSION,
   isOlderMinorRelease,
+  OLDEST_CLUSTER_VERSION,
 } from '#protocol/core/cluster-version.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../../client/contract.ts';
 import type { TreeReader } from '../../client/tree-reader.ts';
 
+const SOURCE = `the cluster's state in ${treePaths.root}`;
+
 export class ClusterVersionStore {
-  private version = FIRST_CLUSTER_VERSION;
+  private version = OLDEST_CLUSTER_VERSION;
 
   /** Never decreases. */
   get current(): string {
@@ -18,7 +21,10 @@ export class ClusterVersionStore {
   }
 
   recover(reader: TreeReader): void {
-    reader.get(treePaths.root, (data) => this.update(data));
+    reader.get(treePaths.root, (data) => {
+      assertUpgradable(decodeClusterVersion(data), SOURCE);
+      this.update(data);
+    });
   }
 
   /** Calls `onRaised` after each finalization. */
@@ -34,7 +40,7 @@ export class ClusterVersionStore {
    */
   private update(data: Uint8Array | undefined): boolean {
     const found = decodeClusterVersion(data);
-    assertClusterVersion(found, `the cluster's state in ${treePaths.root}`);
+    assertClusterVersion(found, SOURCE);
     if (!isOlderMinorRelease(this.version, found)) return false;
     this.version = found;
     return true;

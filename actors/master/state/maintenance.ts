@@ -24,7 +24,7 @@ const record = z.discriminatedUnion('state', [
     sinceMs: z.number(),
     untilMs: z.number().optional(),
     graceSecondsMax: z.number().optional(),
-    /** Unset for a drain without time, and for one that began before the cluster version 1.2. */
+    /** Unset for a drain without time. */
     backfills: z.boolean().optional(),
     thenGone: z.boolean().optional(),
     reason: z.string().optional(),

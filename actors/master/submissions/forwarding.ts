@@ -24,7 +24,7 @@ export function* listForwards(
   for (const request of requests) {
     const isFull = overdue.length >= FORWARDED.requests || bytes >= FORWARDED.bytes;
     if (isFull || request.heardAtMs >= beforeMs) break;
-    if (!request.isMarker) overdue.push(request);
+    overdue.push(request);
     bytes += countBytes(request);
   }
   for (const [digest, copies] of Map.groupBy(overdue, ({ digest }) => digest)) {

@@ -171,7 +171,6 @@ export class SubmissionListener {
       if (this.subscriptions.has(subject)) return;
       this.subscriptions.set(subject, this.ports.transport.subscribe(subject, handler));
     };
-    // NATS may still have the permissions of release 1.0 while there are no receipts.
     if (this.hasReceipts) subscribe(this.peerSubject, ({ payload }) => this.receive(payload));
     for (const subjects of [createSubjects(cluster), createSubjects(cluster, '*')])
       subscribe(subjects.endpoint('task.submit'), (delivery) => this.hear(delivery));
@@ -211,10 +210,7 @@ export class SubmissionListener {
     // A view would keep the connection's whole read buffer.
     const payload = Buffer.from(overflows ? delivery.payload.subarray(0, 1) : delivery.payload);
     const isTruncated = overflows || wasTruncated;
-    this.add({ subject, reply, messageId, trace, payload, digest, isMarker: false, isTruncated });
-  }
-
-  private add(heard: Omit<Retained, 'heardAtMs'>): void {
+    const heard = { subject, reply, messageId, trace, payload, digest, isTruncated };
     const request = this.requests.add(heard, this.ports.clock.monotonicMs());
     this.sink?.add(request);
     this.scheduleTick();
@@ -235,8 +231,7 @@ export class SubmissionListener {
       return;
     }
     if (message.type === 'handled') this.onAnnounced(message);
-    else if (message.type === 'marker') this.onMarker(message);
-    else if (message.isOverdue) this.onForwarded(message);
+    else this.onForwarded(message);
   }
 
   /** Takes a request that only a standby has heard, unless its count may be out of date. */
@@ -248,13 +243,6 @@ export class SubmissionListener {
     else
       for (let copy = 0; copy < count && !this.requests.isFull; copy++)
         this.retain({ ...missed, trace: missed.traces?.[copy] ?? undefined }, digest, isTruncated);
-  }
-
-  private onMarker({ id, isProbe }: Messages['marker']): void {
-    // A slow request causes probes, which would make all later requests wait for it.
-    if (this.sink === undefined || (isProbe && this.requests.all.size > 0)) return;
-    const empty = { subject: this.peerSubject, payload: new Uint8Array(), isTruncated: false };
-    this.add({ ...empty, digest: id, isMarker: true });
   }
 
   private onAnnounced({ from, digests }: Messages['handled']): void {
@@ -316,7 +304,7 @@ export class SubmissionListener {
       for (const request of this.requests.all) {
         if (!request.isTruncated && hasKey(request)) continue;
         this.requests.remove(request);
-        if (!request.isMarker && this.sink !== undefined) this.countDropped(request.subject);
+        if (this.sink !== undefined) this.countDropped(request.subject);
       }
     }
     this.follower.startAt(position);
@@ -350,7 +338,7 @@ export class SubmissionListener {
       if (request.heardAtMs >= oldestMs) break;
       this.requests.remove(request);
       waiting.delete(request);
-      if (!request.isMarker) this.countDropped(request.subject);
+      this.countDropped(request.subject);
     }
     this.follower.expire(oldestMs);
     this.unmatched.tick();

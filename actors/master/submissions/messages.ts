@@ -18,24 +18,18 @@ const messages = {
    * the answers to them and to all earlier ones.
    */
   handled: { from: integer(), digests: list(anyText) },
-  /**
-   * Only a standby of release 1.1 sends this. It counts from the marker's receipt, and might repeat
-   * requests if the leader wrote none. It repeats a probe until it has that receipt.
-   */
-  marker: { id: anyText, isProbe: flag },
   /** A standby has `count` copies of this request left after the receipts before `position`. */
   missed: {
     position: integer(),
     count: integer(1),
-    /** Missing in release 1.1, whose count is an estimate. The leader then ignores the message. */
+    /** Always true, and not read: a leader of release 1.2 ignores a message without these two. */
     isOverdue: optional(flag),
-    /** Tells a leader of release 1.1 that the originals will not arrive. */
-    isCertain: flag,
+    isCertain: optional(flag),
     digest: anyText,
     subject: anyText,
     reply: optional(anyText),
     messageId: optional(anyText),
-    /** By copy. The digest does not cover them, because that of release 1.1 does not. */
+    /** By copy. The digest does not cover them. */
     traces: optional(
       list(nullish(record({ traceparent: anyText, tracestate: optional(anyText) }))),
     ),

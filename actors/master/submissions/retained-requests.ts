@@ -7,10 +7,8 @@ import type { Delivery } from '../../ports/actor.ts';
 import type { Receipt } from './receipts.ts';
 
 export interface Retained extends Delivery {
-  /** A keyed hash of subject, reply subject, `Nats-Msg-Id` and payload. For a marker: its id. */
+  /** A keyed hash of subject, reply subject, `Nats-Msg-Id` and payload. */
   readonly digest: string;
-  /** A marker asks for no task, only for a receipt (see messages.ts). */
-  readonly isMarker: boolean;
   /** For lack of memory only the first byte of the payload was kept, so it can only be refused. */
   readonly isTruncated: boolean;
   /** Monotonic. */

@@ -1,10 +1,8 @@
 /** NATS delivers a request to the masters at different times, or to only one of them. */
 import { describe, expect, test } from 'vitest';
-import { pack } from '#protocol/core/codec.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { FLOW_PAUSE_MS } from '#simulation/checkers/publishes.ts';
 import type { Fate } from '#simulation/network/server.ts';
-import { readMessage } from './messages.ts';
 import { readDropped, start, task } from './testing/masters.ts';
 
 const LONGEST_DELAY_MS = limits.requestDelayMs - 10;
@@ -185,25 +183,6 @@ describe.each([
     replace(masters[0], masters[1]);
     expect([count('key'), count('plain'), readDropped(masters[1])]).toEqual([1, 0, 1]);
   });
-});
-
-test('the leader commits the marker of a standby of release 1.1 in its place, and ignores its estimate', () => {
-  const { cluster, sender, publish, count } = start();
-  const subject = 'mz.submissions.all';
-  const digests: string[] = [];
-  sender.subscribe(subject, ({ payload }) => {
-    const message = readMessage(payload);
-    if (message.type === 'handled') digests.push(...message.digests);
-  });
-  publish('same', 2);
-  sender.publish(subject, pack({ type: 'marker', id: 'marker', isLeaders: false, isProbe: false }));
-  publish('same', 2);
-  cluster.run(100);
-  const request = { subject: 'mz.task.submit', payload: task('same'), isTruncated: false };
-  const estimate = { position: 5, count: 1, isCertain: true, digest: digests[0] };
-  sender.publish(subject, pack({ type: 'missed', ...estimate, ...request }));
-  cluster.run(100);
-  expect([digests.indexOf('marker'), count('same')]).toEqual([2, 4]);
 });
 
 test.each(['forwards', 'serves after a failover'])(

@@ -1,8 +1,3 @@
-/**
- * The leader's side of `mz.task.submit`: passes the retained requests to the dispatcher in the
- * order of their arrival, commits a receipt with each outcome, and then sends the answer.
- */
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -47,7 +42,6 @@ export class SubmissionServer implements SubmissionSink {
   private readonly deps: SubmissionServerDeps;
   /** Passed to the dispatcher, and not committed yet. */
   private readonly started = new Set<Retained>();
-  private isMarkerStarted = false;
   private handled: Handled[] = [];
   /** Requests that were committed, but whose answers may not have reached NATS. */
   private unanswered: readonly Answered[] | undefined;
@@ -102,15 +96,10 @@ export class SubmissionServer implements SubmissionSink {
   /** Called in every turn. */
   serveWaiting(): void {
     if (!this.mayServe) return;
-    const { requests } = this.deps.listener;
     this.sendOverdueAnswers();
     for (const request of this.waiting) {
-      const mustWait = this.mustWait(request);
-      if (mustWait && !requests.isFull) return;
       this.waiting.delete(request);
-      // Rather than drop requests, leave the marker out. Its sender repeats it.
-      if (mustWait && request.isMarker) requests.remove(request);
-      else this.start(request);
+      this.start(request);
     }
   }
 
@@ -158,10 +147,9 @@ export class SubmissionServer implements SubmissionSink {
     for (const { request } of handled) unwritten.push({ receipt: [request.digest], atMs: nowMs });
   }
 
-  /** A leader of release 1.0 writes no receipts, so a successor would repeat its requests. */
   private enableReceipts(acl: AclEntry[]): WriteGroup[] {
-    const { clock, clusterVersion, options, writes } = this.deps.kernel;
-    if (!this.hasStandby || !isFeatureEnabled('receipts', clusterVersion.current)) return [];
+    const { clock, options, writes } = this.deps.kernel;
+    if (!this.hasStandby) return [];
     this.candidates?.stop();
     this.writer = new ReceiptWriter(clock, undefined);
     const unwritten = this.unwritten.splice(0);
@@ -173,16 +161,9 @@ export class SubmissionServer implements SubmissionSink {
     ];
   }
 
-  /** A marker is committed alone, so that it divides the receipts as it divided the requests. */
-  private mustWait({ isMarker }: Retained): boolean {
-    return this.isMarkerStarted || (isMarker && this.started.size > 0);
-  }
-
   private start(request: Retained): void {
     this.started.add(request);
-    this.isMarkerStarted ||= request.isMarker;
-    if (request.isMarker) this.handled.push({ request, receipt: [request.digest] });
-    else if (request.isTruncated)
+    if (request.isTruncated)
       this.record(request, { error: describeOverflow('this request was dropped') });
     else this.deps.dispatcher.submit(request, (outcome) => this.record(request, outcome));
   }
@@ -249,7 +230,6 @@ export class SubmissionServer implements SubmissionSink {
   private release(handled: readonly Handled[]): void {
     for (const { request } of handled) {
       this.started.delete(request);
-      if (request.isMarker) this.isMarkerStarted = false;
       this.deps.listener.requests.remove(request);
     }
   }

@@ -184,26 +184,12 @@ test('Nats-Msg-Id is the idempotency key of its sender, unless the body has one'
   expect(count('key')).toBe(3);
 });
 
-test.each([
-  ['with one master', 1, undefined],
-  ['before an upgrade from 1.0 is finalized', 2, '1.0'],
-])('%s, no receipt is written and no standby listens', (_, masterCount, version) => {
-  const { cluster, masters, publish, count } = start(masterCount, version);
+test('with one master, no receipt is written', () => {
+  const { cluster, masters, publish, count } = start(1);
   publish('same', 2, 50);
   expect([count('same'), cluster.coord.nodes.has(treePaths.receipts)]).toEqual([2, false]);
   masters[0].kill();
   expect(cluster.refusal('task.submit', task('none')).code).toBe('no responders');
-});
-
-test('standbys begin to retain when the upgrade is finalized', () => {
-  const { cluster, masters, publish, count, replace } = start(2, '1.0');
-  publish('same', 5, 10);
-  cluster.coord.write('set', { path: treePaths.root, data: '1.1' });
-  publish('same', 50, 2);
-  masters[0].kill();
-  publish('after', 5);
-  replace(masters[0], masters[1]);
-  expect([count('same'), count('after')]).toEqual([55, 5]);
 });
 
 describe('bounds', () => {

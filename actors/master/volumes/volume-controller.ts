@@ -9,16 +9,10 @@ import {
   type VolumeAlert,
   warnIfFilling,
 } from '#protocol/cluster/volume-usage.ts';
-import {
-  isFeatureEnabled,
-  isOlderMinorRelease,
-  refuseFeature,
-} from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
-import { VOLUME_NAME_LENGTH_MAX_V1_1 } from '#protocol/resources/volumes.ts';
 import type { BundledFramework } from '../../client/system/bundled-framework.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import { requireManagePermission, requirePermission } from '../../shared/auth/caller.ts';
@@ -35,7 +29,6 @@ import type { VolumeManager } from './volume-manager.ts';
 
 export interface VolumeControllerDeps {
   readonly ledger: Ledger;
-  readonly clusterVersion: { readonly current: string };
   readonly agents: AgentRegistry;
   readonly offers: OfferManager;
   readonly volumes: VolumeManager;
@@ -49,8 +42,6 @@ interface Growth {
 
 type Request<Name extends keyof typeof volumeRequests> = z.output<(typeof volumeRequests)[Name]>;
 
-/** Agents of earlier releases enforce the size that a volume had when its task was launched. */
-const GROWS_IN_USE_SINCE = '1.1';
 const WARNINGS_MAX = 5;
 
 export class VolumeController {
@@ -60,12 +51,11 @@ export class VolumeController {
     this.deps = deps;
   }
 
-  /** Throws VOLUME_EXISTS, NO_AGENT, NO_SPACE_FOR_VOLUME, NOT_ALLOWED, NOT_FINALIZED. */
+  /** Throws VOLUME_EXISTS, NO_AGENT, NO_SPACE_FOR_VOLUME, NOT_ALLOWED. */
   create(request: Request<'create'>, caller: Caller): VolumeView {
     const { name, sizeMiB, agentId: requested } = request;
     const { ledger, offers, volumes, users } = this.deps;
     if (!users.maySubmitSomewhere(caller.name)) requirePermission(caller, 'submit');
-    requireSupportedFields(request, this.deps.clusterVersion.current);
     const storedName = qualifyName(name, caller.name);
     const before = ledger.reservations.getNamedVolume(storedName);
     if (before !== undefined) {
@@ -200,15 +190,6 @@ export class VolumeController {
         throw new MesozooError(
           'NO_SPACE_FOR_VOLUME',
           `${subject} cannot grow to ${sizeMiB} MiB: ${agentId} would need ${neededMiB} MiB of free disk, and has ${freeMiB}: ask for less, or remove a volume`,
-        );
-      const { version } = this.deps.agents.get(agentId)!.info!;
-      if (
-        isOlderMinorRelease(version, GROWS_IN_USE_SINCE) &&
-        this.findUsers([agentId]).has(volume.id)
-      )
-        throw new MesozooError(
-          'VOLUME_IN_USE',
-          `${subject} cannot grow while it is used, because ${agentId} runs release ${version}: upgrade the agent first`,
         );
     }
   }
@@ -372,14 +353,6 @@ export class VolumeController {
     const state = agents.isActive(agentId) ? use : 'away';
     return { ...view, ...(usedMiB !== undefined && { usedMiB }), state };
   }
-}
-
-function requireSupportedFields(request: Request<'create'>, clusterVersion: string): void {
-  if (isFeatureEnabled('applications', clusterVersion)) return;
-  const refuse = (field: string) => refuseFeature('applications', clusterVersion, field);
-  if (request.application !== undefined) throw refuse('application');
-  if (request.sizeMiB === UNLIMITED_SIZE) throw refuse('sizeMiB');
-  if (request.name.length > VOLUME_NAME_LENGTH_MAX_V1_1) throw refuse('name');
 }
 
 /** A volume whose directory is missing is both lost and existing. The later record is kept. */

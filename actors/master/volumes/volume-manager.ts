@@ -7,18 +7,13 @@
 
 import type { LaunchVolume, StatusUpdate } from '#protocol/agents/messages.ts';
 import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
-import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { getReservation, type Reservation } from '#protocol/resources/mesos-resources.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
-import {
-  arePathsDisjoint,
-  areVolumePathsValid,
-  type NamedVolumes,
-} from '#protocol/resources/volumes.ts';
+import { areVolumePathsValid, type NamedVolumes } from '#protocol/resources/volumes.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
@@ -37,7 +32,6 @@ export interface VolumeManagerDeps {
   readonly random: Random;
   readonly log: Logger;
   readonly ledger: Ledger;
-  readonly clusterVersion: { readonly current: string };
   readonly agents: AgentRegistry;
   readonly messenger: AgentMessenger;
   readonly users: Pick<UserStore, 'onBehalfOf'>;
@@ -189,20 +183,14 @@ export class VolumeManager {
   validate(agentId: AgentId, info: VolumeUser, owner: string): string | undefined {
     const requested = listRequestedVolumes(info, owner);
     if (requested.length === 0) return undefined;
-    const { current } = this.deps.clusterVersion;
-    for (const { role, name, storedName, isReadOnly } of requested) {
-      if (isReadOnly && !isFeatureEnabled('applications', current))
-        return refuseFeature('applications', current, 'volumes.readOnly').message;
+    for (const { role, name, storedName } of requested) {
       const volume = this.find(agentId, role, storedName);
       if (volume === undefined)
         return `there is no volume "${name}" on the agent ${agentId}: create it first`;
       if (!mayManage(this.deps.users.onBehalfOf(owner), volume.owner, role))
         return `the volume "${name}" belongs to ${volume.owner}`;
     }
-    const areValid = isFeatureEnabled('applications', current)
-      ? areVolumePathsValid
-      : arePathsDisjoint;
-    if (!areValid(requested.map(({ path }) => path)))
+    if (!areVolumePathsValid(requested.map(({ path }) => path)))
       return 'each of its volumes needs a path of its own, none inside another';
     return undefined;
   }

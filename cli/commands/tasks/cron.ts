@@ -17,7 +17,6 @@ import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs, formatTable } from '../../format/table.ts';
 import { truncate } from '../../format/text-width.ts';
 import { formatLocalTime } from '../../format/times.ts';
-import { toSupportedGang } from '../../slurm/request/mpi-gang-v1-0.ts';
 import {
   createSubmitEnvironment,
   type SubmitEnvironment,
@@ -155,10 +154,7 @@ Examples:
       const tasks =
         file === undefined
           ? {
-              task: await toSupportedGang(
-                context.connection,
-                submitEnvironment.apply(await buildRequest(context.connection, words, options)),
-              ),
+              task: submitEnvironment.apply(await buildRequest(context.connection, words, options)),
             }
           : await readScheduledJob(context, file, options, submitEnvironment);
       const request: ScheduleInput = {

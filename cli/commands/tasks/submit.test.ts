@@ -63,23 +63,15 @@ describe('submit', () => {
   });
 
   test.each([
-    ['--mpi', '1.1', { mpi: true }],
-    ['--mpi', '1.0', { endsWithFirst: true }],
-    ['--mpi', undefined, { endsWithFirst: true }],
-    ['--no-mpi', '1.0', { mpi: false }],
-    ['--no-mpi', undefined, {}],
-  ])(
-    '%s at the cluster version %s sends a gang with %o',
-    async (option, clusterVersion, fields) => {
-      const cluster = new FakeCluster();
-      submitted(cluster);
-      cluster.replies['cluster.state'] = () => ({ clusterVersion });
-      await cluster.run('submit', '-d', '--nodes', '2', option, '--', 'x', 'y');
-      const { gang, argv } = cluster.requests.at(-1)!.request as SubmitInput;
-      expect(gang).toEqual({ ranks: 2, perAgent: 1, ...fields });
-      expect(argv!.includes('srun')).toBe('endsWithFirst' in fields);
-    },
-  );
+    ['--mpi', true],
+    ['--no-mpi', false],
+  ])('%s sets gang.mpi', async (option, mpi) => {
+    const cluster = new FakeCluster();
+    submitted(cluster);
+    await cluster.run('submit', '-d', '--nodes', '2', option, '--', 'x', 'y');
+    const { gang } = cluster.requests.at(-1)!.request as SubmitInput;
+    expect(gang).toEqual({ ranks: 2, perAgent: 1, mpi });
+  });
 
   test("names --mpi if a gang ends with the exit code of Open MPI 5's MPI_Init", async () => {
     const cluster = new FakeCluster();

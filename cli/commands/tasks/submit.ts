@@ -21,7 +21,6 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { toSupportedGang } from '../../slurm/request/mpi-gang-v1-0.ts';
 import {
   type ArrayOptions,
   extractArray,
@@ -281,10 +280,9 @@ async function submitAndFollow(
   baseRequest: SubmitInput,
   options: SubmitOptions,
 ): Promise<number> {
-  const { connection } = context;
   const submitEnvironment = createSubmitEnvironment(context, options);
   const described = submitEnvironment.apply(baseRequest);
-  const request = withInput(context, await toSupportedGang(connection, described), options);
+  const request = withInput(context, described, options);
   await warnOfUnenforcedLimits(context, [request]);
   if (options.dryRun === true)
     return runDryRun(context, request).finally(submitEnvironment.cleanUp);

@@ -80,11 +80,10 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
   call.platform.onInterrupt(() => undefined);
   for (const { task, attempt, hasEnded } of jobs) {
     const { taskId } = task;
-    // The field is sent only where it matters, because a master of release 1.1 refuses it.
-    const waits =
+    const waitsForAgents =
       taskId === env.MESOZOO_TASK_ID &&
       [task, ...(attempt?.ranks ?? [])].some(({ state }) => state === 'TASK_UNREACHABLE');
-    const request = { taskId, held, evenIfEnded: true, ...(waits && { waitsForAgents: true }) };
+    const request = { taskId, held, evenIfEnded: true, waitsForAgents };
     if (task.array === undefined && (held || hasEnded || attempt !== undefined))
       await requestTask(call, 'task.requeue', request);
   }

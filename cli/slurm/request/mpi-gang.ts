@@ -33,7 +33,7 @@ export function runGang(
 }
 
 /** Returns the fields of a job whose one step runs `words` once on each of `ranks` nodes. */
-export function buildStepLaunch(
+function buildStepLaunch(
   ranks: number,
   job: Pick<JobStart, 'name' | 'cluster' | 'submitDirectory' | 'words' | 'limits' | 'secret'>,
 ): ReturnType<typeof buildLaunchFields> {
@@ -49,6 +49,6 @@ export function buildStepLaunch(
 }
 
 /** The variables of a surrounding job would be options to srun. */
-export function omitSlurmVariables<Value>(env: Record<string, Value>): Record<string, Value> {
+function omitSlurmVariables<Value>(env: Record<string, Value>): Record<string, Value> {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !/^(SLURM|SRUN)_/.test(name)));
 }

@@ -5,7 +5,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { toSupportedGang } from '../../slurm/request/mpi-gang-v1-0.ts';
 import type { SubmitEnvironment } from '../options/submit-environment.ts';
 import type { Job, JobDependency, JobTask } from './job.ts';
 
@@ -29,7 +28,7 @@ export async function prepareJob(
         { ...(notify !== undefined && { notify }), ...parsed.request },
         parsed.secrets,
       );
-      const task = { ...parsed, request: await toSupportedGang(connection, request) };
+      const task = { ...parsed, request };
       const { idempotencyKey: key, beginAtMs = 0, deadlineAtMs, gang } = task.request;
       if (key !== undefined && keys.has(key))
         throw badArgument('another task has the same idempotencyKey');

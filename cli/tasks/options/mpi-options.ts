@@ -1,7 +1,7 @@
 /** Recognizes a gang whose program is linked with MPI, so that it forms one world without asking. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { MPI_GUARD_VARIABLES, needsMpiGuard } from '#protocol/tasks/spec/mpi.ts';
+import { needsMpiGuard } from '#protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 
 /** Linkers put the names of the needed libraries before the code. */
@@ -11,10 +11,8 @@ const MPI_LIBRARY = /\0libmpi\w*\.so\.(12|40)\0/;
 
 /** `request` already has its environment and working directory. */
 export function withMpiDefault<Request extends Partial<SubmitInput>>(request: Request): Request {
-  if (!needsMpiGuard(request)) return request;
-  if (isMpiProgram(request)) return { ...request, gang: { ...request.gang, mpi: true } };
-  // A master of release 1.0 does not add these.
-  return { ...request, sealedEnv: { ...MPI_GUARD_VARIABLES, ...request.sealedEnv } };
+  if (!needsMpiGuard(request) || !isMpiProgram(request)) return request;
+  return { ...request, gang: { ...request.gang, mpi: true } };
 }
 
 /** False if this host lacks the program. */

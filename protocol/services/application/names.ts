@@ -4,7 +4,6 @@ import { z } from 'zod';
 /** A DNS label. */
 export const serviceNamePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 const LABEL_RULE = 'at most 63 lower-case letters, digits and inner "-"';
-/** Without an application, a name must be one that release 1.1 can address after a rollback. */
 const UNSCOPED_PATTERN = /^[a-z].{0,39}$/;
 
 export const serviceName = z.string().regex(serviceNamePattern, `a service name: ${LABEL_RULE}`);

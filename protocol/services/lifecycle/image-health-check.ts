@@ -36,7 +36,7 @@ export function getReadinessCheck(service: CheckedService): TaskRequest['readine
 
 /** As in Docker, each value is that of the file, or else that of the image, or else the default. */
 export function findImageHealthCheck(service: CheckedService): ImageHealthCheck | undefined {
-  // A service of release 1.1 has no `containerUser`, and gets the check only if its file asks for it.
+  // A stored version without `containerUser` gets the check only if its file asks for it.
   const isEnabled = service.settings.imageHealthCheck ?? service.containerUser !== undefined;
   const probe = isEnabled && service.writesNoCheck && findProbe(service);
   if (!probe) return undefined;

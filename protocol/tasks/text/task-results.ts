@@ -5,7 +5,7 @@ import type { Report, TaskResult, TaskView } from '../task-views.ts';
 /** The length of a byte order mark, which decoding removes. */
 const BYTE_ORDER_MARK_BYTES = 3;
 
-/** Releases before 1.2 set no mark, so a report of theirs that fills the limit counts as truncated. */
+/** A report that was stored without the mark counts as truncated if it fills the limit. */
 export function isReportTruncated({ report, reportTruncated }: Report): boolean | undefined {
   if (report === undefined || reportTruncated !== undefined) return reportTruncated;
   return Buffer.byteLength(report) >= limits.reportBytes - BYTE_ORDER_MARK_BYTES;

@@ -9,7 +9,7 @@ import type { Logger } from '#actors/ports/actor.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { computeWeightRatio } from '../../basics/cpu-priority.ts';
 import { placeLaunchers } from '../wrapper/launcher.ts';
-import { listCgroupTree, read, readWords, tryToWrite } from './files.ts';
+import { read } from './files.ts';
 import { type Placement, prepareBase } from './probe.ts';
 import {
   DEFAULT_SLICE,
@@ -48,7 +48,6 @@ export async function placeTasks(
     // systemd cannot start a process in a cgroup that has controllers enabled for its children.
     const isReused = unit.name.endsWith('.service') && ['process', 'none'].includes(KillMode!);
     if (!isReused || DelegateSubgroup) return { kind: 'delegated', base: unit.directory };
-    disableControllers(unit, log);
     if (!hasLastingManager(unit)) await enableLinger();
   }
   if (!hasLastingManager(unit))
@@ -90,18 +89,4 @@ function openScope(unit: Unit, { data, agentsPerHost }: TaskScopeOptions): Promi
     prepareBase(base, WRAPPERS_LEAF);
     return base;
   });
-}
-
-/**
- * Release 1.0.0 enabled controllers in a unit that has a limit, after which the unit cannot start
- * again. This disables them. The tasks in that unit keep running, within its limit but without their
- * own.
- */
-export function disableControllers({ directory }: Pick<Unit, 'directory'>, log?: Logger): void {
-  if (readWords(join(directory, 'cgroup.subtree_control')).length === 0) return;
-  log?.warn('tasks of the previous release lose their own limits', { cgroup: directory });
-  for (const group of listCgroupTree(directory)) {
-    const file = join(group, 'cgroup.subtree_control');
-    for (const controller of readWords(file)) tryToWrite(file, `-${controller}`);
-  }
 }

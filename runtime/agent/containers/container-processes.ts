@@ -228,7 +228,7 @@ export class ContainerProcesses extends LinuxProcesses {
     // As in Slurm, the children of a step's task get no signal, also after it has exited.
     const isOnlyStep = isSingleStep([identity]) && findStepTasks(listMembers()).length === 0;
     if (to === 'topmost' && !isOnlyStep) {
-      // An agent before 1.2 has signalled all processes, and left only this marker.
+      // A SIGTERM to all processes leaves only this marker.
       if (record.isEmpty && hasGrace(run)) return;
       setGrace(run, true);
       void new Termination({ listMembers, record, closed: this.closing.signal }, signal).run();

@@ -130,7 +130,6 @@ export class LocalHostShutdown implements HostShutdown {
   }
 }
 
-/** The proxy of release 1.0 ignores the request, so that the drain lasts until its timeout. */
 class Withdrawal {
   isUnused = false;
   private readonly endpointId: string;

@@ -56,7 +56,7 @@ it("an exec command has its task's directory, three streams and an exit code", a
   command.write(Buffer.from('a\0b'));
   command.end();
   expect(await end).toEqual({ exitCode: 3 });
-  expect(heard).toEqual({ stdout: 'a\0b', stderr: expect.stringMatching(/task.1\/work\n$/) });
+  expect(heard).toEqual({ stdout: 'a\0b', stderr: expect.stringMatching(/work\/task.1\n$/) });
 });
 
 it('the exit is reported even if the command has not read its input', async () => {

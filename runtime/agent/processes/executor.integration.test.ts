@@ -49,7 +49,7 @@ it("enforces a task's file size limit", async () => {
     hard: 1024 * 1024,
   });
   expect(end).toMatchObject({ kind: 'signalled', signal: 'SIGXFSZ' });
-  expect(statSync(join(root, 'a.5f.1/work/big')).size).toBe(1024 * 1024);
+  expect(statSync(join(root, 'work/a.5f.1/big')).size).toBe(1024 * 1024);
 });
 
 it("enforces a task's open files limit", async () => {

@@ -119,7 +119,7 @@ describe('a launch', () => {
     await runToEnd('env', {
       env: { PATH: '/usr/bin:/bin', run: 'kept', HOME: '/h', TMPDIR: '/t' },
     });
-    const work = join(root, 'task.1', 'work');
+    const work = join(root, 'work', 'task.1');
     const names = output().trim().split('\n');
     expect(names.filter((line) => !line.startsWith('PWD=')).sort()).toEqual(
       [
@@ -135,7 +135,7 @@ describe('a launch', () => {
 
   it('uses the sandbox as the default home and working directory', async () => {
     await runToEnd('echo $HOME; pwd');
-    const work = join(root, 'task.1', 'work');
+    const work = join(root, 'work', 'task.1');
     expect(output()).toBe(`${work}\n${work}\n`);
   });
 
@@ -235,7 +235,7 @@ describe('the sandbox of another user', () => {
       for (const directory of [join(root, 'data'), agent]) makeTraversable(directory);
       processes = open(join(agent, 'sandboxes'));
       const end = await runToEnd(
-        'cd "$HOME" && touch x && ls; ls -d ../run.1/started; ls ..; cat ../../../state/secret; ls ../..',
+        'cd "$HOME" && touch x && ls; ls -d ../../.runs/task.1@started; ls ..; cat ../../../state/secret; ls ../..',
         { user: 'nobody' },
       );
       expect(output()).toBe('stderr\nstdout\nx\n');
@@ -281,7 +281,7 @@ describe('signals', () => {
     await until(() => output() === 'ready\n');
     processes.signal(identity as ProcessIdentity, 'SIGTERM');
     expect(await endOf(identity)).toMatchObject({ kind: 'signalled', signal: 'SIGTERM' });
-    expect(readFileSync(join(root, 'task.1/work/saved'), 'latin1')).toBe('saved\n');
+    expect(readFileSync(join(root, 'work/task.1/saved'), 'latin1')).toBe('saved\n');
     expect(output()).toBe('ready\n');
   });
 
@@ -295,7 +295,7 @@ describe('signals', () => {
     // The agent repeats the signal when its journal shows that it had requested a kill.
     next.signal(identity, 'SIGTERM');
     expect(await end).toMatchObject({ kind: 'signalled', signal: 'SIGTERM' });
-    expect(readFileSync(join(root, 'task.1/work/saved'), 'latin1')).toBe('saved\n');
+    expect(readFileSync(join(root, 'work/task.1/saved'), 'latin1')).toBe('saved\n');
   });
 
   it('end with SIGKILL for a command that ignores SIGTERM', async () => {
@@ -351,7 +351,7 @@ describe('after the agent was killed', () => {
     const end = endOf(identity, next);
     processes = next;
     await endOf(
-      await launch({ argv: ['/usr/bin/touch', join(root, 'task.1/work/go')], sandbox: 'go.1' }),
+      await launch({ argv: ['/usr/bin/touch', join(root, 'work/task.1/go')], sandbox: 'go.1' }),
       next,
       'go.1',
     );
@@ -418,7 +418,7 @@ describe('observing a command', () => {
 
   it('ignores a link or special file in place of its output', async () => {
     await runToEnd('rm stderr stdout; mkfifo stderr');
-    symlinkSync('/etc/passwd', join(root, 'task.1', 'work', 'stdout'));
+    symlinkSync('/etc/passwd', join(root, 'work', 'task.1', 'stdout'));
     expect(processes.readOutput('task.1', 'stdout', 0, 100)).toBeUndefined();
     expect(processes.readOutput('task.1', 'stderr', 0, 100)).toBeUndefined();
   });

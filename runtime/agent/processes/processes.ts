@@ -101,7 +101,6 @@ export class LinuxProcesses implements Processes {
   private readonly trees = new Map<string, ProcessTree>();
   /** Maps each exec command to the sandbox of the task in which it runs. */
   private readonly execCommands = new Map<ExecProcess, string>();
-  private allowsCompact = false;
 
   /**
    * All sandboxes are stored under `root`, which is created if missing. Without `cgroups`, no
@@ -275,10 +274,6 @@ export class LinuxProcesses implements Processes {
     removeSandbox(this.getSandboxPath(sandbox), (directory) => this.trash.tryToAdd(directory));
   }
 
-  allowCompactSandboxes(): void {
-    this.allowsCompact = true;
-  }
-
   /** Stops watching; the commands keep running. */
   close(): void {
     this.adopted.stop();
@@ -322,7 +317,7 @@ export class LinuxProcesses implements Processes {
     // where root is about to write.
     if (isOtherAccount(user) && lstatSync(work, { throwIfNoEntry: false })?.uid === user.uid)
       this.trash.add(work);
-    const mayBeCompact = this.allowsCompact && spec.input === undefined;
+    const mayBeCompact = spec.input === undefined;
     const run = createRun(sandbox, mayBeCompact, (directory) => this.trash.add(directory));
     const temporary = this.temporary.choose(run, isOtherAccount(user));
     return {

@@ -50,7 +50,6 @@ async function run(sandbox: string, command: string, more: Partial<LaunchSpec> =
 }
 
 test('a plain command leaves one directory, two files and two records, until they are removed', async () => {
-  processes.allowCompactSandboxes();
   expect(await run('a.1', 'pwd')).toBe(`${root}/work/a.1`);
   const list = () => globSync(['*/*', '*/*/*', '.runs/*', '.tmp/*'], { cwd: root }).sort();
   expect(list().join(' ')).toBe(
@@ -61,9 +60,10 @@ test('a plain command leaves one directory, two files and two records, until the
   expect([list(), processes.listSandboxes()]).toEqual([[], []]);
 });
 
-test('the next agent finds commands of both layouts, and the full one is the default', async () => {
+test('the next agent finds commands of both layouts', async () => {
+  // A sandbox that already has files of the agent gets the full layout.
+  mkdirSync(join(root, 'old.1'));
   const identities = [await start('old.1', `pwd; ${AWAIT_GO}; exit 3`)];
-  processes.allowCompactSandboxes();
   identities.push(await start('new.1', `pwd; ${AWAIT_GO}; exit 3`));
   processes.close();
   processes = new LinuxProcesses(root, silentLog);
@@ -77,7 +77,6 @@ test('the next agent finds commands of both layouts, and the full one is the def
 });
 
 test('an interrupted launch is fenced off, and the next one gets a new work directory', async () => {
-  processes.allowCompactSandboxes();
   const first = createRun(join(root, 'a.1'), true, () => undefined);
   expect(processes.find('a.1')).toBeUndefined();
   const spec = { sandbox: 'a.1', argv: ['/bin/mkdir', join(directory, 'ran')], env: {} };
@@ -96,7 +95,6 @@ test.each([
   ['a short path', 'a'],
   ['a link', LONG],
 ])('a TMPDIR with %s is empty and private, is measured, and is removed', async (_, name) => {
-  processes.allowCompactSandboxes();
   const look = 'cd "$TMPDIR" && ls -A && stat -c %a .';
   for (const [index, damage] of ['touch x', 'chmod 777 .', ':'].entries())
     expect(await run(`${name}.${index}`, `${look}; ${damage}`)).toBe('700');
@@ -115,7 +113,6 @@ test.each([
 });
 
 test('the output of a compact sandbox is rotated, and a reader learns of the gap', async () => {
-  processes.allowCompactSandboxes();
   const rotator = new OutputRotator({ sandboxes: root, keepBytes: 65_536, log: silentLog });
   await run('a.1', 'yes | head -c 1000000');
   rotator.started('a.1');
@@ -133,20 +130,17 @@ test('the output of a compact sandbox is rotated, and a reader learns of the gap
 });
 
 test('what a command creates beside its directory is not taken for a sandbox', async () => {
-  processes.allowCompactSandboxes();
   await run('a.1', 'mkdir ../work ../_build ../.cache "../a b"');
   expect(processes.listSandboxes()).toEqual(['a.1']);
 });
 
 test('a sandbox that its command has made read-only is removed', async () => {
-  processes.allowCompactSandboxes();
   await run('a.1', 'chmod -R a-w .');
   processes.removeSandbox('a.1');
   expect(processes.listSandboxes()).toEqual([]);
 });
 
 test('a TMPDIR that a command has created anew is removed', async () => {
-  processes.allowCompactSandboxes();
   const replace = 'rm -rf "$TMPDIR"; mkdir "$TMPDIR"; touch "$TMPDIR/secret"';
   for (const index of [1, 2]) {
     const seen = await run(`${LONG}.${index}`, `echo "$TMPDIR"; ls -A "$TMPDIR"; ${replace}`);
@@ -156,7 +150,6 @@ test('a TMPDIR that a command has created anew is removed', async () => {
 });
 
 test('a TMPDIR that a crash of the host has left is removed with its sandbox', async () => {
-  processes.allowCompactSandboxes();
   await run('a.1', 'true');
   mkdirSync(`${root}/.tmp/a.1/large`, { recursive: true });
   processes.removeSandbox('a.1');

@@ -12,8 +12,8 @@
  * | TMPDIR      | `.tmp/NAME`          | `NAME/tmp`           |
  *
  * The full layout is for a command that needs more files of the agent (input, a container, fetched
- * URIs, a second run), and is the only one that release 1.0 knows. In both, `sandbox` is the path
- * that ends in NAME. Paths are concatenated, because `join` normalizes them character by character.
+ * URIs, a second run). In both, `sandbox` is the path that ends in NAME. Paths are concatenated,
+ * because `join` normalizes them character by character.
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { basename, dirname } from 'node:path';

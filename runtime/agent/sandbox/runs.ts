@@ -83,7 +83,7 @@ export function hasGrace(run: string): boolean {
  */
 export function parseEnd(record: string, atMs?: number, isRebooted = false): ExitRecord {
   const end = parseProcessEnd(record);
-  // A host without systemd gives no answer, and a wrapper of 1.0.0 does not ask.
+  // A host without systemd gives no answer.
   const seemsShutDown =
     isRebooted &&
     !record.endsWith(' up') &&

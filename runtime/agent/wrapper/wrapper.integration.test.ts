@@ -8,6 +8,7 @@ import { silentLog } from '#actors/testing/silent-log.ts';
 import { isGone, readStat } from '../linux/proc.ts';
 import { buildWrapperRequest } from '../processes/launch-request.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
+import { getWorkDirectory } from '../sandbox/layout.ts';
 import { encodeRequest } from './request.ts';
 
 const MIB = 1024 * 1024;
@@ -33,7 +34,7 @@ async function run(command: string, more: Partial<LaunchSpec> = {}) {
     ),
   );
   const end = await new Promise<ProcessEnd>((done) => processes.watch(sandbox, identity, done));
-  const output = readFileSync(join(root, sandbox, 'work/stdout'), 'utf8');
+  const output = readFileSync(join(getWorkDirectory(join(root, sandbox)), 'stdout'), 'utf8');
   return { sandbox, output, end: end as Extract<ProcessEnd, { kind: 'exited' }> };
 }
 
@@ -101,7 +102,9 @@ it('each of many commands has its own exit status and output', async () => {
   expect(all.map(({ end }) => end.exitCode)).toEqual(numbers);
   expect(all.map(({ output }) => Number(output))).toEqual(numbers);
   for (const { sandbox } of all) processes.removeSandbox(sandbox);
-  await until(() => readdirSync(root).length === 0);
+  const shared = ['work', '.runs', '.tmp'];
+  await until(() => readdirSync(root).every((name) => shared.includes(name)));
+  expect(processes.listSandboxes()).toEqual([]);
 });
 
 it('no command is lost to an idle wrapper that was killed, even before its death is noticed', async () => {

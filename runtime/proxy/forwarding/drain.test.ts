@@ -121,25 +121,22 @@ it('awaits an unknown protocol, and leaves it open after the signal and a half-c
   await expect.poll(proxy.listDraining).toEqual([]);
 });
 
-it.each(['fails a check', 'has a master of 1.0'])(
-  'keeps an idle connection if the instance %s',
-  async (why) => {
-    const [server, skip] = [createTcpServer(), controlClock()];
-    const instance = await listen(server);
-    const proxy = await startProxy('tcp', instance);
-    const client = connect(proxy.port, host);
-    onTestFinished(() => void client.destroy());
-    const [accepted] = await once(server, 'connection');
-    client.write('GET / HTTP/1.1\r\n\r\n');
-    await once(accepted, 'data');
-    accepted.write('HTTP/1.1 204 No Content\r\n\r\n');
-    await once(client, 'data');
-    for (let count = 0; count < 3; count++) {
-      const unlisted = [{ id: String(instance), state: 'unready' } as const];
-      await proxy.update([], { unlisted: why === 'fails a check' ? unlisted : undefined });
-      skip(10_000);
-    }
-    client.write('GET');
-    await once(accepted, 'data');
-  },
-);
+it('keeps an idle connection if the instance fails a check', async () => {
+  const [server, skip] = [createTcpServer(), controlClock()];
+  const instance = await listen(server);
+  const proxy = await startProxy('tcp', instance);
+  const client = connect(proxy.port, host);
+  onTestFinished(() => void client.destroy());
+  const [accepted] = await once(server, 'connection');
+  client.write('GET / HTTP/1.1\r\n\r\n');
+  await once(accepted, 'data');
+  accepted.write('HTTP/1.1 204 No Content\r\n\r\n');
+  await once(client, 'data');
+  for (let count = 0; count < 3; count++) {
+    const unlisted = [{ id: String(instance), state: 'unready' } as const];
+    await proxy.update([], { unlisted });
+    skip(10_000);
+  }
+  client.write('GET');
+  await once(accepted, 'data');
+});

@@ -1,6 +1,6 @@
 /**
- * SQLite has no checksums, so each record has one in a table of its own. Release 1.0 ignores that
- * table, and its deletions fire the triggers. A record that it has written has no checksum.
+ * SQLite has no checksums, so each record has one in a table of its own. A record from release 1.0
+ * has none.
  */
 import { crc32 } from 'node:zlib';
 

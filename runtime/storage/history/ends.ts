@@ -1,7 +1,4 @@
-/**
- * The index of tasks' ends. Triggers derive it from the records, so it needs no replication, and
- * stays right if release 1.1 writes the file.
- */
+/** The index of tasks' ends. Triggers derive it from the records, so it needs no replication. */
 export const ENDS_SCHEMA = `
   CREATE TABLE IF NOT EXISTS ends (id, number, term, owner, PRIMARY KEY (id, number)) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS ends_by_number ON ends (number, term, owner);

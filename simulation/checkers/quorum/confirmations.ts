@@ -5,8 +5,7 @@
 
 import { decodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
 import { decodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
-import { type Ballot, NO_BALLOT, type SessionId } from '#protocol/core/ids.ts';
-import { limits } from '#protocol/core/limits.ts';
+import { NO_BALLOT, type SessionId } from '#protocol/core/ids.ts';
 import type { CoordNode } from '../../nodes/coord.ts';
 import type { AppliedSlot } from '../../oracles/log-oracle.ts';
 import type { World } from '../../world/world.ts';
@@ -34,10 +33,6 @@ export class ConfirmationChecker implements TrafficListener {
     string,
     { slot: number; atMs: number; timeoutMs: number }
   >();
-  /** By ballot: a slot up to which its predecessor was free to propose. */
-  private readonly windowEnds = new Map<Ballot, number>();
-  private lastSlot = 0;
-  private readonly lastProposedSlots = new Map<Ballot, number>();
   private greatestAppliedBallot = NO_BALLOT;
 
   constructor(world: World, leases: LeaseChecker) {
@@ -46,13 +41,7 @@ export class ConfirmationChecker implements TrafficListener {
   }
 
   sent(sender: CoordNode, message: CoordMessage): void {
-    if (message.type === 'accept' && message.value.kind === 'entry') {
-      const { ballot, slot } = message;
-      this.lastProposedSlots.set(ballot, Math.max(slot, this.lastProposedSlots.get(ballot) ?? 0));
-    } else if (message.type === 'prepare' && !this.windowEnds.has(message.ballot)) {
-      const { slotsInFlight = limits.slotsInFlight } = this.world.tuning.coordLimits ?? {};
-      this.windowEnds.set(message.ballot, this.lastSlot + slotsInFlight);
-    } else if (message.type === 'sessionReport') {
+    if (message.type === 'sessionReport') {
       const { id, agoMs, sessions } = message;
       this.reports.set(id, {
         reporter: sender.name,
@@ -67,7 +56,6 @@ export class ConfirmationChecker implements TrafficListener {
   }
 
   slot({ slot, value, applied }: AppliedSlot): void {
-    this.lastSlot = slot;
     if (typeof value === 'string') return;
     const { situations, violations } = this.world;
     const { ballot, operations } = decodeEntry(value);
@@ -84,7 +72,7 @@ export class ConfirmationChecker implements TrafficListener {
       if (!repeat)
         this.attachments.set(created ?? session, { slot, atMs: this.world.nowMs, timeoutMs });
       const { kind } = decodeOperation(operations[index]!).body;
-      if (kind === 'openSession' && !this.leases.allowsUnnumberedOpenings)
+      if (kind === 'openSession')
         violations.report(
           'session-stays-ended',
           `slot ${slot} opened session ${session} without a number, so a late copy would open it again`,
@@ -124,13 +112,6 @@ export class ConfirmationChecker implements TrafficListener {
     const tree = process.actor!.tree();
     const { role, leaderBallot } = process.actor!.status()!;
     if (role !== 'leading' || tree.ballot >= leaderBallot) return;
-    // Entries without a ballot are never skipped, so their slots must be decided.
-    const isOverwritten = [...this.lastProposedSlots].every(
-      ([ballot, slot]) => ballot >= leaderBallot || slot <= tree.slot,
-    );
-    // The leader cannot know how much of its window the predecessor has used.
-    const coversWindow = tree.slot >= (this.windowEnds.get(leaderBallot) ?? 0);
-    if (tree.ballot === NO_BALLOT && isOverwritten && coversWindow) return;
     this.world.violations.report(
       'ballot-fence',
       `${name} confirmed sessions under ballot ${leaderBallot} at slot ${tree.slot}, after which an earlier ballot's entry can still take effect`,

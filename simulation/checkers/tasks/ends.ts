@@ -13,7 +13,6 @@ interface CommittedTask {
 
 export class EndChecker {
   private readonly violations: Violations;
-  private readonly isUpgraded: boolean;
   private readonly tasks = new Map<string, CommittedTask>();
   /** The end that was first delivered after each position, and after `oldest`. */
   private readonly successors = new Map<string, string>();
@@ -23,10 +22,8 @@ export class EndChecker {
   /** The highest committed number, by term. */
   private readonly lastNumbers = new Map<string | undefined, number>();
 
-  /** In an upgraded cluster, the first ends have no position. */
-  constructor(violations: Violations, isUpgraded: boolean) {
+  constructor(violations: Violations) {
     this.violations = violations;
-    this.isUpgraded = isUpgraded;
   }
 
   onState(taskId: string, node: TaskStateNode): void {
@@ -69,7 +66,7 @@ export class EndChecker {
   /** Returns a task with a committed end that the consumer has not received. */
   findMissed(): string | undefined {
     for (const [taskId, { node, endCount }] of this.tasks) {
-      const expected = Math.max(node.ends?.length ?? 0, this.isUpgraded ? 0 : endCount);
+      const expected = Math.max(node.ends?.length ?? 0, endCount);
       if ((this.delivered.get(taskId)?.size ?? 0) < expected) return taskId;
     }
     return undefined;

@@ -21,13 +21,7 @@ import { validateDependencies, validateProcess, validateStart } from './starts.t
 import { StoredTask } from './stored-task.ts';
 
 /** The users' submissions are well-formed. BAD_REQUEST is for a deadline that has passed. */
-const SUBMISSION_REFUSALS = [
-  'LEASE_ENDED',
-  'GANG_TOO_LARGE',
-  'NO_DEPENDENCY',
-  'NOT_FINALIZED',
-  'BAD_REQUEST',
-];
+const SUBMISSION_REFUSALS = ['LEASE_ENDED', 'GANG_TOO_LARGE', 'NO_DEPENDENCY', 'BAD_REQUEST'];
 
 export class TaskChecker implements TaskRecordListener, ReplyListener {
   readonly tasks = new Map<string, StoredTask>();

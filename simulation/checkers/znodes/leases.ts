@@ -16,8 +16,6 @@ interface Lease {
 }
 
 export class LeaseChecker {
-  /** Before an upgrade is finalized, a late opening can create an ended session again. */
-  allowsUnnumberedOpenings = false;
   private readonly world: World;
   private readonly leases = new Map<string, Lease>();
   private readonly expiredMs = new Map<string, number>();
@@ -31,12 +29,10 @@ export class LeaseChecker {
     for (const { session, result, repeat, created, ended } of applied) {
       const id = created ?? session;
       if (result.kind === 'session' && !repeat && this.ended.delete(id)) {
-        this.expiredMs.delete(id);
-        if (created !== undefined || !this.allowsUnnumberedOpenings)
-          this.world.violations.report(
-            'session-stays-ended',
-            `slot ${slot} opened session ${id} again after its end`,
-          );
+        this.world.violations.report(
+          'session-stays-ended',
+          `slot ${slot} opened session ${id} again after its end`,
+        );
       }
       if (ended === undefined || ended.reason === 'moved') continue;
       this.ended.add(ended.session);

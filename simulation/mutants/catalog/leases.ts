@@ -48,11 +48,6 @@ export const leaseMutants: readonly Mutant[] = [
         find: "paxos.propose({ kind: 'entry', bytes: encodeEntry(0, [], this.ballot) });",
         replace: '',
       },
-      {
-        file: 'actors/coord/replication/ballot-fence.ts',
-        find: 'while (paxos.freeSlots() > 0) paxos.propose(NOOP);',
-        replace: '',
-      },
     ],
   },
   {
@@ -62,17 +57,6 @@ export const leaseMutants: readonly Mutant[] = [
       {
         file: 'actors/coord/znodes/state-machine.ts',
         find: ' || head.ballot < this.ballot',
-        replace: '',
-      },
-    ],
-  },
-  {
-    name: 'no-ops-too-few',
-    description: 'Before an upgrade is finalized, a new leader decides only one no-op.',
-    edits: [
-      {
-        file: 'actors/coord/replication/ballot-fence.ts',
-        find: 'while (paxos.freeSlots() > 0) ',
         replace: '',
       },
     ],
@@ -144,8 +128,8 @@ export const leaseMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/coord/sessions/member-session.ts',
-        find: 'this.tree().ballot !== NO_BALLOT',
-        replace: 'false',
+        find: 'else if (isNew)',
+        replace: 'else if (false)',
       },
     ],
   },

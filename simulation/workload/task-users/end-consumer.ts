@@ -58,8 +58,7 @@ export class EndConsumer implements Actor {
     this.requests?.request(`${CLUSTER}.task.ends`, payload, REPLY_TIMEOUT_MS, (outcome) => {
       const code = outcome.kind === 'error' ? outcome.error.code : 'TIMEOUT';
       if (outcome.kind === 'reply') this.onPage(after, outcome.value as unknown as EndsReply);
-      else if (transientCodes.has(code) || code === 'NOT_FINALIZED')
-        this.ports.clock.after(RETRY_MS, () => this.read(after));
+      else if (transientCodes.has(code)) this.ports.clock.after(RETRY_MS, () => this.read(after));
       else checker.onRefusal(after, code);
     });
   }

@@ -1,4 +1,4 @@
-/** Every later release must start from the files that the recording scripts have kept of each earlier one. */
+/** Starts from the recorded files of the previous release, and refuses those of the one before it. */
 
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +7,7 @@ import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { releaseVersion } from '#runtime/process/version.ts';
 import { openShell } from '../shell.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from './build.ts';
 
 const fixtures = globSync('*[0-9].tgz', { cwd: import.meta.dirname });
 const killedFixtures = globSync('*-killed.tgz', { cwd: import.meta.dirname });
@@ -77,3 +78,42 @@ test.each(killedFixtures)(
   },
   400_000,
 );
+
+// Releases 1.0.0, 1.1.0 and 1.2.0 have each left a service and four tasks, named by the minor number.
+test('records that release 1.2 has taken over from earlier ones are read', async () => {
+  const { run } = await openShell();
+  await run(`tar xzf ${join(import.meta.dirname, '1.2.0-upgraded.tgz')}`);
+  await run(`export MESOZOO_HISTORY_DAYS=3650; ${UP} --resources slot:3`);
+  for (const minor of [0, 1, 2]) {
+    const names = ['ended', 'running', 'queued', 'array'].map((kind) => `${kind}-${minor}`);
+    await run(`mesozoo wait --timeout 200 ${names.join(' ')}`);
+    await expect
+      .poll(() => run('mesozoo service ls'), { timeout: 120_000, interval: 1000 })
+      .toMatch(new RegExp(`idle-${minor}.* 1/1`));
+    expect(await run(`mesozoo service plan idle-${minor}.yaml --json`)).toMatch(/"keep":\s*\[\s*0/);
+  }
+  expect(JSON.parse(await run('mesozoo status --json 2>/dev/null')).state.warnings).toEqual([]);
+}, 400_000);
+
+test('data of 1.1.0 are refused unchanged, until the previous release has finalized them', async () => {
+  const previous = `INSTALLATION=${(await buildEarlierRelease(PREVIOUS_RELEASE)).installation}`;
+  const { run } = await openShell();
+  const expectRefusal = async (command: string, status = 1) =>
+    expect(await run(`${command} || echo status $?`), command).toMatch(
+      new RegExp(`upgrades only from 1.2.*upgrade finalize.*status ${status}`, 's'),
+    );
+  const hashFiles = () =>
+    run('find .mesozoo -type f ! -name supervisor.log -exec sha256sum {} + | sort');
+  const root = join(import.meta.dirname, '../../..');
+  await run(`tar xzf ${join(import.meta.dirname, '1.1.0-refused.tgz')}`);
+  const before = await hashFiles();
+  await expectRefusal(UP, 65);
+  await expectRefusal('mesozoo backup restore backup --passphrase-file passphrase --data restored');
+  expect(await hashFiles()).toBe(before);
+
+  await run(`${previous}; ${UP}`);
+  await expectRefusal(`mesozoo upgrade ${root}`);
+  await run(`${previous}; mesozoo upgrade finalize && mesozoo down`);
+  await run(UP);
+  expect(await run('mesozoo zk get /app/colour')).toContain('blue');
+}, 600_000);

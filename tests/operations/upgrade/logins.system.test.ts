@@ -1,9 +1,8 @@
 /** Clients that log in with their Unix account while the supervisor is away. */
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { proveAccount } from '#runtime/auth/local-auth.ts';
 import { readStat } from '#runtime/basics/process-stat.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
@@ -52,11 +51,9 @@ test.for(ANONYMOUS)(
   { timeout: 600_000 },
   async (anonymous) => {
     const { run, attempt, directory, supervisor, address } = await startCluster(anonymous);
-    // It is suspended before it has a socket, and busy after the launcher has opened that.
+    // It is suspended before it has a socket.
     const prelude = `if (process.env.MESOZOO_HANDOVER && process.env.MALLOC_ARENA_MAX) {
       process.kill(process.pid, 'SIGSTOP');
-      const block = 'touch busy; while [ -e busy ]; do sleep 0.1; done';
-      process.nextTick(() => require('child_process').execSync(block, { cwd: '${directory}' }));
     }`;
     await buildRelease(join(directory, 'next.tgz'), '99.0.0', prelude);
     const isRoot = process.getuid!() === 0;
@@ -72,16 +69,9 @@ test.for(ANONYMOUS)(
     const aborter = new AbortController();
     const aborted = connectCluster(address, () => aborter.abort(), { signal: aborter.signal });
     await Promise.all([expect(aborted).rejects.toThrow('aborted'), pause(PAUSE_MS)]);
-    signalProcess(supervisor, 'SIGCONT');
-
-    await expect.poll(() => existsSync(join(directory, 'busy')), PATIENT).toBe(true);
     const impatient = connectCluster(address, undefined, { loginTimeoutMs: 0 });
     await expect(impatient).rejects.toThrow(/the supervisor .* does not answer/);
-    await pause(PAUSE_MS);
-    // From here on one attempt is enough, which is all that a command of 1.1.0 may have left.
-    const single = proveAccount(Number(new URL(address.url).port), { timeoutMs: PATIENT.timeout });
-    await run('rm busy');
-    expect(await single).toMatchObject({ user: 'local' });
+    signalProcess(supervisor, 'SIGCONT');
 
     expect((await clients).map(({ output }) => output.trim())).toEqual([
       expect.stringMatching(/^user +local\n/),

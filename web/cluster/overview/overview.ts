@@ -6,7 +6,6 @@ import type { Amounts, RoleView } from '../../../protocol/cluster/role-api.ts';
 import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { html } from '../../ui/html.ts';
 import { AllocationColumns, AllocationLegend } from '../agents/allocation.ts';
-import { asApiError } from '../api/api-error.ts';
 import { clusterNowMs, sendRequest } from '../api/connection.ts';
 import { type RequestState, usePolling, useRequest } from '../api/use-request.ts';
 import { Command } from '../components/command.ts';
@@ -93,11 +92,7 @@ function useSearch(body: object | undefined): RequestState<SearchReply> {
   const listId = useRef<string | undefined>(undefined);
   const load = async () => {
     const request = { ...body, listId: listId.current, renew: true };
-    const reply = await sendRequest('task.search', request).catch((error) => {
-      if (asApiError(error).code !== 'BAD_REQUEST') throw error;
-      // During an upgrade, the leader may be of release 1.1, which refuses this field.
-      return sendRequest('task.search', { ...request, withoutServices: undefined });
-    });
+    const reply = await sendRequest('task.search', request);
     listId.current = reply.listId;
     return reply;
   };

@@ -1,12 +1,3 @@
-/**
- * Session leases in the model checker (explore.ts). Each member runs the real fence, lease authority
- * and state machine on top of its Paxos core. There is one session. At any moment, one leader may
- * receive a report of it, one may propose its expiry, and each may apply the slots that it has decided.
- *
- * Only the timers are abstract. A leader that has received the report, or whose timers started after
- * it, expires the session when the lease is over, which is harmless and not explored.
- */
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { type Ballot, type MemberId, makeBallot, type Slot } from '#protocol/core/ids.ts';
 import { LeaseAuthority } from '../../sessions/lease-authority.ts';
 import { encodeEntry } from '../../znodes/codec/entry-codec.ts';
@@ -49,13 +40,8 @@ export class SessionLayer {
   hasGranted = false;
   /** Whether the decided slots end the session, which any member may have applied. */
   hasEnded = false;
-  private readonly clusterVersion: string;
   private readonly decided: Value[] = [];
   private appliedSlots = 0;
-
-  constructor(clusterVersion: string) {
-    this.clusterVersion = clusterVersion;
-  }
 
   /** Followers apply nothing, so a new leader's tree is as old as it can be. */
   get mayApply(): boolean {
@@ -79,7 +65,7 @@ export class SessionLayer {
       const operations = expiry ? [encodeTagged(expiry, 0)] : [];
       paxos.propose({
         kind: 'entry',
-        bytes: encodeEntry(0, operations, leases!.fence.entryBallot),
+        bytes: encodeEntry(0, operations, leases!.fence.ballot),
       });
     }
   }
@@ -93,9 +79,7 @@ export class SessionLayer {
       return;
     }
     this.leases ??= new LeaseAuthority(leaderBallot);
-    this.leases.fence.propose(paxos, this.tree, () =>
-      isFeatureEnabled('entryBallots', this.clusterVersion),
-    );
+    this.leases.fence.propose(paxos, this.tree);
   }
 
   endTurn(paxos: Paxos, { decided, confirmed }: PaxosOutput): void {

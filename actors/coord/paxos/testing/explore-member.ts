@@ -129,7 +129,7 @@ export class MemberModel {
       disk,
       unsynced: [],
       decided: [],
-      sessions: this.world.leases && new SessionLayer(this.world.leases),
+      sessions: this.world.leases && new SessionLayer(),
     };
     return this.drain(core, fresh, member, []);
   }

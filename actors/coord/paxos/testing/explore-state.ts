@@ -24,11 +24,8 @@ export interface World {
   readonly beatsMax: number;
   /** If false, saves complete at once, and crashes lose only what is in memory. */
   readonly savesTakeTime: boolean;
-  /**
-   * Adds a session, whose lease and expiry the leaders handle as at this cluster version
-   * (explore-leases.ts). Member 1 leads at the start, and only it has other proposals.
-   */
-  readonly leases?: '1.1' | '1.2';
+  /** Adds a session and its lease (explore-leases.ts). */
+  readonly leases?: true;
   /** For each member, the only one that its broadcasts reach. That makes three ballots affordable. */
   readonly partners?: readonly number[];
   readonly statesMax: number;

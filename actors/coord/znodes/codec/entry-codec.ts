@@ -5,7 +5,7 @@
  */
 
 import { assert, MesozooError } from '#protocol/core/errors.ts';
-import { assertFormat, formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import { type Ballot, NO_BALLOT } from '#protocol/core/ids.ts';
 import { ByteReader, ByteWriter, decodeError } from '../../codec/bytes.ts';
 import { encodeFrames, type OperationFrames } from './operation-frames.ts';
@@ -33,11 +33,8 @@ export function encodeFramedEntry(
   const whole = Math.floor(wallMs);
   assert(whole >= 0 && whole < WALL_MS_MAX, 'wall time is out of range');
   entryWriter.clear();
-  if (ballot === NO_BALLOT) entryWriter.u8(previousFormatVersions.logEntry);
-  else {
-    entryWriter.u8(formatVersions.logEntry);
-    entryWriter.varuint(ballot);
-  }
+  entryWriter.u8(formatVersions.logEntry);
+  entryWriter.varuint(ballot);
   entryWriter.varuint(whole);
   entryWriter.varuint(frames.reduce((sum, { count }) => sum + count, 0));
   entryWriter.reserve(frames.reduce((sum, { bytes }) => sum + bytes.length, 0));

@@ -95,7 +95,7 @@ export interface ZnodeState {
   readonly zxid: Zxid;
   /** The last slot that is applied completely. */
   readonly slot: Slot;
-  /** The greatest ballot of the applied entries; NO_BALLOT before the cluster version 1.2. */
+  /** The greatest ballot of the applied entries, or NO_BALLOT. */
   readonly ballot: Ballot;
   /** False while `applyInSteps` is unfinished. A snapshot or digest then belongs to no slot. */
   readonly isBetweenSlots: boolean;

@@ -4,7 +4,7 @@
  */
 
 import { assert } from '#protocol/core/errors.ts';
-import { assertFormat, formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
+import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import {
   type Ballot,
   type DiskId,
@@ -60,11 +60,8 @@ export function writeHead(
 ): void {
   const { members, observers = [] } = configuration;
   begin(kinds.head);
-  if (ballot === NO_BALLOT) body.u8(previousFormatVersions.znodeTree);
-  else {
-    body.u8(formatVersions.znodeTree);
-    body.varuint(ballot);
-  }
+  body.u8(formatVersions.znodeTree);
+  body.varuint(ballot);
   body.varuint(slot);
   body.varuint(zxid);
   body.varuint(members.length);

@@ -5,7 +5,6 @@ import { requireWithinLongest } from '#protocol/cluster/role-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
-import { requireSupportedFields } from '#protocol/services/new-fields.ts';
 import { PRIVILEGED_PORT_MAX } from '#protocol/services/ports.ts';
 import {
   findOverlaps,
@@ -68,7 +67,6 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
   const subject = spec.application === undefined ? 'name' : 'name for the application';
   if (owned !== undefined) requireOwner(owned, caller, `choose another ${subject}, or ask`);
   checkMembership(deps.store, spec);
-  requireSupportedFields(spec, deps.serviceHost.clusterVersion());
   const { task, settings } = splitSpec(spec);
   const current = service && getTargetVersion(service);
   const privileged = listHostPorts(settings).find(
@@ -83,7 +81,7 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
   checkRole(deps, caller, task.queue, settings);
   checkRelativeMounts({ request: task, settings }, service);
   const definition: Definition = {
-    ...digestPrivateFields(task, deps.seal, current?.digests),
+    ...digestPrivateFields(task, deps.seal),
     settings,
     pins: deps.store.config.pin(settings.config),
     containerUser: chooseContainerUser(deps, { request: task, settings }, owner, service),
@@ -91,7 +89,7 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
     ...(spec.image && !spec.healthCheck && !spec.readinessCheck && { writesNoCheck: true }),
   };
   const count = spec.count ?? service?.count ?? 1;
-  return { service, owner, task, definition: markUnresolved(deps, service, definition), count };
+  return { service, owner, task, definition: markUnresolved(service, definition), count };
 }
 
 /** Instances are exempt from the role's time limit, but `beforeDeploy` is not. */

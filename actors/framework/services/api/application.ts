@@ -54,7 +54,7 @@ export class Application {
       });
   }
 
-  /** Throws NOT_ALLOWED or NOT_FINALIZED. */
+  /** Throws NOT_ALLOWED. */
   listObstacles(spec: ServiceSpec, payload?: TaskTemplate['payload']): MesozooError[] {
     const { definition, owner, count } = readSpec(this.deps, spec, this.caller);
     const errors = [

@@ -10,7 +10,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { type InstanceCount, PER_AGENT } from '#protocol/services/service-spec.ts';
 import { toCommandDemand, wasPrepared } from '../application/preparation.ts';
-import { hashTask } from '../model/definitions.ts';
+import { hashTask, listVersionsOfTask } from '../model/definitions.ts';
 import {
   type Definition,
   type Deployment,
@@ -26,7 +26,6 @@ import { listReleasingServices } from '../placement/blockage.ts';
 import { toPlaceDemand } from '../placement/demands.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
-import { listVersionsOfTask } from '../store/versions-v1-1.ts';
 import { listInstanceVolumes } from '../volumes/claims.ts';
 import { explainDrainedVolume } from '../volumes/provisioning.ts';
 

@@ -23,9 +23,7 @@ export function listNotes(deps: RolloutDeps, service: Service, version: Version)
 function listImageSourceNotes({ image, request, isUnresolved }: Version): string[] {
   if (request.image === undefined || isUnresolved) return [];
   if (image === undefined)
-    return [
-      `this version is of release 1.1 or earlier, so each start looks up ${request.image} again`,
-    ];
+    return [`each start looks up ${request.image} again, until you apply the file once more`];
   if (image.digest !== undefined) return [];
   return [`the image ${request.image} is from no registry, so it runs only on agents that have it`];
 }

@@ -3,7 +3,7 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import { listAutoFields, resolveAuto } from '#protocol/services/auto-values.ts';
 import type { ServiceSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
-import { isSameDefinition, listChanges } from '../model/definitions.ts';
+import { isSameDefinition, listChanges, listVersionsOfTask } from '../model/definitions.ts';
 import {
   getTargetVersion,
   getVersion,
@@ -14,7 +14,6 @@ import {
   listInstances,
 } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
-import { disambiguate, listVersionsOfTask } from '../store/versions-v1-1.ts';
 import { listObstacles, readSpec } from './admission.ts';
 import {
   assessReplacements,
@@ -52,7 +51,7 @@ export function planService(
   });
   const stop = [...byIndex.keys()].filter((index) => !indexes.includes(index));
   const before = service && {
-    ...disambiguate(getTargetVersion(service), definition),
+    ...getTargetVersion(service),
     count: service.count,
   };
   const changes = before ? listChanges(before, { ...definition, count }) : [];

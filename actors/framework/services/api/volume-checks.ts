@@ -26,7 +26,6 @@ import {
   type Version,
 } from '../model/records.ts';
 import type { RolloutDeps } from '../rollout/instances.ts';
-import { disambiguate } from '../store/versions-v1-1.ts';
 import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
 import { explainForeignVolume } from '../volumes/provisioning.ts';
 import { listIndexes } from './capacity.ts';
@@ -140,7 +139,7 @@ function checkPathsKept(current: Version, next: Definition): void {
     restartedBy: current.restartedBy,
     settings: { ...next.settings, volumes },
   };
-  if (hashTask(unmoved) !== disambiguate(current, unmoved).taskHash) return;
+  if (hashTask(unmoved) !== current.taskHash) return;
   for (const { name, path = name } of volumes) {
     const paths = (next.settings.volumes ?? []).flatMap((one) =>
       one.name === name ? (one.path ?? name) : [],

@@ -1,5 +1,4 @@
 import { beforeEach, expect, test } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { toPathVolumeName } from '#protocol/services/application/image-volumes.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
@@ -89,17 +88,18 @@ test('a relative mount needs a file that provides it', () => {
   expect(getNotes()).toContain('/uploads is mounted from the sandbox');
 });
 
-test('a service of release 1.1 runs as before until it sets runAs', () => {
-  setClusterVersion('1.1');
-  expect(() => world.apply({ ...app, runAs: 'image' })).toThrow('NOT_FINALIZED');
+test('a stored version without a container user keeps its account until it sets runAs', () => {
   world.deploy(app);
-  setClusterVersion(LATEST_CLUSTER_VERSION);
-  expect(world.apply(app).changed).toBe(false);
-  world.deploy({ ...app, command: 'v2' });
-  expect(listPaths()).toEqual([]);
-  expect(getNotes()).toMatch(/USER is ignored.*\/var\/db loses its data/);
+  const { coord } = world.cluster;
+  const path = `${treePaths.serviceVersions}/web-1`;
+  const record = JSON.parse(Buffer.from(coord.nodes.get(path)!.data).toString());
+  coord.write('set', { path, data: JSON.stringify({ ...record, containerUser: undefined }) });
+  setClusterVersion('1.2');
+  expect(getNotes()).toContain('USER is ignored');
+  world.deploy(app);
+  expect(getNotes()).toContain('runs as the account');
   world.deploy({ ...app, runAs: 'image' });
-  expect(listPaths()).toEqual(['/var/db']);
+  expect(getNotes()).not.toContain('runs as the account');
 });
 
 const askAsAda = (name: string, request: object) => world.cluster.ask(`as.ada.${name}`, request);

@@ -23,7 +23,7 @@ export function listDeclarationNotes(version: Version, service: Service, deps: S
     );
   if (version.request.image !== undefined && version.containerUser === undefined)
     notes.push(
-      "as in release 1.1, the image's USER is ignored, and a VOLUME without a mount loses its data at each restart: set runAs to change that",
+      "the image's USER is ignored, and a VOLUME without a mount loses its data at each restart: apply the file again, with runAs: image",
     );
   if (version.image === undefined || version.isUnresolved) return notes;
   return notes.concat(

@@ -1,7 +1,6 @@
 /** Decides as whom a version's image runs, and explains that decision (decision 128). */
 
 import { canRunAs, isAccount, isRoot } from '#protocol/auth/accounts.ts';
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { ContainerUser } from '#protocol/services/application/container-user.ts';
 import type { WrittenService } from '#protocol/services/auto-values.ts';
 import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
@@ -17,14 +16,13 @@ export function chooseContainerUser(
   service: Service | undefined,
 ): ContainerUser | undefined {
   if (request.image === undefined) return undefined;
-  if (!isFeatureEnabled('applications', deps.serviceHost.clusterVersion())) return undefined;
   if (settings.runAs === 'account') return 'account';
   const current = service && listLiveVersions(service)[0];
   const isEstablished = service !== undefined && hasWorked(service);
   const kept = isEstablished ? current!.containerUser : undefined;
   if (settings.runAs === undefined && current !== undefined) {
     if (current.request.image !== undefined && current.containerUser === undefined)
-      return undefined;
+      return 'account';
     if (kept === 'auto' || kept === 'account') return kept;
     // The files of the command that the image replaces belong to the account.
     if (isEstablished && kept === undefined && current.settings.volumes?.length) return 'account';

@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest';
-import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import type { ImageDeclarations } from '#protocol/services/application/images.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
-import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const app = { image: 'app', count: 1 };
@@ -63,29 +61,4 @@ test('the deadline begins after the start period', () => {
   world.run(20_000);
   expect(world.status).toMatchObject({ ready: 0, deploymentState: 'rolling' });
   expect(world.finish().state).toBe('failed');
-});
-
-test('a service of release 1.1 keeps its check until its file asks for that of the image', () => {
-  const world = createWorld();
-  const setClusterVersion = (data: string) => {
-    world.cluster.coord.write('set', { path: treePaths.root, data });
-    world.failOver();
-    world.run(5_000);
-  };
-  setClusterVersion('1.1');
-  world.deploy(app);
-  for (const fields of [
-    { restart: 'never' },
-    { imageHealthCheck: {} },
-    { dependsOn: [{ service: 'db', condition: 'started' }] },
-  ] satisfies Partial<ServiceInput>[])
-    expect(() => world.apply({ ...app, ...fields })).toThrow(/NOT_FINALIZED/);
-  setClusterVersion(LATEST_CLUSTER_VERSION);
-  world.deploy({ ...app, command: 'v2' });
-  world.deploy({ ...app, command: 'v2', imageHealthCheck: {} });
-  expect(world.started.map(({ launch }) => launch.info.check)).toMatchObject([
-    tcp,
-    tcp,
-    runs('probe'),
-  ]);
 });

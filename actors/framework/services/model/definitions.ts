@@ -9,7 +9,7 @@ import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import type { FieldChange } from '#protocol/services/service-views.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { toComparableNetworks, toComparableRequest, toComparableSettings } from './comparable.ts';
-import type { Definition } from './records.ts';
+import type { Definition, Service } from './records.ts';
 
 /** These bound the size of a service's record, which contains the changes of each deployment. */
 const CHANGES_MAX = 20;
@@ -19,18 +19,16 @@ export function hashText(text: string): string {
   return createHash('sha256').update(text).digest('base64url').slice(0, 22);
 }
 
-/** Replaces the fields that are stored encrypted by their digests. `current` has the target version's. */
+/** Replaces the fields that are stored encrypted by their digests. */
 export function digestPrivateFields(
   { secrets, sealedEnv, files, ...request }: TaskRequest,
   seal: Pick<Seal, 'deriveName'>,
-  current: Definition['digests'] | undefined,
 ): Pick<Definition, 'request' | 'digests'> {
   const digest = (value: unknown) => seal.deriveName(toCanonicalJson(value));
-  // The digests of releases 1.0 and 1.1 include a written `executable: false`.
-  const isUnchanged = files === undefined || digest(files) === current?.files;
-  const comparableFiles = isUnchanged
-    ? files
-    : files.map((file) => ({ ...file, executable: file.executable || undefined }));
+  const comparableFiles = files?.map((file) => ({
+    ...file,
+    executable: file.executable || undefined,
+  }));
   const digests = Object.entries({ secrets, sealedEnv, files: comparableFiles })
     .filter(([, value = {}]) => Object.keys(value).length > 0)
     .map(([field, value]) => [field, digest(value)]);
@@ -58,6 +56,14 @@ export function hashTask(definition: Definition): string {
     ...toComparableNetworks(definition.settings),
   };
   return hashText(toCanonicalJson(parts));
+}
+
+/** Returns the numbers of the versions whose instances the file would not restart. */
+export function listVersionsOfTask(service: Service, file: Definition): number[] {
+  const taskHash = hashTask(file);
+  return [...service.volatile.versions.values()]
+    .filter((version) => version.taskHash === taskHash)
+    .map(({ number }) => number);
 }
 
 export function isSameDefinition(a: Definition, b: Definition): boolean {

@@ -5,7 +5,6 @@
 
 import type { KeptAllocation } from '#actors/client/system/service-host.ts';
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
-import type { OrAuto } from '#protocol/core/auto.ts';
 import type { ContainerUser } from '#protocol/services/application/container-user.ts';
 import type {
   ImageRequest,
@@ -34,14 +33,12 @@ export interface Definition extends TaskTemplate {
   readonly image?: VersionImage;
   /** No task may start yet, and `image` is only what the tag named in an earlier version. */
   readonly isUnresolved?: true;
-  /** Set if the image runs as it declares. Otherwise it runs like a batch task's, as in release 1.1. */
+  /** Absent in a version from before release 1.2, whose image runs like a batch task's. */
   readonly containerUser?: ContainerUser;
   /** `request.readinessCheck` is only a default, which the image's `HEALTHCHECK` replaces. */
   readonly writesNoCheck?: true;
   /** The number of the last `restart` deployment, which replaces instances that are otherwise equal. */
   readonly restartedBy?: number;
-  /** The other value that the file may have, where a record of release 1.0 or 1.1 does not tell. */
-  readonly alternatives?: Partial<ConvertedValues>;
 }
 
 export interface VersionImage extends ResolvedImage {
@@ -59,17 +56,6 @@ export interface ImageFetch extends ImageRequest {
   /** When the agent last replied, or else when the fetch began. */
   heardAtMs: number;
   result?: ImageResult;
-}
-
-/** The values that releases 1.0 and 1.1 stored differently (store/versions-v1-1.ts). */
-export interface ConvertedValues {
-  readonly maxSurge: OrAuto;
-  readonly maxUnavailable: OrAuto;
-  readonly minReadySeconds: OrAuto;
-  readonly shutdownDelaySeconds: OrAuto;
-  readonly killGraceSeconds: number;
-  readonly healthDelaySeconds: OrAuto;
-  readonly gracePeriodSeconds: OrAuto;
 }
 
 export interface ConfigPin {
@@ -92,7 +78,7 @@ export interface Deployment extends Omit<DeploymentView, 'state' | 'endedAtMs'> 
   /** When the chart entered its state. */
   sinceMs: number;
   readonly idempotencyKey?: string;
-  /** Set if the deployment begins in `waiting`. Others begin in `canary`, as in release 1.0. */
+  /** Set if the deployment begins in `waiting`. Others begin in `canary`. */
   readonly preparation?: {
     /** The services whose deployments must succeed first. */
     readonly after: readonly string[];

@@ -152,7 +152,7 @@ test('instances that merely time out stay in discovery while no other is ready',
 test.each([
   [true, 3],
   [false, 2],
-  // An agent of release 1.1.
+  // The status does not say why the check fails.
   [undefined, 3],
 ])('after a failed health check with timedOut %s, %i instances are ready', (timedOut, ready) => {
   world.deploy({ healthCheck: { tcp: {} } });

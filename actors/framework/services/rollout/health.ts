@@ -44,7 +44,7 @@ export function passesChecks({ state, attempt }: InstanceTask, version: Version)
   return ready && (healthy || mayBeTimingOut(attempt)) && suspendedAtMs === undefined;
 }
 
-/** If an older agent does not say why a check fails, the instance keeps its clients. */
+/** If the agent does not say why a check fails, the instance keeps its clients. */
 function mayBeTimingOut({ healthy, ready, checkTimedOut }: HealthView): boolean {
   return checkTimedOut ?? (healthy === false || ready === false);
 }

@@ -1,4 +1,4 @@
-/** Persists the last end of each index of each service. Release 1.0 ignores these records. */
+/** Persists the last end of each index of each service. */
 
 import type { TreeReader } from '#actors/client/tree-reader.ts';
 import type { InstanceEnd } from '#protocol/services/service-views.ts';

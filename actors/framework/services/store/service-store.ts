@@ -9,7 +9,6 @@ import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { TreeReader } from '#actors/client/tree-reader.ts';
 import type { PersistedChart } from '#actors/core/shared-chart.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
@@ -37,12 +36,11 @@ import {
 import { ConfigStore } from './config-store.ts';
 import { EndStore } from './end-store.ts';
 import { inspectServices } from './inspection.ts';
+import { fromNumericVersion, type NumericVersion } from './numeric-versions.ts';
 import { RecordDirectory } from './record-directory.ts';
 import { configRecord, instanceRecord, serviceRecord, versionRecord } from './record-schemas.ts';
-import { disambiguate, fromOldVersion, type OldVersion, toOldVersion } from './versions-v1-1.ts';
 import type { DeferredPut } from './write-order.ts';
 
-/** The records of versions from releases 1.0 and 1.1 have no `format`. */
 const VERSION_FORMAT = 2;
 const TASK_END_EVENTS: readonly InstanceEvent[] = ['TASK_ENDED', 'CRASHED', 'COMPLETED', 'FAILED'];
 
@@ -60,7 +58,7 @@ export class ServiceStore {
   private readonly withEndedTask = new Map<string, Instance>();
   private readonly versionRecords = new RecordDirectory<Version>(
     treePaths.serviceVersions,
-    (version) => toStoredVersion(version, this.deps.serviceHost.clusterVersion()),
+    (version) => ({ ...version, format: VERSION_FORMAT }),
     fromStoredVersion,
   );
   private readonly serviceRecords = new RecordDirectory<Service>(treePaths.services, (service) => ({
@@ -184,9 +182,9 @@ export class ServiceStore {
   recordWrittenValues(service: Service, file: Definition): void {
     const { request, settings } = file;
     for (const version of service.volatile.versions.values()) {
-      const known = disambiguate(version, file);
-      const next = isSameDefinition(known, file) ? { ...known, request, settings } : known;
-      if (next === version || toCanonicalJson(next) === toCanonicalJson(version)) continue;
+      const next = { ...version, request, settings };
+      if (!isSameDefinition(version, file) || toCanonicalJson(next) === toCanonicalJson(version))
+        continue;
       Object.assign(version, next);
       this.versionRecords.put(getRecordName(version), version);
     }
@@ -374,14 +372,8 @@ function getRecordName({ settings, number }: Version): string {
   return `${settings.name}-${number}`;
 }
 
-function toStoredVersion(version: Version, clusterVersion: string): object {
-  return isFeatureEnabled('autoValues', clusterVersion)
-    ? { ...version, format: VERSION_FORMAT }
-    : toOldVersion(version);
-}
-
-function fromStoredVersion({ format, ...stored }: OldVersion & { format?: number }): Version {
-  const version = format === VERSION_FORMAT ? stored : fromOldVersion(stored);
+function fromStoredVersion({ format, ...stored }: NumericVersion & { format?: number }): Version {
+  const version = format === VERSION_FORMAT ? stored : fromNumericVersion(stored);
   // Each release hashes in its own way.
   return { ...version, taskHash: hashTask(version) };
 }

@@ -93,15 +93,6 @@ describe('growth', () => {
     world.finish();
     expect(listSizes()).toEqual([50, 50]);
   });
-
-  test('is refused while an agent of release 1.0 would enforce the old size', () => {
-    const { agent } = findProcess(0)!;
-    agent.version = '1.0.0';
-    world.cluster.coord.write('set', { path: treePaths.root, data: '' });
-    world.failOver();
-    world.run(5_000);
-    expect(() => world.apply(withSize(50))).toThrow('upgrade the agent first');
-  });
 });
 
 test('usage is listed, and a nearly full volume is a warning until it has grown', () => {

@@ -4,7 +4,6 @@ import type { z } from 'zod';
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { TimeSlicer } from '#actors/core/time-slicer.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
-import { refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
@@ -46,7 +45,7 @@ export class EndRequests {
   }
 
   /**
-   * Replies exactly once, now or later. Fails with NOT_FINALIZED, POSITION_INVALID,
+   * Replies exactly once, now or later. Fails with POSITION_INVALID,
    * TOO_MANY_REQUESTS, and as `EndReader.readPage` does.
    */
   add(
@@ -56,7 +55,6 @@ export class EndRequests {
     refuse: Poll['refuse'],
   ): void {
     const { deps, ends, scans } = this.components;
-    if (!ends.isEnabled) throw refuseFeature('endPositions', deps.serviceHost.clusterVersion());
     const { limit, timeoutSeconds } = request;
     const owner = request.owner ?? (caller.may('operate') ? undefined : caller.name);
     const untilMs = deps.ports.clock.monotonicMs() + timeoutSeconds * 1000;

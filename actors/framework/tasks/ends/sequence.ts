@@ -5,7 +5,6 @@
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import { forEachInSteps } from '#actors/core/time-slicer.ts';
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { StoredEnd, Task } from '../model/task.ts';
@@ -19,19 +18,13 @@ export class EndSequence {
   /** The highest number. It may not be committed yet, but every reply waits until it is. */
   private last = 0;
   private readonly lastByOwner = new Map<string, number>();
-  private readonly deps: BundledDeps;
   private readonly taskStore: TaskStore;
 
   constructor(deps: BundledDeps, taskStore: TaskStore) {
-    this.deps = deps;
     this.taskStore = taskStore;
     this.positions = new EndPositions(deps);
     taskStore.writeListeners.push((task) => this.assignNumbers(task));
     taskStore.removalListeners.push(({ ends = [] }) => this.forget(ends));
-  }
-
-  get isEnabled(): boolean {
-    return isFeatureEnabled('endPositions', this.deps.serviceHost.clusterVersion());
   }
 
   /** Returns the number of the last end, of one owner or of all; 0 if there was none. */
@@ -41,7 +34,7 @@ export class EndSequence {
 
   /** Records that the task has just ended. The end gets its number with the next batch of writes. */
   add(task: Task): void {
-    if (this.isEnabled) task.ends = [...(task.ends ?? []), {}];
+    task.ends = [...(task.ends ?? []), {}];
   }
 
   /** Call once `tasks` are in the store. `archived` has the last archived number of each owner. */

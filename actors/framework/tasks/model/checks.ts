@@ -47,7 +47,7 @@ function toChangeKey(view: HealthView): string {
   return `${formatHealth(view)} ${view.checkTimedOut} ${view.checkMessage}`;
 }
 
-/** The status of an agent before 1.2 lacks the field, and so does one without a new result. */
+/** A status without a new result lacks the field. */
 function readTimedOut(status: TaskStatus, previous: HealthView): boolean | undefined {
   if (status.check_timed_out !== undefined) return status.check_timed_out;
   if (status.check_status && hasFailedOutright(status.check_status)) return false;

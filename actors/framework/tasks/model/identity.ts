@@ -78,7 +78,7 @@ export function hashRequest({
 function serializeComparable(request: TaskRequest): string {
   return toCanonicalJson({
     ...request,
-    // Release 1.1 stored this default, and its digests are in the history.
+    // The digests in the history include this value.
     timeoutWarning: request.timeoutWarning && { to: 'all', ...request.timeoutWarning },
     umask: undefined,
     stdin: undefined,

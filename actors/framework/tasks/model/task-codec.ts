@@ -35,7 +35,7 @@ export interface TaskNode {
   readonly owner?: string | undefined;
   readonly element?: Omit<ArrayElement, 'array'> & { readonly array: TaskId };
   readonly payload?: SealedPayload;
-  /** Not in `request`, where release 1.1 would compare it for an idempotency key. */
+  /** Not in `request`, which is compared for an idempotency key. */
   readonly trace?: TraceContext | undefined;
   /** As found at submission. A new leader searches for further agents itself. */
   readonly directoryAgents?: readonly AgentId[];
@@ -75,7 +75,7 @@ export interface TaskStateNode {
   readonly memoryKill?: string;
   readonly array?: ArrayNode;
   readonly notification?: NotificationView;
-  /** A copy of the TaskNode: in the history, and in what release 1.0 wrote for an ended task. */
+  /** A copy of the TaskNode, for the history. */
   readonly task?: TaskNode | undefined;
 }
 

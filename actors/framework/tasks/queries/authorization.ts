@@ -16,7 +16,6 @@ import { formatImageRefusal } from '#protocol/auth/image-permission.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
-import { requireSupportedTaskFields } from '#protocol/services/new-fields.ts';
 import {
   normalizeDependencies,
   type TaskChanges,
@@ -56,14 +55,13 @@ export function requireProcessAccess(caller: Caller, task: Task): Task {
 
 /**
  * Authorizes a submission against the owner's current permissions, even if a schedule or a role
- * manager's retry triggers it. Throws NOT_ALLOWED or NOT_FINALIZED.
+ * manager's retry triggers it. Throws NOT_ALLOWED.
  */
 export function authorizeSubmission(
   { getCaller, getAccount, serviceHost }: BundledDeps,
   taskStore: TaskStore,
   { owner, request, priorityMax }: Owned & Pick<Task, 'priorityMax'>,
 ): void {
-  requireSupportedTaskFields(request, serviceHost.clusterVersion());
   if (owner === LOCAL_USER) return;
   const caller = getCaller(owner);
   requirePermission(caller, 'submit', request.queue);
@@ -88,15 +86,14 @@ export function authorizeSubmission(
 
 /**
  * Moving a task to a queue requires permission to submit to that queue or to manage it. Throws
- * NOT_ALLOWED or NOT_FINALIZED.
+ * NOT_ALLOWED.
  */
 export function authorizeChanges(
-  { serviceHost, requireUsableRole }: BundledDeps,
+  { requireUsableRole }: BundledDeps,
   caller: Caller,
   changes: TaskChanges = {},
 ): void {
   const { queue } = changes;
-  requireSupportedTaskFields(changes, serviceHost.clusterVersion());
   if (queue === undefined) return;
   if (!caller.may('manage', queue)) requirePermission(caller, 'submit', queue);
   requireUsableRole(caller, queue);

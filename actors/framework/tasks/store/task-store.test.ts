@@ -1,12 +1,13 @@
 /** Tests the writes for the changes of one turn, and their order. */
 
 import { expect, test } from 'vitest';
+import { encodeRecord } from '#protocol/core/codec.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { ArrayProgress } from '../model/array-progress.ts';
 import { type TaskPhase, taskChart } from '../model/chart.ts';
 import type { Task } from '../model/task.ts';
-import { encodeEarlierTaskState } from '../model/task-codec-v1-0.ts';
+import { toStateNode } from '../model/task-codec.ts';
 import { TaskStore } from './task-store.ts';
 
 let lastNumber = 0;
@@ -30,7 +31,7 @@ function createTask(id: string, value: TaskPhase): Task {
 }
 
 function written(taskStore: TaskStore): string[] {
-  return [...taskStore.takeChanges([], encodeEarlierTaskState)].map((group) => {
+  return [...taskStore.takeChanges([], (task) => encodeRecord(toStateNode(task)))].map((group) => {
     const { op, path } = group[0]!;
     return `${op} ${path.replace('/state', '').split('/').at(-1)}`;
   });

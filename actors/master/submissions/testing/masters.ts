@@ -11,9 +11,8 @@ export function readDropped({ actor }: RunningMaster): number | undefined {
   return actor.metricFamilies().find(({ name }) => name.includes('dropped'))?.samples[0]?.value;
 }
 
-export function start(masterCount = 2, clusterVersion?: string) {
+export function start(masterCount = 2) {
   const cluster = new SmallCluster();
-  if (clusterVersion) cluster.coord.write('set', { path: treePaths.root, data: clusterVersion });
   const masters = Array.from({ length: masterCount }, (_, at) => {
     const master = cluster.master(`m${at + 1}`);
     cluster.run(200);

@@ -186,7 +186,7 @@ export class RequestQueue implements FrameConsumer {
   private refuseWrite(xid: number, type: number, error: unknown): void {
     if (!(error instanceof MesozooError)) throw error;
     // ZooKeeper's protocol has no place for the reason.
-    if (error.code === 'NOT_FINALIZED' || error.code === 'PAYLOAD_TOO_LARGE')
+    if (error.code === 'PAYLOAD_TOO_LARGE')
       this.options.log.warn('write refused', {
         session: this.connection.session,
         reason: error.message,

@@ -1,0 +1,73 @@
+/**
+ * Reads a version's record without `format`, which has a number in place of each `auto`. Releases
+ * 1.0 and 1.1 wrote such records, and 1.2 leaves them as they are.
+ */
+
+import { AUTO } from '#protocol/core/auto.ts';
+import { resolveAuto } from '#protocol/services/auto-values.ts';
+import type { ServiceSettings } from '#protocol/services/service-spec.ts';
+import { SERVICE_GRACE_SECONDS } from '#protocol/services/stop-policy.ts';
+import type { Version } from '../model/records.ts';
+
+/** Its health check is in the request. */
+export interface NumericVersion extends Version {
+  readonly settings: ServiceSettings & {
+    /** The fields that the file sets to their placeholder. */
+    readonly explicit?: readonly string[];
+    /** Set if the file sets the grace period to its placeholder. */
+    readonly killGraceSeconds?: number;
+  };
+  /** The file omits `maxUnavailable`. */
+  readonly mayStopFirst?: boolean;
+  /** The file omits `maxSurge`. */
+  readonly hasDefaultSurge?: boolean;
+  /** Like `explicit`, for the delays. */
+  readonly writtenDelays?: readonly string[];
+}
+
+export function fromNumericVersion(record: NumericVersion): Version {
+  const { mayStopFirst, hasDefaultSurge, writtenDelays = [], ...rest } = record;
+  const { explicit = [], killGraceSeconds, ...settings } = record.settings;
+  const { healthCheck, ...request } = record.request;
+  const { update, shutdown } = settings;
+  const isWritten = (field: string) => explicit.includes(field) || writtenDelays.includes(field);
+  const read = <Value>(value: Value, placeholder: number, isKept: boolean) =>
+    value === placeholder && !isKept ? AUTO : value;
+  const resolve = (omitted: Partial<ServiceSettings>) =>
+    resolveAuto({ ...rest, request, settings: { ...settings, ...omitted } });
+  const readLimit = (field: 'maxSurge' | 'maxUnavailable', isOmitted = false) =>
+    read(
+      update[field],
+      resolve({ update: { ...update, [field]: AUTO } }).update[field],
+      !isOmitted,
+    );
+  const { delaySeconds } = resolve({ shutdown: { ...shutdown, delaySeconds: AUTO } }).shutdown;
+  const omitsGrace = request.killGraceSeconds === 3 && killGraceSeconds === undefined;
+  return {
+    ...rest,
+    request: omitsGrace ? { ...request, killGraceSeconds: SERVICE_GRACE_SECONDS } : request,
+    settings: {
+      ...settings,
+      update: {
+        ...update,
+        maxSurge: readLimit('maxSurge', hasDefaultSurge),
+        maxUnavailable: readLimit('maxUnavailable', mayStopFirst),
+        minReadySeconds: read(update.minReadySeconds, 1, isWritten('minReadySeconds')),
+      },
+      shutdown: {
+        ...shutdown,
+        delaySeconds: read(shutdown.delaySeconds, delaySeconds, isWritten('shutdownDelaySeconds')),
+      },
+      healthCheck: healthCheck && {
+        ...healthCheck,
+        startIntervalSeconds: healthCheck.startIntervalSeconds ?? AUTO,
+        delaySeconds: read(healthCheck.delaySeconds, 15, isWritten('healthDelaySeconds')),
+        gracePeriodSeconds: read(
+          healthCheck.gracePeriodSeconds,
+          10,
+          isWritten('gracePeriodSeconds'),
+        ),
+      },
+    },
+  };
+}
