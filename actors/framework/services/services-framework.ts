@@ -33,8 +33,9 @@ import { markForShutdown } from './rollout/agent-shutdown.ts';
 import { listAwaitedAgents } from './rollout/obstacles.ts';
 import { InstancePreemption } from './rollout/preemption.ts';
 import { Reconciler } from './rollout/reconciler.ts';
-import { ServiceTimers } from './rollout/timers.ts';
+import type { Deps } from './store/deps.ts';
 import { ServiceStore } from './store/service-store.ts';
+import { ServiceTimers } from './store/timers.ts';
 import { listClaims } from './volumes/claims.ts';
 
 /** Agents that join, leave or are drained raise no event here, so every service is checked this often. */
@@ -45,7 +46,7 @@ const PASSES_PER_TURN = 3;
 export class ServicesFramework implements ServiceListener {
   readonly handlers: EndpointHandlers<EndpointsIn<'service' | 'config'>>;
   readonly store: ServiceStore;
-  private readonly deps: ServiceDeps;
+  private readonly deps: Deps;
   private readonly registry: ServiceRegistry;
   private readonly timers: ServiceTimers;
   private readonly reconciler: Reconciler;
@@ -59,15 +60,15 @@ export class ServicesFramework implements ServiceListener {
 
   constructor(deps: ServiceDeps) {
     const { ports, client, acl, afterCommit } = deps;
-    this.deps = deps;
     this.store = new ServiceStore(deps);
     this.timers = new ServiceTimers(ports.clock, (service) => this.store.changed.add(service));
     const onWritten = () => this.onProxyReport();
     this.registry = new ServiceRegistry({ ...ports, client, acl, afterCommit, onWritten });
-    const shared = { ...deps, store: this.store, timers: this.timers, registry: this.registry };
-    this.reconciler = new Reconciler(shared);
-    this.preemption = new InstancePreemption(shared);
-    const handlerDeps = { ...shared, deployments: this.reconciler.deployments };
+    this.deps = { ...deps, store: this.store, timers: this.timers };
+    this.reconciler = new Reconciler(this.deps, this.registry);
+    this.preemption = new InstancePreemption(this.deps);
+    const { deployments } = this.reconciler;
+    const handlerDeps = { ...this.deps, registry: this.registry, deployments };
     this.handlers = { ...createServiceHandlers(handlerDeps), ...createConfigHandlers(handlerDeps) };
     deps.serviceHost.catalog.listener = this;
   }
@@ -160,7 +161,7 @@ export class ServicesFramework implements ServiceListener {
 
   onAgentShutdown(attemptId: string): boolean {
     const instance = this.findInstance(attemptId);
-    if (instance !== undefined) markForShutdown({ ...this.deps, store: this.store }, instance);
+    if (instance !== undefined) markForShutdown(this.deps, instance);
     return instance !== undefined;
   }
 

@@ -134,7 +134,7 @@ export const serviceMutants: readonly Mutant[] = [
     description: 'An instance whose volume is lost starts on an empty one.',
     edits: [
       {
-        file: 'actors/framework/services/volumes/provisioning.ts',
+        file: 'actors/framework/services/volumes/claims.ts',
         find: 'if (loss !== undefined) return { message: loss };',
         replace: '',
       },

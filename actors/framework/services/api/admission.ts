@@ -30,8 +30,8 @@ import {
   type Service,
 } from '../model/records.ts';
 import { listHostPorts, type UsedPort, usesPort } from '../networks/host-ports.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
+import type { Deps } from '../store/deps.ts';
 import { checkReplacements, type ProposedVersion } from './capacity.ts';
 import {
   checkVolumeAgents,
@@ -42,7 +42,7 @@ import {
 } from './volume-checks.ts';
 
 /** Returns a service that the caller owns or manages. Throws NO_SERVICE or NOT_ALLOWED. */
-export function getManaged({ store }: RolloutDeps, name: string, caller: Caller): Service {
+export function getManaged({ store }: Deps, name: string, caller: Caller): Service {
   const service = store.get(name);
   const { queue } = getTargetVersion(service).request;
   requireManagePermission(caller, service.owner, queue, `the service ${name}`);
@@ -59,7 +59,7 @@ export function requireOwner({ name, owner }: Service, caller: Caller, remedy: s
 }
 
 /** Authorizes a spec, and returns its definition, still without a payload. Throws NOT_ALLOWED or BAD_REQUEST. */
-export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
+export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
   const service = deps.store.services.get(spec.name);
   // Volumes are scoped by owner, so the services of an application must have the same one.
   const owned = service ?? listMembers(deps.store, spec.application)[0];
@@ -94,7 +94,7 @@ export function readSpec(deps: RolloutDeps, spec: ServiceSpec, caller: Caller) {
 
 /** Instances are exempt from the role's time limit, but `beforeDeploy` is not. */
 function checkRole(
-  deps: RolloutDeps,
+  deps: Deps,
   caller: Caller,
   role: string,
   { beforeDeploy }: Definition['settings'],
@@ -117,7 +117,7 @@ export interface AdmissionOptions {
 
 /** Throws the first error of `listObstacles`. */
 export function requireDeployable(
-  deps: RolloutDeps,
+  deps: Deps,
   definition: Definition,
   owner: string,
   count: InstanceCount,
@@ -129,7 +129,7 @@ export function requireDeployable(
 
 /** Returns all reasons why the definition cannot be deployed now. `lookUp` finds other services. */
 export function listObstacles(
-  deps: RolloutDeps,
+  deps: Deps,
   definition: Definition,
   owner: string,
   count: InstanceCount,
@@ -173,7 +173,7 @@ export function collectErrors(checks: readonly (() => unknown)[]): MesozooError[
 }
 
 /** Throws BAD_REQUEST if the service is being removed, or TOO_MANY_REQUESTS if none can be added. */
-export function checkName({ store: { services } }: RolloutDeps, name: string): void {
+export function checkName({ store: { services } }: Deps, name: string): void {
   if (services.get(name)?.chart.value === 'removing')
     throw new MesozooError(
       'BAD_REQUEST',
@@ -193,7 +193,7 @@ export function checkCount(definition: Definition, count: InstanceCount): void {
 }
 
 /** With `per-agent`, a misspelled constraint would stop every instance, and that would be a success. */
-function checkAgents(deps: RolloutDeps, definition: Definition): void {
+function checkAgents(deps: Deps, definition: Definition): void {
   const service = deps.store.services.get(definition.settings.name);
   if (service === undefined || !listInstances(service).some(isReady)) return;
   if (assignAgentIndexes(deps, definition, service, service.owner).indexes.length === 0)
@@ -215,7 +215,7 @@ function checkSize(definition: Definition, bytesMax: number): void {
 
 /** Throws PAYLOAD_TOO_LARGE if the current values, after `change`, would not fit into a task. */
 export function checkConfigSize(
-  { store }: RolloutDeps,
+  { store }: Deps,
   { settings }: Definition,
   change?: { readonly key: string; readonly value: string },
 ): void {
@@ -231,7 +231,7 @@ export function checkConfigSize(
     );
 }
 
-function checkPort({ store, serviceHost }: RolloutDeps, name: string, port: UsedPort): void {
+function checkPort({ store, serviceHost }: Deps, name: string, port: UsedPort): void {
   const { port: listen, field } = port;
   const holder = [...store.services.values()].find((service) =>
     listListeningVersions(service).some(({ settings }) => usesPort(settings, port)),

@@ -12,7 +12,7 @@ import { checkUnlistedWriters } from '../application/membership.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { getTargetVersion } from '../model/records.ts';
 import { listHostPorts, usesPort } from '../networks/host-ports.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
+import type { Deps } from '../store/deps.ts';
 import { collectErrors, listObstacles, readSpec } from './admission.ts';
 import { checkVolumesTogether } from './volume-checks.ts';
 
@@ -21,14 +21,14 @@ export type Payloads = ReadonlyMap<string, TaskTemplate['payload']>;
 export class Application {
   /** Each service comes after its dependencies. */
   readonly specs: readonly ServiceSpec[];
-  private readonly deps: RolloutDeps;
+  private readonly deps: Deps;
   private readonly caller: Caller;
   /** Finds the settings that a service would have after the request. */
   private readonly lookUp: SettingsLookup;
   /** The existing services whose instances may need other room than they have. */
   private readonly resized: readonly string[];
 
-  constructor(deps: RolloutDeps, specs: readonly ServiceSpec[], caller: Caller) {
+  constructor(deps: Deps, specs: readonly ServiceSpec[], caller: Caller) {
     const settings = new Map(specs.map((spec) => [spec.name, splitSpec(spec).settings]));
     this.deps = deps;
     this.caller = caller;
@@ -140,7 +140,7 @@ export class Application {
   }
 }
 
-function isResized({ store }: RolloutDeps, spec: ServiceSpec): boolean {
+function isResized({ store }: Deps, spec: ServiceSpec): boolean {
   const service = store.services.get(spec.name);
   if (service === undefined) return false;
   const describe = ({ resources, constraints, queue, exclusive }: TaskTemplate['request']) =>

@@ -24,10 +24,9 @@ import {
 } from '../model/records.ts';
 import { listReleasingServices } from '../placement/blockage.ts';
 import { toPlaceDemand } from '../placement/demands.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
-import { listInstanceVolumes } from '../volumes/claims.ts';
-import { explainDrainedVolume } from '../volumes/provisioning.ts';
+import type { Deps } from '../store/deps.ts';
+import { explainDrainedVolume, listInstanceVolumes } from '../volumes/claims.ts';
 
 /** Each assessment examines every agent. */
 const ASSESSED_MAX = 20;
@@ -49,7 +48,7 @@ export interface Replacement extends Assessment {
 
 /** Assesses the first replacements of running instances, each as if it were the only one. */
 export function assessReplacements(
-  deps: RolloutDeps,
+  deps: Deps,
   { definition: proposed, count }: ProposedVersion,
 ): Replacement[] {
   const service = deps.store.services.get(proposed.settings.name);
@@ -77,7 +76,7 @@ export function assessReplacements(
 
 /** Throws NO_CAPACITY if no waiting would let the new instances replace the running ones. */
 export function checkReplacements(
-  deps: RolloutDeps,
+  deps: Deps,
   proposal: ProposedVersion,
   cause: Deployment['cause'],
 ): void {
@@ -103,7 +102,7 @@ export function checkReplacements(
 }
 
 /** Returns the cause and the remedy if not all instances would fit even without batch work. */
-export function explainShortage(deps: RolloutDeps, proposal: ProposedVersion): string | undefined {
+export function explainShortage(deps: Deps, proposal: ProposedVersion): string | undefined {
   const indexes = listIndexes(deps, proposal);
   const release = toRelease(deps, proposal, () => true);
   const { fitting, isWithinQuota } = measureRoom(deps, proposal, indexes, release);
@@ -121,7 +120,7 @@ export function explainShortage(deps: RolloutDeps, proposal: ProposedVersion): s
 }
 
 /** Throws unless the new instances fit that must be available before the first old one may stop. */
-function checkOverlap(deps: RolloutDeps, proposal: ProposedVersion, usesCanaries: boolean): void {
+function checkOverlap(deps: Deps, proposal: ProposedVersion, usesCanaries: boolean): void {
   const { name } = proposal.definition.settings;
   const { update, mayStopFirst } = resolveAuto(proposal.definition);
   if (mayStopFirst && !usesCanaries) return;
@@ -146,7 +145,7 @@ function checkOverlap(deps: RolloutDeps, proposal: ProposedVersion, usesCanaries
   );
 }
 
-export function listIndexes(deps: RolloutDeps, { definition, owner, count }: ProposedVersion) {
+export function listIndexes(deps: Deps, { definition, owner, count }: ProposedVersion) {
   const service = deps.store.services.get(definition.settings.name);
   return count === PER_AGENT
     ? assignAgentIndexes(deps, definition, service, owner).indexes
@@ -155,7 +154,7 @@ export function listIndexes(deps: RolloutDeps, { definition, owner, count }: Pro
 
 /** Returns an upper bound of the room for the instances. The quota must allow `needed` of them. */
 export function measureRoom(
-  deps: RolloutDeps,
+  deps: Deps,
   proposal: ProposedVersion,
   indexes: readonly number[],
   release: Release,
@@ -177,7 +176,7 @@ export function measureRoom(
 }
 
 function listDemands(
-  deps: RolloutDeps,
+  deps: Deps,
   { definition: proposed, owner, count }: ProposedVersion,
   indexes: readonly number[],
 ) {
@@ -193,7 +192,7 @@ function listDemands(
 
 /** Releases batch work, the selected instances of the service, and all of the services that change. */
 export function toRelease(
-  deps: RolloutDeps,
+  deps: Deps,
   { definition, releasing = [] }: ProposedVersion,
   isReleased: (instance: Instance) => boolean,
 ): Release {
@@ -214,7 +213,7 @@ export function toRelease(
 }
 
 /** The command runs beside the old instances, which stop only after it. */
-function checkBeforeDeploy(deps: RolloutDeps, definition: Definition): void {
+function checkBeforeDeploy(deps: Deps, definition: Definition): void {
   const { name, beforeDeploy } = definition.settings;
   const service = deps.store.get(name);
   if (beforeDeploy === undefined || wasPrepared(service, definition)) return;

@@ -17,15 +17,15 @@ import {
   type Service,
 } from '../model/records.ts';
 import { toIndexDemand } from '../placement/demands.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
 import { listOwnVolumes } from '../rollout/obstacles.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** Clients poll the list of all services. */
 const EXAMINED_MAX = 5;
 const AGENT_CAUSES: readonly EndCause[] = ['agentLost', 'kill', 'drain', 'launch'];
 
 export function diagnose(
-  deps: RolloutDeps,
+  deps: Deps,
   service: Service,
 ): Pick<ServiceSummary, 'blockedBy' | 'isUnschedulable'> {
   // The absence of an agent means nothing until it has had time to register.
@@ -55,7 +55,7 @@ export function diagnose(
   return obstacle === 'size' ? { isUnschedulable: true } : {};
 }
 
-function findVolume(deps: RolloutDeps, service: Service, instance: Instance): Blocker | undefined {
+function findVolume(deps: Deps, service: Service, instance: Instance): Blocker | undefined {
   const names = listOwnVolumes(deps, service, instance).map(({ name }) => name);
   if (names.length === 0) return undefined;
   const volume = deps.serviceHost.volumes
@@ -67,7 +67,7 @@ function findVolume(deps: RolloutDeps, service: Service, instance: Instance): Bl
   return volume && { kind: 'volume', name: formatVolumeName(volume) };
 }
 
-function findAgent(deps: RolloutDeps, service: Service, instance: Instance): Blocker | undefined {
+function findAgent(deps: Deps, service: Service, instance: Instance): Blocker | undefined {
   const { serviceHost } = deps;
   const { location, volatile, index, version } = instance;
   const end = service.volatile.lastEnds.get(index);
@@ -87,7 +87,7 @@ function findAgent(deps: RolloutDeps, service: Service, instance: Instance): Blo
 
 /** Names one of the service's possible agents, if it needs an engine and none of them has one. */
 function findEngine(
-  deps: RolloutDeps,
+  deps: Deps,
   service: Service,
   missing: readonly Instance[],
 ): Blocker | undefined {
@@ -106,7 +106,7 @@ function findEngine(
 }
 
 function findDependency(
-  deps: RolloutDeps,
+  deps: Deps,
   service: Service,
   missing: readonly Instance[],
 ): Blocker | undefined {

@@ -1,13 +1,31 @@
 /** What a user should know about a version, although nothing is wrong. `apply` and `status` print it. */
 
+import { isLoopback } from '#actors/shared/http/server.ts';
+import {
+  findOverlapField,
+  listImageVolumes,
+  listMountTargets,
+  listUnmountedPaths,
+  withImageVolumes,
+} from '#protocol/services/application/image-volumes.ts';
+import { isWithin } from '#protocol/services/application/mounts.ts';
+import { joinsNetworks } from '#protocol/services/application/networks.ts';
+import {
+  DEFAULT_PROXY_HOST,
+  formatHostPort,
+  PROXY_HOST_ATTRIBUTE,
+} from '#protocol/services/catalog.ts';
 import { findImageHealthCheck } from '#protocol/services/lifecycle/image-health-check.ts';
-import { listDeclarationNotes } from '../declarations/notes.ts';
+import { listProxiedPorts } from '#protocol/services/ports.ts';
+import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
+import { listSandboxMounts } from '../declarations/mounts.ts';
+import { explainUser } from '../declarations/user.ts';
 import type { Service, Version } from '../model/records.ts';
-import { listPortNotes } from '../networks/notes.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
+import { explainEntrypoint } from '../rollout/ends.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** Returns clauses without a final period. The version may not have its image yet. */
-type NoteSource = (version: Version, service: Service, deps: RolloutDeps) => readonly string[];
+type NoteSource = (version: Version, service: Service, deps: Deps) => readonly string[];
 
 const sources: readonly NoteSource[] = [
   listHealthCheckNotes,
@@ -16,7 +34,7 @@ const sources: readonly NoteSource[] = [
   listPortNotes,
 ];
 
-export function listNotes(deps: RolloutDeps, service: Service, version: Version): string[] {
+export function listNotes(deps: Deps, service: Service, version: Version): string[] {
   return sources.flatMap((list) => list(version, service, deps));
 }
 
@@ -35,4 +53,100 @@ function listHealthCheckNotes(version: Version): string[] {
   return isUsed
     ? ["an instance is ready only while it passes its image's HEALTHCHECK"]
     : ['imageHealthCheck has no effect, because the image has no HEALTHCHECK'];
+}
+
+/** Says where a version differs from what its image declares, and where its data is. */
+function listDeclarationNotes(version: Version, service: Service, deps: Deps) {
+  const notes = listSandboxMounts(version)
+    .filter(({ readOnly }) => !readOnly)
+    .map(
+      ({ target }) =>
+        `${target} is mounted from the sandbox, so what is written there is lost at each restart: use a volume, or set readOnly`,
+    );
+  if (version.request.image !== undefined && version.containerUser === undefined)
+    notes.push(
+      "the image's USER is ignored, and a VOLUME without a mount loses its data at each restart: apply the file again, with runAs: image",
+    );
+  if (version.image === undefined || version.isUnresolved) return notes;
+  return notes.concat(
+    explainUser(deps, version, service.owner) ?? [],
+    listUnmountedPaths(version).map((path) => explainVolume(version, path)),
+    listFormerVolumeNotes(version, service, deps),
+    [...listSettingNotes(version)],
+  );
+}
+
+function explainVolume(version: Version, path: string): string {
+  const { settings } = version;
+  const parent = listMountTargets(version).find((target) => isWithin(path, target));
+  const subject = `the image's VOLUME ${path}${parent ? ` is not part of the mount at ${parent}, and` : ''}`;
+  const volume = listImageVolumes(version).find((one) => one.path === path);
+  if (volume !== undefined)
+    return `${subject} is kept in the volume ${settings.name}-${volume.name}-<index>, so an instance stays on its agent, and stops before its successor starts`;
+  const field = version.containerUser && findOverlapField(settings);
+  return `${subject} loses its data at each restart: mount a volume at exactly that path${field ? `, or remove ${field}` : ''}`;
+}
+
+function listFormerVolumeNotes(version: Version, service: Service, { serviceHost }: Deps) {
+  const { volumes = [] } = withImageVolumes(version);
+  const notes = [...service.volatile.versions.values()]
+    .flatMap(listImageVolumes)
+    .filter(({ name }) => !volumes.some((one) => one.name === name))
+    .filter(({ name }) => serviceHost.volumes.find(`${service.name}-${name}-0`, service.owner))
+    .map(
+      ({ name, path }) =>
+        `what another version wrote to ${path} is in the volume ${service.name}-${name}-<index>, which this one does not mount`,
+    );
+  return [...new Set(notes)];
+}
+
+function* listSettingNotes(version: Version) {
+  const { request, image } = version;
+  const { stopTimeoutSeconds = 0, exposedPorts, shell } = image!.declarations;
+  const entrypoint = explainEntrypoint(version);
+  if (entrypoint !== undefined) yield entrypoint;
+  if (request.command !== undefined && shell !== undefined && shell.join(' ') !== '/bin/sh -c')
+    yield `command runs in /bin/sh, not in the image's SHELL ${shell[0]}: use argv for another shell`;
+  if (stopTimeoutSeconds < 0 || stopTimeoutSeconds > request.killGraceSeconds)
+    yield `the image's StopTimeout of ${stopTimeoutSeconds} s is not used: set killGraceSeconds`;
+  if (exposedPorts !== undefined && getNetwork(request) === 'host')
+    yield `the container has the host's network, so the image's ports (${exposedPorts.join(', ')}) are not private: give a port a containerPort, or use networks`;
+}
+
+/** Says where the published ports of a service on a private network can be reached. */
+function listPortNotes(
+  { settings }: Version,
+  { binding }: Service,
+  { serviceHost }: Deps,
+): string[] {
+  if (!joinsNetworks(settings)) return [];
+  const agents = serviceHost.listAgents([]);
+  const own = agents.filter(({ agentId }) => agentId === (binding?.agentId ?? agentId));
+  const hosts = new Set(
+    own.map((agent) => agent.getAttribute(PROXY_HOST_ATTRIBUTE) ?? DEFAULT_PROXY_HOST),
+  );
+  // Until the agent is chosen, the address is known only if all agents have the same.
+  if (hosts.size !== 1) return [];
+  const [host] = [...hosts] as [string];
+  const proxied = listProxiedPorts(settings).map(({ listen }) => formatHostPort(host, listen));
+  const following = [...proxied];
+  const written: string[] = [];
+  for (const { address, port, protocol } of settings.hostPorts ?? []) {
+    const place = port
+      ? formatHostPort(address ?? host, port)
+      : `a port of ${address ?? host} that "docker ps" shows`;
+    (address ? written : following).push(protocol === 'udp' ? `${place} (UDP)` : place);
+  }
+  const advice = isLoopback(host)
+    ? 'start the host with --proxy-host 0.0.0.0 to admit other hosts'
+    : 'other hosts can connect, unless the host is started with --proxy-host 127.0.0.1';
+  const notes: string[] = [];
+  if (following.length > 0) notes.push(`it is published at ${following.join(', ')}: ${advice}`);
+  if (written.length > 0) notes.push(`it is published at ${written.join(', ')}, as its file says`);
+  const address = binding && serviceHost.getAgent(binding.agentId)?.address;
+  if (proxied.length > 0 && isLoopback(host) && address && !isLoopback(address))
+    notes.push(
+      `the proxies forward to its ports on ${address}, which other hosts can reach too: hostPorts with an address avoids that`,
+    );
+  return notes;
 }

@@ -13,7 +13,7 @@ import {
   isRetired,
   listInstances,
 } from '../model/records.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
+import type { Deps } from '../store/deps.ts';
 import { listObstacles, readSpec } from './admission.ts';
 import {
   assessReplacements,
@@ -26,7 +26,7 @@ import {
 
 /** `obstacles` replace those of the service alone. Throws NOT_ALLOWED. */
 export function planService(
-  deps: RolloutDeps,
+  deps: Deps,
   spec: ServiceSpec,
   caller: Caller,
   obstacles?: readonly Error[],
@@ -77,7 +77,7 @@ interface Proposal extends ProposedVersion {
 
 /** Checks the first step of the rollout and its end. The steps in between need no more than these. */
 function checkCapacity(
-  deps: RolloutDeps,
+  deps: Deps,
   proposal: Proposal,
   { start, replace, stop, keep }: ServicePlan['instances'],
 ): Pick<ServicePlan, 'fits' | 'capacity'> {
@@ -133,7 +133,7 @@ function describeWait(index: number, { obstacle, summary }: Assessment): string 
 }
 
 /** Returns why all agents are excluded by a constraint that a field implies, such as `image`. */
-function explainExclusion({ tasks, serviceHost }: RolloutDeps, { definition }: Proposal) {
+function explainExclusion({ tasks, serviceHost }: Deps, { definition }: Proposal) {
   if (serviceHost.listAgents([]).length === 0) return undefined;
   const { because } =
     tasks

@@ -18,6 +18,7 @@ import type { InstanceOutput, ServiceChangeReply } from '#protocol/services/serv
 import { explainBrokenLink } from '../application/links.ts';
 import { submitCommand } from '../application/preparation.ts';
 import { provideCommandVolumes } from '../application/shared-volumes.ts';
+import type { ServiceRegistry } from '../discovery/registry.ts';
 import { serviceChart } from '../model/charts.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
@@ -35,7 +36,7 @@ import {
 } from '../model/records.ts';
 import { explainBindingWait } from '../networks/binding.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
+import type { Deps } from '../store/deps.ts';
 import {
   checkCount,
   checkName,
@@ -52,7 +53,8 @@ import { planService } from './plan.ts';
 import { toDeploymentView, toImageCheck, toStatus, toSummary } from './views.ts';
 import { checkVolumeAgents, checkVolumeOwnership, listResized } from './volume-checks.ts';
 
-export interface HandlerDeps extends RolloutDeps {
+export interface HandlerDeps extends Deps {
+  readonly registry: ServiceRegistry;
   readonly deployments: DeploymentController;
 }
 
@@ -95,7 +97,7 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
       const service = store.get(name);
       const found = service.deployments.findLast((one) => one.number === (number ?? one.number));
       if (found === undefined) throw createNoVersionError(name, `deployment ${number}`);
-      return toStatus(deps, service, found, caller);
+      return toStatus(deps, deps.registry, service, found, caller);
     },
     'service.definition': ({ name }, caller) => toDefinitionView(getManaged(deps, name, caller)),
     'service.history': ({ name }, caller) => {

@@ -17,6 +17,7 @@ import type {
 } from '#protocol/services/service-views.ts';
 import { explainBrokenLink } from '../application/links.ts';
 import { explainPreparation } from '../application/preparation.ts';
+import type { ServiceRegistry } from '../discovery/registry.ts';
 import { listPortWarnings } from '../discovery/stable-ports.ts';
 import {
   countUpdated,
@@ -37,9 +38,9 @@ import {
 import { listSingletonWarnings } from '../placement/singleton.ts';
 import { explainInstance } from '../rollout/deployments.ts';
 import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../rollout/draining.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
 import { listPlacementWarnings } from '../rollout/spreading.ts';
-import { listVolumeViews } from '../volumes/status.ts';
+import type { Deps } from '../store/deps.ts';
+import { listVolumeViews } from '../volumes/claims.ts';
 import { diagnose } from './diagnosis.ts';
 import { listNotes } from './notes.ts';
 
@@ -47,7 +48,7 @@ const WARNINGS_MAX = 10;
 /** Explaining a queued task examines every agent. */
 const EXPLAINED_MAX = 20;
 
-export function toSummary(deps: RolloutDeps, service: Service): ServiceSummary {
+export function toSummary(deps: Deps, service: Service): ServiceSummary {
   const { name, owner, count, stableVersion, chart, volatile } = service;
   const { number, request, settings } = getTargetVersion(service);
   const deployment = getDeployment(service);
@@ -90,7 +91,8 @@ export function toDeploymentView(
 }
 
 export function toStatus(
-  deps: RolloutDeps,
+  deps: Deps,
+  registry: ServiceRegistry,
   service: Service,
   deployment: Deployment,
   caller: Caller,
@@ -111,6 +113,7 @@ export function toStatus(
   const volumes = listVolumeViews(deps, service);
   const warnings = [
     ...listSingletonWarnings(deps, service),
+    ...registry.listErrors(service.name),
     ...listWarnings(deps, service),
     ...listPlacementWarnings(deps, service),
     ...(volumes ?? []).flatMap((one) => warnIfFilling(one) ?? []),
@@ -150,7 +153,7 @@ function toImageView({ image, request, isUnresolved }: Version): ImageView | und
   return image && { name: request.image!, reference: getImageReference(image) };
 }
 
-function explainServiceWait(deps: RolloutDeps, service: Service): string | undefined {
+function explainServiceWait(deps: Deps, service: Service): string | undefined {
   const { stopsAfter = [] } = service.volatile;
   if (stopsAfter.length === 0) return explainPreparation(deps, service);
   return `it stops after the services that depend on it: ${stopsAfter.slice(0, WARNINGS_MAX).join(', ')}`;
@@ -165,13 +168,13 @@ function toInstanceView(instance: Instance): InstanceView {
   return { id, index, version, state: chart.value, sinceMs, restarts, taskId, ...location };
 }
 
-function findReservedAgent({ serviceHost }: RolloutDeps, service: Service, instance: Instance) {
+function findReservedAgent({ serviceHost }: Deps, service: Service, instance: Instance) {
   if (instance.location !== undefined) return undefined;
   return serviceHost.places.getKept(getPlaceId(service, instance))?.agentId;
 }
 
 function sumUsage(
-  { serviceHost, tasks }: RolloutDeps,
+  { serviceHost, tasks }: Deps,
   instances: readonly Instance[],
 ): ServiceStatus['usage'] {
   const samples = instances.flatMap(({ location, taskId }) => {
@@ -185,7 +188,7 @@ function sumUsage(
   return samples.length === 0 ? undefined : { allocated: sum('allocated'), used: sum('used') };
 }
 
-function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceStatus['canary'] {
+function countRequests({ serviceHost }: Deps, service: Service): ServiceStatus['canary'] {
   const sums = { requests: 0, totalRequests: 0 };
   for (const report of serviceHost.catalog.listReports())
     for (const counted of report.requests) {
@@ -196,9 +199,8 @@ function countRequests({ serviceHost }: RolloutDeps, service: Service): ServiceS
   return sums;
 }
 
-function* listWarnings({ serviceHost, registry, store }: RolloutDeps, service: Service) {
+function* listWarnings({ serviceHost, store }: Deps, service: Service) {
   const { settings, request } = getTargetVersion(service);
-  yield* registry.listErrors(service.name);
   yield* listPortWarnings(service);
   const brokenLink = explainBrokenLink(store, getTargetVersion(service));
   if (brokenLink !== undefined) yield brokenLink;

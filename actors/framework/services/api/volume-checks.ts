@@ -25,9 +25,8 @@ import {
   listLiveVersions,
   type Version,
 } from '../model/records.ts';
-import type { RolloutDeps } from '../rollout/instances.ts';
-import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
-import { explainForeignVolume } from '../volumes/provisioning.ts';
+import type { Deps } from '../store/deps.ts';
+import { explainForeignVolume, findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
 import { listIndexes } from './capacity.ts';
 
 export interface Proposal {
@@ -37,7 +36,7 @@ export interface Proposal {
 }
 
 /** Throws VOLUME_EXISTS if an existing or lost volume of another application, or of none, would be taken over. */
-export function checkVolumeOwnership(deps: RolloutDeps, proposal: Proposal): void {
+export function checkVolumeOwnership(deps: Deps, proposal: Proposal): void {
   const { settings } = proposal.definition;
   const volumes = settings.volumes?.filter((one) => getScope(one) !== 'external');
   if (!volumes?.length) return;
@@ -53,7 +52,7 @@ export function checkVolumeOwnership(deps: RolloutDeps, proposal: Proposal): voi
 }
 
 /** Throws BAD_REQUEST if an instance could never run on the agent that has its volumes. */
-export function checkVolumeAgents(deps: RolloutDeps, proposal: Proposal): void {
+export function checkVolumeAgents(deps: Deps, proposal: Proposal): void {
   const { definition, owner, count } = proposal;
   if (!hasVolumes(definition)) return;
   const { tasks, serviceHost } = deps;
@@ -83,7 +82,7 @@ export function checkVolumeAgents(deps: RolloutDeps, proposal: Proposal): void {
 }
 
 /** Throws BAD_REQUEST if the instances would start without a volume that holds their data. */
-export function checkVolumesKept(deps: RolloutDeps, proposal: Proposal): void {
+export function checkVolumesKept(deps: Deps, proposal: Proposal): void {
   const { definition, owner } = proposal;
   const service = deps.store.services.get(definition.settings.name);
   if (service === undefined) return;
@@ -156,7 +155,7 @@ function checkPathsKept(current: Version, next: Definition): void {
  * do. `proposed` are the other services of the same request.
  */
 export function checkVolumeNames(
-  { store }: RolloutDeps,
+  { store }: Deps,
   { definition, owner }: Proposal,
   proposed: readonly Definition[] = [],
 ): void {
@@ -190,7 +189,7 @@ function findNameClash({ settings: first }: Definition, { settings: second }: De
 
 /** Throws what the volumes of one request's services violate only together: `last` with `earlier`. */
 export function checkVolumesTogether(
-  deps: RolloutDeps,
+  deps: Deps,
   earlier: readonly Proposal[],
   last: Proposal,
 ): void {
@@ -217,7 +216,7 @@ export function checkVolumesTogether(
  * Returns the existing volumes whose size the definition changes. A volume may be larger than an
  * unchanged file says: after a rollback, or after `volume grow`.
  */
-export function listResized(deps: RolloutDeps, proposal: Proposal): VolumeSize[] {
+export function listResized(deps: Deps, proposal: Proposal): VolumeSize[] {
   const { definition, owner } = proposal;
   if (!definition.settings.volumes?.length) return [];
   const service = deps.store.services.get(definition.settings.name);

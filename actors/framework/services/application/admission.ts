@@ -3,12 +3,12 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { findCycle } from '#protocol/services/dependency-order.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import type { Definition } from '../model/records.ts';
-import type { ApplicationDeps } from './dependencies.ts';
+import type { Deps } from '../store/deps.ts';
 import { listLinkConstraints, resolveLink, type SettingsLookup } from './links.ts';
 
 /** `lookUpOther` finds the other services. Throws NO_SERVICE, DEPENDENCY_CYCLE or BAD_REQUEST. */
 export function checkRelations(
-  { serviceHost }: ApplicationDeps,
+  { serviceHost }: Deps,
   definition: Definition,
   lookUpOther: SettingsLookup,
 ): void {

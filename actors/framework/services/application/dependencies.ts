@@ -3,7 +3,6 @@
 import { collectDependencies } from '#protocol/services/dependency-order.ts';
 import { type DependencyCondition, getCondition } from '#protocol/services/lifecycle/fields.ts';
 import { findDependents } from '#protocol/services/stop-policy.ts';
-import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,
   getDeployment,
@@ -19,12 +18,9 @@ import {
   type Service,
 } from '../model/records.ts';
 import { explainBindingWait } from '../networks/binding.ts';
+import type { Deps } from '../store/deps.ts';
 import type { ServiceStore } from '../store/service-store.ts';
 import { explainBrokenLink } from './links.ts';
-
-export interface ApplicationDeps extends ServiceDeps {
-  readonly store: ServiceStore;
-}
 
 const unmetConditions: Readonly<Record<DependencyCondition, string>> = {
   started: 'has not started',
@@ -39,7 +35,7 @@ export function getDependencies({ services }: ServiceStore, name: string): reado
 }
 
 /** Returns why no task of the version may start now, if none may. */
-export function explainWait(deps: ApplicationDeps, version: Definition): string | undefined {
+export function explainWait(deps: Deps, version: Definition): string | undefined {
   const agentWait = explainBindingWait(deps, version);
   if (agentWait !== undefined) return agentWait;
   for (const { name, dependency, condition } of listUnmet(deps, version)) {
@@ -54,10 +50,7 @@ export function explainWait(deps: ApplicationDeps, version: Definition): string 
 }
 
 /** Whether the proxies know the dependencies' instances, so that a first connection succeeds. */
-export function areDependenciesPublished(
-  { serviceHost }: ApplicationDeps,
-  { settings }: Definition,
-): boolean {
+export function areDependenciesPublished({ serviceHost }: Deps, { settings }: Definition): boolean {
   return (settings.dependsOn ?? []).every(
     (name) => getCondition(settings, name) === 'completed' || serviceHost.catalog.isApplied(name),
   );
@@ -67,7 +60,7 @@ export function areDependenciesPublished(
  * Returns the pending instances that may be submitted, and records why the others wait. A task that
  * is still queued when a dependency fails is killed: it would otherwise start first after a reboot.
  */
-export function selectStartable(deps: ApplicationDeps, service: Service): Instance[] {
+export function selectStartable(deps: Deps, service: Service): Instance[] {
   const { tasks } = deps;
   const byVersion = Map.groupBy(listInstances(service), ({ version }) => version);
   return [...byVersion].flatMap(([number, instances]) => {
@@ -88,24 +81,21 @@ export function selectStartable(deps: ApplicationDeps, service: Service): Instan
 }
 
 /** Whether a dependency that it waits for has a deployment in progress, which has its own deadline. */
-export function awaitsDeployment(deps: ApplicationDeps, service: Service): boolean {
+export function awaitsDeployment(deps: Deps, service: Service): boolean {
   return listUnmet(deps, getTargetVersion(service)).some(
     ({ dependency }) => dependency && !getDeployment(dependency).chart.isFinal,
   );
 }
 
 /** Whether a dependency is on its way to completion, which only its own `timeoutSeconds` limits. */
-export function awaitsCompletion(deps: ApplicationDeps, service: Service): boolean {
+export function awaitsCompletion(deps: Deps, service: Service): boolean {
   return listIncomplete(deps, service).some(
     (one) => one.chart.value === 'deploying' || listInstances(one).some(({ location }) => location),
   );
 }
 
 /** Returns why the deployment fails, if a dependency that must complete has failed instead. */
-export function explainFailedDependency(
-  deps: ApplicationDeps,
-  service: Service,
-): string | undefined {
+export function explainFailedDependency(deps: Deps, service: Service): string | undefined {
   const failed = listIncomplete(deps, service).find(
     ({ chart }) => chart.value === 'failed' || chart.value === 'crashLoop',
   );
@@ -116,7 +106,7 @@ export function explainFailedDependency(
  * Whether the service needs only the start of this direct or indirect dependency, whose deployment
  * has got that far. That deployment may be unable to succeed until the service runs.
  */
-export function mayOvertake(deps: ApplicationDeps, service: Service, dependency: Service): boolean {
+export function mayOvertake(deps: Deps, service: Service, dependency: Service): boolean {
   const listAwaited = (name: string) =>
     getDependencies(deps.store, name).filter(
       (one) => getCondition(getTargetVersion(deps.store.get(name)).settings, one) !== 'started',
@@ -131,7 +121,7 @@ export function mayOvertake(deps: ApplicationDeps, service: Service, dependency:
  * Returns the services that must finish stopping before this one, which is being stopped, begins.
  * Those of other owners do not count, because they could keep it running against its owner's will.
  */
-export function listStoppingDependents(deps: ApplicationDeps, service: Service): string[] {
+export function listStoppingDependents(deps: Deps, service: Service): string[] {
   const { store, tasks } = deps;
   if (service.chart.isActive || !listInstances(service).some(isReady)) return [];
   const listDirect = (name: string) => {
@@ -149,7 +139,7 @@ export function listStoppingDependents(deps: ApplicationDeps, service: Service):
 }
 
 /** Returns the dependencies that keep the tasks of the version from starting. */
-export function listUnmet(deps: ApplicationDeps, version: Definition) {
+export function listUnmet(deps: Deps, version: Definition) {
   const { settings } = version;
   return (settings.dependsOn ?? []).flatMap((name) => {
     const dependency = deps.store.services.get(name);
@@ -160,7 +150,7 @@ export function listUnmet(deps: ApplicationDeps, version: Definition) {
   });
 }
 
-function listIncomplete(deps: ApplicationDeps, service: Service): Service[] {
+function listIncomplete(deps: Deps, service: Service): Service[] {
   return listUnmet(deps, getTargetVersion(service)).flatMap(({ dependency, condition }) =>
     dependency && condition === 'completed' ? dependency : [],
   );
@@ -173,7 +163,7 @@ function hasServed(service: Service, version: Definition): boolean {
   return isRollback || (!isResuming && version === volatile.versions.get(stableVersion));
 }
 
-function meetsCondition(deps: ApplicationDeps, service: Service, condition: DependencyCondition) {
+function meetsCondition(deps: Deps, service: Service, condition: DependencyCondition) {
   if (condition === 'completed')
     return service.chart.value === 'completed' && !isResolvingImage(service);
   return listInstances(service).some((one) =>
@@ -182,12 +172,12 @@ function meetsCondition(deps: ApplicationDeps, service: Service, condition: Depe
 }
 
 /** A program may crash at once for as long as its dependent is missing. */
-function hasStarted(deps: ApplicationDeps, instance: Instance): boolean {
+function hasStarted(deps: Deps, instance: Instance): boolean {
   return hasEnded(instance) || instance.chart.context.crashes > 0 || isKnownRunning(deps, instance);
 }
 
 /** After a reboot, an instance is still stored as running until its agent has reported its end. */
-function isKnownRunning({ tasks, serviceHost }: ApplicationDeps, instance: Instance): boolean {
+function isKnownRunning({ tasks, serviceHost }: Deps, instance: Instance): boolean {
   const { location, taskId } = instance;
   return (
     tasks.get(taskId!)?.state === 'TASK_RUNNING' &&

@@ -3,8 +3,8 @@
 import type { TaskPayload } from '#actors/shared/auth/seal.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import type { Version } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 import { buildAttachment } from './attachment.ts';
-import type { ApplicationDeps } from './dependencies.ts';
 import { resolveLinks } from './links.ts';
 
 /**
@@ -13,7 +13,7 @@ import { resolveLinks } from './links.ts';
  * Throws NO_CONFIG_KEY.
  */
 export function buildPayload(
-  deps: ApplicationDeps,
+  deps: Deps,
   version: Version,
   index?: number,
 ): TaskTemplate['payload'] {
@@ -49,7 +49,7 @@ export function buildPayload(
 }
 
 function collectReferences(
-  { store }: ApplicationDeps,
+  { store }: Deps,
   version: Version,
   index: number,
 ): TaskPayload['references'] {

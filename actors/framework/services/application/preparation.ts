@@ -25,12 +25,13 @@ import {
   isResolvingImage,
   isRetired,
   listInstances,
+  MESSAGE_MAX,
   type Service,
   type Version,
 } from '../model/records.ts';
 import { listBindingConstraints } from '../networks/binding.ts';
+import type { Deps } from '../store/deps.ts';
 import {
-  type ApplicationDeps,
   areDependenciesPublished,
   awaitsDeployment,
   explainWait,
@@ -40,7 +41,6 @@ import { listLinkConstraints } from './links.ts';
 import { buildPayload } from './payload.ts';
 import { explainUnknownImage, provideCommandVolumes } from './shared-volumes.ts';
 
-const MESSAGE_MAX = 400;
 const TASK_NAME_LENGTH_MAX = 63;
 
 type Purpose = 'before-deploy' | 'run';
@@ -78,7 +78,7 @@ export function needsBeforeDeploy(
  * Takes the next step. Returns whether the deployment's deadline is paused, because it waits for
  * something that has a deadline of its own.
  */
-export function advancePreparation(deps: ApplicationDeps, service: Service): boolean {
+export function advancePreparation(deps: Deps, service: Service): boolean {
   service.volatile.waitingFor = undefined;
   recoverCommand(deps, service);
   observeCommand(deps, service);
@@ -104,18 +104,14 @@ export function advancePreparation(deps: ApplicationDeps, service: Service): boo
 }
 
 /** A migration must not run on a shared volume that is still being restored. */
-function explainLostVolume(
-  { serviceHost }: ApplicationDeps,
-  { owner }: Service,
-  { settings }: Version,
-) {
+function explainLostVolume({ serviceHost }: Deps, { owner }: Service, { settings }: Version) {
   return listVolumesIn(settings, 'application', 'external')
     .map(({ name }) => serviceHost.volumes.explainLoss(name, owner))
     .find(Boolean);
 }
 
 /** Returns what keeps the queued task of `beforeDeploy` waiting, if there is one. */
-export function findCommandObstacle(deps: ApplicationDeps, service: Service): Obstacle | undefined {
+export function findCommandObstacle(deps: Deps, service: Service): Obstacle | undefined {
   const taskId = service.beforeDeploy?.taskId;
   const version = getTargetVersion(service);
   const isQueued = taskId !== undefined && deps.tasks.get(taskId)?.state === 'TASK_QUEUED';
@@ -124,11 +120,7 @@ export function findCommandObstacle(deps: ApplicationDeps, service: Service): Ob
   return deps.serviceHost.places.findObstacle(getCommandPlaceId(service), demand);
 }
 
-export function toCommandDemand(
-  deps: ApplicationDeps,
-  service: Service,
-  definition: Definition,
-): PlaceDemand {
+export function toCommandDemand(deps: Deps, service: Service, definition: Definition): PlaceDemand {
   const request = buildCommandRequest(
     deps,
     service,
@@ -143,7 +135,7 @@ export function toCommandDemand(
  * While `beforeDeploy` waits for the room of instances, those that do not serve give up theirs, one
  * at a time. Otherwise a service in a crash loop could not get the version that repairs it.
  */
-export function yieldRoomToCommand(deps: ApplicationDeps, service: Service): void {
+export function yieldRoomToCommand(deps: Deps, service: Service): void {
   const { volatile } = service;
   const yielded =
     isPreparing(service) && service.beforeDeploy ? (volatile.yieldedIndexes ?? []) : undefined;
@@ -172,7 +164,7 @@ export function yieldRoomToCommand(deps: ApplicationDeps, service: Service): voi
 
 /** Submits a task with the version's settings, but without its checks and the instances' volumes. */
 export function submitCommand(
-  deps: ApplicationDeps,
+  deps: Deps,
   service: Service,
   version: Version,
   purpose: Purpose,
@@ -183,7 +175,7 @@ export function submitCommand(
 }
 
 function buildCommandRequest(
-  deps: ApplicationDeps,
+  deps: Deps,
   { name }: Service,
   version: Definition,
   purpose: Purpose,
@@ -209,7 +201,7 @@ function buildCommandRequest(
   };
 }
 
-function awaitDeployments(deps: ApplicationDeps, service: Service, names: readonly string[]) {
+function awaitDeployments(deps: Deps, service: Service, names: readonly string[]) {
   service.volatile.waitingFor ??= explainUnknownImage(
     deps,
     getTargetVersion(service),
@@ -233,7 +225,7 @@ function awaitDeployments(deps: ApplicationDeps, service: Service, names: readon
   return false;
 }
 
-function startCommand(deps: ApplicationDeps, service: Service, version: Version): void {
+function startCommand(deps: Deps, service: Service, version: Version): void {
   const deployment = getDeployment(service);
   try {
     const { beforeDeploy } = version.settings;
@@ -249,7 +241,7 @@ function startCommand(deps: ApplicationDeps, service: Service, version: Version)
 }
 
 /** Tracks a command again if the previous leader committed its end in the service's record only. */
-function recoverCommand({ tasks, store }: ApplicationDeps, service: Service): void {
+function recoverCommand({ tasks, store }: Deps, service: Service): void {
   if (service.beforeDeploy && tasks.get(service.beforeDeploy.taskId)) return;
   for (const { beforeDeployTaskId: taskId, number } of service.deployments) {
     if (taskId === undefined) continue;
@@ -262,7 +254,7 @@ function recoverCommand({ tasks, store }: ApplicationDeps, service: Service): vo
 }
 
 /** A command that has started is killed only by a stop: half a migration is worse than a late one. */
-function observeCommand(deps: ApplicationDeps, service: Service): void {
+function observeCommand(deps: Deps, service: Service): void {
   const { tasks, store } = deps;
   const run = service.beforeDeploy;
   if (run === undefined) return;
@@ -288,7 +280,7 @@ function observeCommand(deps: ApplicationDeps, service: Service): void {
 }
 
 /** Returns whether the command runs. Its agent then enforces `timeoutSeconds`. */
-function explainCommand({ tasks }: ApplicationDeps, service: Service): boolean {
+function explainCommand({ tasks }: Deps, service: Service): boolean {
   const { taskId, deployment } = service.beforeDeploy!;
   const { state } = tasks.get(taskId)!;
   const isOwn = deployment === getDeployment(service).number;
@@ -300,7 +292,7 @@ function explainCommand({ tasks }: ApplicationDeps, service: Service): boolean {
 }
 
 /** Returns what the deployment waits for in its first two states. */
-export function explainPreparation({ tasks }: ApplicationDeps, service: Service) {
+export function explainPreparation({ tasks }: Deps, service: Service) {
   const { waitingFor, imageWait } = service.volatile;
   if (imageWait !== undefined) return imageWait;
   if (waitingFor === undefined || !isPreparing(service)) return undefined;
@@ -326,7 +318,7 @@ function markPrepared(service: Service, { number }: Version): void {
   service.preparedVersions = [...others, number];
 }
 
-function finish({ store }: ApplicationDeps, service: Service): void {
+function finish({ store }: Deps, service: Service): void {
   store.sendToDeployment(service, 'PREPARED');
   if (!getDeployment(service).preparation!.usesCanaries)
     store.sendToDeployment(service, 'CANARIES_SKIPPED');
@@ -334,7 +326,7 @@ function finish({ store }: ApplicationDeps, service: Service): void {
 
 /** Every user can read `outcome`, but only the service's managers `detail`. */
 function failCommand(
-  deps: ApplicationDeps,
+  deps: Deps,
   service: Service,
   outcome: string,
   detail = outcome,
@@ -345,7 +337,7 @@ function failCommand(
   fail(deps, service, `beforeDeploy ${outcome}`);
 }
 
-function fail({ store }: ApplicationDeps, service: Service, message: string): void {
+function fail({ store }: Deps, service: Service, message: string): void {
   getDeployment(service).message = message;
   store.sendToDeployment(service, 'FAILED');
 }

@@ -17,15 +17,19 @@ import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { listImageConstraints } from '../images/placement.ts';
 import { awaitsImage, type Definition, getTargetVersion, listInstances } from '../model/records.ts';
 import { listBindingConstraints } from '../networks/binding.ts';
-import { findVolumeAgent, listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
-import { provideVolumes } from '../volumes/provisioning.ts';
-import type { ApplicationDeps } from './dependencies.ts';
+import type { Deps } from '../store/deps.ts';
+import {
+  findVolumeAgent,
+  listInstanceVolumes,
+  provideVolumes,
+  sumNewVolumesMiB,
+} from '../volumes/claims.ts';
 import { listLinkConstraints } from './links.ts';
 import { listMembers } from './membership.ts';
 
 /** Excludes the agents that are unsuitable for the application's volumes that do not exist yet. */
 export function listNewVolumeConstraints(
-  deps: ApplicationDeps,
+  deps: Deps,
   definition: Definition,
   owner: string,
 ): Constraint[] {
@@ -56,7 +60,7 @@ export function listNewVolumeConstraints(
 
 /** Returns a reason if the service alone could run, but not beside those that share its new volume. */
 export function explainNoCommonAgent(
-  deps: ApplicationDeps,
+  deps: Deps,
   definition: Definition,
   owner: string,
 ): string | undefined {
@@ -76,7 +80,7 @@ export function explainNoCommonAgent(
  * Returns the reason if that is not possible now.
  */
 export function provideCommandVolumes(
-  deps: ApplicationDeps,
+  deps: Deps,
   definition: Definition,
   owner: string,
 ): string | undefined {
@@ -99,17 +103,13 @@ export function provideCommandVolumes(
   }
 }
 
-export function needsNewVolume(
-  deps: ApplicationDeps,
-  definition: Definition,
-  owner: string,
-): boolean {
+export function needsNewVolume(deps: Deps, definition: Definition, owner: string): boolean {
   return listMissing(deps, definition, owner).length > 0;
 }
 
 /** A local image limits the agents of its service, so a new volume waits until all images are known. */
 export function explainUnknownImage(
-  deps: ApplicationDeps,
+  deps: Deps,
   definition: Definition,
   owner: string,
 ): string | undefined {
@@ -120,14 +120,14 @@ export function explainUnknownImage(
   return name && `it waits for the image of ${name}, which must run on the same agent`;
 }
 
-function listMissing(deps: ApplicationDeps, definition: Definition, owner: string) {
+function listMissing(deps: Deps, definition: Definition, owner: string) {
   return listInstanceVolumes(deps, definition, owner, 0).filter(
     ({ scope, existing }) => scope === 'application' && existing === undefined,
   );
 }
 
 /** Returns the definition, and then the services that shared volumes tie to it, also indirectly. */
-function collectGroup({ store }: ApplicationDeps, definition: Definition): Definition[] {
+function collectGroup({ store }: Deps, definition: Definition): Definition[] {
   const listShared = ({ settings }: Definition) =>
     listVolumesIn(settings, 'application').map(({ name }) => name);
   const others = listMembers(store, definition.settings.application)
@@ -144,7 +144,7 @@ function collectGroup({ store }: ApplicationDeps, definition: Definition): Defin
 
 /** Returns the agents that could run an instance, and hold its new volumes, if they were empty. */
 function listEligibleAgents(
-  deps: ApplicationDeps,
+  deps: Deps,
   definition: Definition,
   owner: string,
   constraints: readonly Constraint[] = [],
@@ -169,7 +169,7 @@ function listEligibleAgents(
 
 /** Returns the agents on which the group does not fit beside other services. Batch work will end. */
 function selectTooSmall(
-  { store, tasks }: ApplicationDeps,
+  { store, tasks }: Deps,
   group: readonly Definition[],
   agents: readonly CandidateAgent[],
 ): CandidateAgent[] {

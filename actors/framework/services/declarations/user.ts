@@ -5,12 +5,12 @@ import type { ContainerUser } from '#protocol/services/application/container-use
 import type { WrittenService } from '#protocol/services/auto-values.ts';
 import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import type { ServiceDeps } from '../model/contract.ts';
 import { hasWorked, listLiveVersions, type Service } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** Returns the `containerUser` of a file. Only `runAs` changes that of a service that has worked. */
 export function chooseContainerUser(
-  deps: ServiceDeps,
+  deps: Deps,
   { request, settings }: WrittenService,
   owner: string,
   service: Service | undefined,
@@ -34,7 +34,7 @@ export function chooseContainerUser(
 
 /** Returns a clause if the image runs as another user than it declares, and the file did not ask for that. */
 export function explainUser(
-  deps: ServiceDeps,
+  deps: Deps,
   { request, settings, image, containerUser }: WrittenService,
   owner: string,
 ): string | undefined {
@@ -49,11 +49,7 @@ export function explainUser(
 }
 
 /** Returns the service's account, unless that is root or the agents' own, for which `auto` suffices. */
-function findOrdinaryAccount(
-  deps: ServiceDeps,
-  request: TaskRequest,
-  owner: string,
-): string | undefined {
+function findOrdinaryAccount(deps: Deps, request: TaskRequest, owner: string): string | undefined {
   const account = request.user ?? deps.getAccount(owner);
   if (account === undefined || isRoot(account)) return undefined;
   const agents = deps.serviceHost

@@ -14,16 +14,13 @@ import {
   type Service,
   type StableLocation,
 } from '../model/records.ts';
-import type { ServiceStore } from '../store/service-store.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** The allocator recognizes unchanged claims by their identity. */
 const claimsByLocations = new WeakMap<readonly StableLocation[], PortClaim[]>();
 
 /** Records the ports of new instances, and tells the allocator. An index loses them with its volume. */
-export function updateStablePorts(
-  { serviceHost, store }: { serviceHost: ServiceHost; store: ServiceStore },
-  service: Service,
-): void {
+export function updateStablePorts({ serviceHost, store }: Deps, service: Service): void {
   const locations = listStableLocations(serviceHost, service);
   if (JSON.stringify(locations) !== JSON.stringify(service.stableLocations ?? [])) {
     service.stableLocations = locations.length > 0 ? locations : undefined;

@@ -5,8 +5,8 @@
 
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import { getRepository, type ImageRequest } from '#protocol/services/application/images.ts';
-import type { ServiceDeps } from '../model/contract.ts';
-import type { ImageFetch, Service } from '../model/records.ts';
+import type { ImageFetch, Service, Version } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 
 const RESEND_MS = 2_000;
 /** An agent replies to each repetition, however long its pull takes. */
@@ -15,7 +15,7 @@ const REQUEST_ID_MAX = 2 ** 32;
 
 /** Starts or continues a fetch. A result that is older than `ageMaxMs` is fetched again. */
 export function fetchImage(
-  { ports, serviceHost }: ServiceDeps,
+  { ports, serviceHost }: Deps,
   service: Service,
   agentId: string,
   request: ImageRequest,
@@ -53,4 +53,11 @@ export function recordFetchReply(
   fetch.result = isForeign ? { error: 'it has named an image of another repository' } : result;
   // A pull does not count toward the deadline. The agent ends one that makes no progress.
   if (result === undefined && fetch.pull !== 'never') volatile.progress = undefined;
+}
+
+/** Whether the agent has pulled the version's image for `provideImage`, or had it already. */
+export function wasProvided({ volatile }: Service, { image }: Version, agentId?: string): boolean {
+  return volatile.imageFetches
+    .values()
+    .some((one) => one.agentId === agentId && one.name === image?.digest && one.result?.image);
 }

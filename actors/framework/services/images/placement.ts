@@ -4,7 +4,6 @@ import { formatImageDenial } from '#protocol/auth/image-permission.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { getImageReference } from '#protocol/services/application/images.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,
   getDeployment,
@@ -16,7 +15,7 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import type { ServiceStore } from '../store/service-store.ts';
+import type { Deps } from '../store/deps.ts';
 import { fetchImage } from './fetches.ts';
 
 /** The most values that a constraint can list. */
@@ -26,8 +25,6 @@ const HOLDER_BYTES = 128;
 /** An image may be loaded or removed at any time, so an answer counts only for this long. */
 const ANSWER_AGE_MAX_MS = 10_000;
 const HEALTHY_ANSWER_AGE_MAX_MS = 60_000;
-
-type ImageDeps = ServiceDeps & { readonly store: ServiceStore };
 
 /** Returns the version's request with its image in place of the tag. */
 export function pinImage(definition: Definition): TaskRequest {
@@ -49,7 +46,7 @@ export function listImageConstraints({ image, request, isUnresolved }: Definitio
 
 /** Returns the open agents that could run the version if they had its image. */
 export function listEngineAgents(
-  { serviceHost, tasks }: ServiceDeps,
+  { serviceHost, tasks }: Deps,
   { request }: Definition,
   owner: string,
 ) {
@@ -61,7 +58,7 @@ export function listEngineAgents(
 }
 
 /** A write that the tree rejects would make the leader step down. */
-export function fitsRecord(deps: ServiceDeps, version: Version): boolean {
+export function fitsRecord(deps: Deps, version: Version): boolean {
   const holdersBytes = version.image?.digest === undefined ? HOLDERS_MAX * HOLDER_BYTES : 0;
   return Buffer.byteLength(JSON.stringify(version)) + holdersBytes <= deps.getRecordBytesMax();
 }
@@ -71,7 +68,7 @@ export function explainMissingImage({ request, image }: Definition, where: strin
 }
 
 export function findImageObstacle(
-  deps: ServiceDeps,
+  deps: Deps,
   version: Version,
   owner: string,
 ): Obstacle | undefined {
@@ -86,7 +83,7 @@ export function findImageObstacle(
 
 /** Whether `predecessor` may stop, because its successor's agent has the image. If not, records why. */
 export function isImageProvided(
-  deps: ServiceDeps,
+  deps: Deps,
   service: Service,
   version: Version,
   agentId: string,
@@ -104,7 +101,7 @@ export function isImageProvided(
 
 /** Has the agent fetch the version's image. Returns undefined once it has that image. */
 function provideImage(
-  deps: ServiceDeps,
+  deps: Deps,
   service: Service,
   version: Version,
   agentId: string,
@@ -123,15 +120,8 @@ function provideImage(
   return { message: error ?? explainMissingImage(version, agentId), hasFailed: true };
 }
 
-/** Whether the agent has pulled the version's image for `provideImage`, or had it already. */
-export function wasProvided({ volatile }: Service, { image }: Version, agentId?: string): boolean {
-  return volatile.imageFetches
-    .values()
-    .some((one) => one.agentId === agentId && one.name === image?.digest && one.result?.image);
-}
-
 /** Call in each pass. Follows where local images are, and the pulls of a deployment's launches. */
-export function observeImages(deps: ImageDeps, service: Service): void {
+export function observeImages(deps: Deps, service: Service): void {
   if (!service.chart.isActive) return;
   for (const version of listLiveVersions(service))
     if (listImageConstraints(version).length > 0) updateHolders(deps, service, version);
@@ -144,7 +134,7 @@ export function observeImages(deps: ImageDeps, service: Service): void {
   }
 }
 
-function updateHolders(deps: ImageDeps, service: Service, version: Version): void {
+function updateHolders(deps: Deps, service: Service, version: Version): void {
   const image = version.image!;
   const isSettled = service.chart.value === 'healthy' || service.chart.value === 'completed';
   const ageMaxMs = isSettled ? HEALTHY_ANSWER_AGE_MAX_MS : ANSWER_AGE_MAX_MS;

@@ -4,8 +4,8 @@ import { formatImageDenial } from '#protocol/auth/image-permission.ts';
 import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import type { ImageRequest } from '#protocol/services/application/images.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
-import type { ServiceDeps } from '../model/contract.ts';
 import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 import { fetchImage } from './fetches.ts';
 import { explainMissingImage, fitsRecord, HOLDERS_MAX, listEngineAgents } from './placement.ts';
 
@@ -18,7 +18,7 @@ export type Resolution =
   | { readonly waitingFor: string; readonly lacksAgent?: true };
 
 /** Call in each pass while it returns `waitingFor`. `version.image` is what the tag last named. */
-export function resolveImage(deps: ServiceDeps, service: Service, version: Version): Resolution {
+export function resolveImage(deps: Deps, service: Service, version: Version): Resolution {
   if (!deps.serviceHost.isSettled()) return { waitingFor: 'it waits for the agents to register' };
   const agentIds = listEngineAgents(deps, version, service.owner);
   const isAlwaysPulled = version.request.container?.pull === 'always';
@@ -34,7 +34,7 @@ export function resolveImage(deps: ServiceDeps, service: Service, version: Versi
 
 /** Where the agents have different images under the tag, returns the one that was built last. */
 function findPresent(
-  deps: ServiceDeps,
+  deps: Deps,
   service: Service,
   { request, image: last }: Version,
   agentIds: readonly string[],
@@ -54,7 +54,7 @@ function findPresent(
 }
 
 function pull(
-  deps: ServiceDeps,
+  deps: Deps,
   service: Service,
   version: Version,
   agentIds: readonly string[],
@@ -76,7 +76,7 @@ function pull(
   return { waitingFor: `no agent can fetch the image ${name}: ${cause}`, lacksAgent: true };
 }
 
-function explainNoAgent({ serviceHost }: ServiceDeps, { request }: Version, owner: string): string {
+function explainNoAgent({ serviceHost }: Deps, { request }: Version, owner: string): string {
   if (!serviceHost.isImageAllowed(owner)) return formatImageDenial(owner);
   if (serviceHost.listAgents([]).length === 0) return 'none accepts tasks';
   if (serviceHost.listAgents(request.constraints).length === 0)
@@ -93,7 +93,7 @@ function keepIdentity(last: VersionImage | undefined, found: VersionImage): Vers
 
 /** Fails if an instance that cannot leave its agent would have no successor. */
 function findHolders(
-  deps: ServiceDeps,
+  deps: Deps,
   service: Service,
   version: Version & { readonly image: VersionImage },
   agentIds: readonly string[],
@@ -112,12 +112,7 @@ function findHolders(
 }
 
 /** Returns undefined until all agents have answered. Omits those that cannot tell. */
-function inspectOnAll(
-  deps: ServiceDeps,
-  service: Service,
-  name: string,
-  agentIds: readonly string[],
-) {
+function inspectOnAll(deps: Deps, service: Service, name: string, agentIds: readonly string[]) {
   const request: ImageRequest = { name, pull: 'never' };
   const fetches = agentIds.map((id) => ({ id, ...fetchImage(deps, service, id, request) }));
   if (fetches.some(({ result, isSilent }) => !result && !isSilent)) return undefined;

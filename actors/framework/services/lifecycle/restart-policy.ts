@@ -7,6 +7,7 @@ import {
   hasEnded,
   hasFailed,
   type Instance,
+  isDueForRetry,
   isPreparing,
   listInstances,
   type Service,
@@ -19,13 +20,6 @@ export function takeRestart(service: Service, instance: Instance): boolean {
   if (maxRestarts === undefined) return restart !== 'never';
   instance.failures = (instance.failures ?? 0) + 1;
   return instance.failures <= maxRestarts;
-}
-
-/** A deployment replaces the instances that had failed before it began. */
-export function isDueForRetry(service: Service, instance: Instance): boolean {
-  const { chart, number } = getDeployment(service);
-  if (!hasFailed(instance) || !chart.isActive || isPreparing(service)) return false;
-  return instance.tries?.deployment !== number;
 }
 
 /** Returns an instance because of which the deployment cannot reach its goal. */

@@ -22,6 +22,9 @@ import type {
 import type { deploymentChart, instanceChart, serviceChart } from './charts.ts';
 import type { TaskTemplate } from './contract.ts';
 
+/** Bounds the size of records. */
+export const MESSAGE_MAX = 400;
+
 /** Everything about a service except its count. */
 export interface Definition extends TaskTemplate {
   readonly settings: ServiceSettings;
@@ -344,6 +347,13 @@ export function hasFailed({ chart }: Instance): boolean {
 /** Whether the instance's program has ended, and is not restarted. */
 export function hasEnded(instance: Instance): boolean {
   return hasCompleted(instance) || hasFailed(instance);
+}
+
+/** A deployment replaces the instances that had failed before it began. */
+export function isDueForRetry(service: Service, instance: Instance): boolean {
+  const { chart, number } = getDeployment(service);
+  if (!hasFailed(instance) || !chart.isActive || isPreparing(service)) return false;
+  return instance.tries?.deployment !== number;
 }
 
 export function isRetired({ chart }: Instance): boolean {

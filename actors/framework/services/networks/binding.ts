@@ -1,10 +1,8 @@
 /** Keeps the tasks of an application with networks on its agent (placement/application-agent.ts). */
 import type { Constraint } from '#protocol/resources/constraints.ts';
-import type { ServiceDeps } from '../model/contract.ts';
 import type { Definition } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 import type { ServiceStore } from '../store/service-store.ts';
-
-type BindingDeps = ServiceDeps & { readonly store: ServiceStore };
 
 /** Returns undefined for a version without `networks`, and until an agent is chosen. */
 export function findBoundAgent(store: ServiceStore, { settings }: Definition): string | undefined {
@@ -19,7 +17,7 @@ export function listBindingConstraints(store: ServiceStore, version: Definition)
 
 /** Returns why no task of the version can start on its application's agent now, if none can. */
 export function explainBindingWait(
-  { store, serviceHost }: BindingDeps,
+  { store, serviceHost }: Deps,
   version: Definition,
 ): string | undefined {
   const { name, application, networks } = version.settings;

@@ -9,7 +9,6 @@ import type { Constraint } from '#protocol/resources/constraints.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { listMounts } from '#protocol/services/application/mounts.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints } from '../application/links.ts';
 import { listMembers } from '../application/membership.ts';
 import { listImageConstraints } from '../images/placement.ts';
@@ -21,6 +20,7 @@ import {
   listPlacedVersions,
   type Service,
 } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 import { listInstanceVolumes, listWantedIndexes, sumNewVolumesMiB } from '../volumes/claims.ts';
 
 const RESOURCE_NAMES = ['cpus', 'mem', 'disk', 'gpus'] as const;
@@ -28,7 +28,7 @@ const RESOURCE_NAMES = ['cpus', 'mem', 'disk', 'gpus'] as const;
 const ROUNDING = 0.0005;
 
 /** Call before the service submits any task in a pass. */
-export function updateBinding(deps: ApplicationDeps, service: Service): void {
+export function updateBinding(deps: Deps, service: Service): void {
   if (!hasNetworks(service)) {
     setBinding(deps, service, undefined);
     return;
@@ -57,7 +57,7 @@ export function updateBinding(deps: ApplicationDeps, service: Service): void {
  * Whether all instances of the service's application stop now, so that it can move: its agent is past
  * the deadline of a drain, another one can take it, and no written `maxUnavailable` forbids that.
  */
-export function mustLeaveAgent(deps: ApplicationDeps, service: Service): boolean {
+export function mustLeaveAgent(deps: Deps, service: Service): boolean {
   const agentId = service.binding?.agentId;
   if (!agentId || deps.serviceHost.getAgent(agentId)?.state !== 'pastDrainDeadline') return false;
   const members = listBoundMembers(deps, service);
@@ -71,7 +71,7 @@ function mayStopAll(service: Service): boolean {
   return maxUnavailable >= listWantedIndexes(service).length;
 }
 
-function listBoundMembers({ store }: ApplicationDeps, service: Service): Service[] {
+function listBoundMembers({ store }: Deps, service: Service): Service[] {
   return listMembers(store, getTargetVersion(service).settings.application).filter(hasNetworks);
 }
 
@@ -85,18 +85,14 @@ function hasNetworks(service: Service): boolean {
   return listPlacedVersions(service).some(({ settings }) => settings.networks);
 }
 
-function setBinding(
-  { store }: ApplicationDeps,
-  service: Service,
-  binding: AgentBinding | undefined,
-): void {
+function setBinding({ store }: Deps, service: Service, binding: AgentBinding | undefined): void {
   if (service.binding?.generation === binding?.generation) return;
   service.binding = binding;
   store.saveService(service);
 }
 
 function mayChoose(
-  deps: ApplicationDeps,
+  deps: Deps,
   members: readonly Service[],
   binding: AgentBinding | undefined,
 ): boolean {
@@ -109,7 +105,7 @@ function mayChoose(
   return serviceHost.isAgentReconciled(binding.agentId) && !members.some(mountsHostPath);
 }
 
-function listLiveTasks({ tasks }: ApplicationDeps, service: Service) {
+function listLiveTasks({ tasks }: Deps, service: Service) {
   return [...listInstances(service), service.beforeDeploy]
     .flatMap((one) => (one?.taskId && tasks.get(one.taskId)) || [])
     .filter(({ state }) => !isFinal(state));
@@ -122,7 +118,7 @@ function mountsHostPath(service: Service): boolean {
 
 /** Returns the agent, or why there is none. */
 function chooseAgent(
-  deps: ApplicationDeps,
+  deps: Deps,
   members: readonly Service[],
   currentId: string | undefined,
 ): CandidateAgent | string {
@@ -148,7 +144,7 @@ function chooseAgent(
   );
 }
 
-function listConstraints(deps: ApplicationDeps, service: Service): Constraint[] {
+function listConstraints(deps: Deps, service: Service): Constraint[] {
   const version = getTargetVersion(service);
   return [
     ...deps.tasks.getDemand(version.request).constraints,
@@ -158,7 +154,7 @@ function listConstraints(deps: ApplicationDeps, service: Service): Constraint[] 
   ];
 }
 
-function listServiceVolumes(deps: ApplicationDeps, service: Service) {
+function listServiceVolumes(deps: Deps, service: Service) {
   // A service that is scaled to 0 will need its data again.
   return [...new Set([0, ...listWantedIndexes(service)])].flatMap((index) =>
     listInstanceVolumes(deps, getTargetVersion(service), service.owner, index),
@@ -167,7 +163,7 @@ function listServiceVolumes(deps: ApplicationDeps, service: Service) {
 
 /** Batch work does not count, since it ends. Other applications count even before they start. */
 function createRoomCheck(
-  deps: ApplicationDeps,
+  deps: Deps,
   members: readonly Service[],
   newVolumesMiB: number,
 ): (agent: CandidateAgent) => boolean {

@@ -1,6 +1,5 @@
 /** Decides when waiting cannot give a deployment the room that it lacks (decision 90). */
 import type { Obstacle } from '#actors/client/system/service-host.ts';
-import type { ApplicationDeps } from '../application/dependencies.ts';
 import { hasStaleLinks } from '../application/links.ts';
 import {
   getDeployment,
@@ -10,6 +9,7 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** Each service is reconciled every second, so by then the others have shown what they release. */
 const BLOCKED_MS = 3000;
@@ -22,7 +22,7 @@ export function isLasting(obstacle: Obstacle | undefined): boolean {
 }
 
 /** Whether a deployment is in progress that has running instances to replace. */
-export function isReplacing({ store }: ApplicationDeps, service: Service): boolean {
+export function isReplacing({ store }: Deps, service: Service): boolean {
   const { chart, cause } = getDeployment(service);
   if (chart.isFinal || chart.value === 'awaitingPromotion' || cause === 'scale') return false;
   const { number } = getTargetVersion(service);
@@ -31,7 +31,7 @@ export function isReplacing({ store }: ApplicationDeps, service: Service): boole
 }
 
 /** Returns the other services that may release room without waiting for the named one. */
-export function listReleasingServices(deps: ApplicationDeps, name: string): Service[] {
+export function listReleasingServices(deps: Deps, name: string): Service[] {
   return [...deps.store.services.values()].filter((service) => {
     const { chart, preparation } = getDeployment(service);
     const instances = listInstances(service);
@@ -45,7 +45,7 @@ export function listReleasingServices(deps: ApplicationDeps, name: string): Serv
 }
 
 /** Call in each pass. Whether the deployment is blocked, and no agent or service can change that. */
-export function isBlockedForGood(deps: ApplicationDeps, { name, volatile }: Service): boolean {
+export function isBlockedForGood(deps: Deps, { name, volatile }: Service): boolean {
   const { serviceHost, ports } = deps;
   if (volatile.blockedSinceMs === undefined) return false;
   const nowMs = ports.clock.monotonicMs();

@@ -2,12 +2,12 @@
 
 import type { PlaceDemand } from '#actors/client/system/service-host.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
-import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints } from '../application/links.ts';
 import { listNewVolumeConstraints } from '../application/shared-volumes.ts';
 import { listImageConstraints } from '../images/placement.ts';
 import type { Definition, Instance, Service, Version } from '../model/records.ts';
 import { findBoundAgent, listBindingConstraints } from '../networks/binding.ts';
+import type { Deps } from '../store/deps.ts';
 import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 
 /** The next task of one index. */
@@ -28,7 +28,7 @@ export interface NextTask {
 export type DemandOptions = Pick<NextTask, 'predecessor' | 'avoided' | 'perAgentMax'>;
 
 export function toIndexDemand(
-  deps: ApplicationDeps,
+  deps: Deps,
   { owner, agentIndexes }: Service,
   index: number,
   definition: Version,
@@ -40,7 +40,7 @@ export function toIndexDemand(
 
 /** The demand includes the disk for the volumes that do not exist yet. */
 export function toPlaceDemand(
-  deps: ApplicationDeps,
+  deps: Deps,
   { owner, definition, index, agentId, predecessor, avoided = [], perAgentMax }: NextTask,
 ): PlaceDemand {
   const { tasks } = deps;

@@ -4,7 +4,6 @@
  * until the agent confirms its end or is marked as gone.
  */
 
-import type { ApplicationDeps } from '../application/dependencies.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import {
   getVersion,
@@ -14,10 +13,11 @@ import {
   type Obstacle,
   type Service,
 } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** Call this when the instance's task has ended, or its record is missing, and before its location is reset. */
 export function recordUnconfirmedEnd(
-  { store }: ApplicationDeps,
+  { store }: Deps,
   service: Service,
   { taskId, location }: Instance,
   task: InstanceTask | undefined,
@@ -32,7 +32,7 @@ export function recordUnconfirmedEnd(
 }
 
 /** Forgets the attempts that are now known to have ended. */
-export function confirmEnds({ store, serviceHost }: ApplicationDeps, service: Service): void {
+export function confirmEnds({ store, serviceHost }: Deps, service: Service): void {
   const { unconfirmed } = service;
   if (unconfirmed === undefined) return;
   const left = unconfirmed.filter(
@@ -54,7 +54,7 @@ export function findSingletonObstacle(service: Service, instance: Instance): Obs
 }
 
 /** Explains the waits that no pending instance shows. */
-export function* listSingletonWarnings({ tasks }: ApplicationDeps, service: Service) {
+export function* listSingletonWarnings({ tasks }: Deps, service: Service) {
   if (!isSingleton(service)) return;
   const instances = listInstances(service);
   if (instances.length === 0)

@@ -1,6 +1,6 @@
 /** Remembers on which agents a version has crashed lately, so that its retries go elsewhere. */
-import type { ServiceDeps } from '../model/contract.ts';
 import { getVersion, type Instance, type Service } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** A repaired agent gets instances again after this time. */
 const REMEMBERED_MS = 600_000;
@@ -10,7 +10,7 @@ const SUSPECT_WEIGHT = 2;
 
 /** Call this before the instance's chart learns of the crash. */
 export function recordCrash(
-  { ports }: ServiceDeps,
+  { ports }: Deps,
   service: Service,
   { version, chart }: Instance,
   agentId: string,
@@ -23,7 +23,7 @@ export function recordCrash(
 
 /** Returns the agents to avoid for this version, each with a number that grows with its crashes. */
 export function weighSuspects(
-  { ports }: ServiceDeps,
+  { ports }: Deps,
   service: Service,
   version: number,
 ): ReadonlyMap<string, number> {

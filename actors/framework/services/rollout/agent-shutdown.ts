@@ -9,9 +9,7 @@ import {
   SHUTDOWN_SKEW_MS,
 } from '#protocol/services/stop-policy.ts';
 import { getTargetVersion, type Instance, listInstances, type Service } from '../model/records.ts';
-import type { RolloutDeps } from './instances.ts';
-
-type Deps = Pick<RolloutDeps, 'ports' | 'store'>;
+import type { Deps } from '../store/deps.ts';
 
 /** The mark expires unless it is repeated, because the agent may be restarted instead. */
 export function markForShutdown(deps: Deps, instance: Instance): void {
@@ -21,7 +19,7 @@ export function markForShutdown(deps: Deps, instance: Instance): void {
   deps.store.changed.add(deps.store.get(instance.service));
 }
 
-export function retireForShutdown(deps: RolloutDeps, service: Service): void {
+export function retireForShutdown(deps: Deps, service: Service): void {
   const { store, timers } = deps;
   const marked = listInstances(service).filter(
     (instance) => instance.chart.outerState === 'active' && isMarked(deps, instance),

@@ -29,14 +29,14 @@ import {
   isResolvingImage,
   isRetired,
   listInstances,
+  MESSAGE_MAX,
   type Service,
   type Version,
   type VersionImage,
 } from '../model/records.ts';
 import { AGENTS_REGISTER_MS, isBlockedForGood } from '../placement/blockage.ts';
-import { MESSAGE_MAX } from './ends.ts';
+import type { Deps } from '../store/deps.ts';
 import { isInStartPeriod, isNewVersion, reviewProbation } from './health.ts';
-import type { RolloutDeps } from './instances.ts';
 
 export interface DeploymentRequest extends Pick<Deployment, 'cause' | 'author' | 'idempotencyKey'> {
   /** Default: the current count. */
@@ -46,9 +46,9 @@ export interface DeploymentRequest extends Pick<Deployment, 'cause' | 'author' |
 }
 
 export class DeploymentController {
-  private readonly deps: RolloutDeps;
+  private readonly deps: Deps;
 
-  constructor(deps: RolloutDeps) {
+  constructor(deps: Deps) {
     this.deps = deps;
   }
 

@@ -4,7 +4,6 @@ import type { ServiceCatalog } from '#actors/client/system/service-host.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { describeOutdatedProxy, formatConnectionWait } from '#protocol/services/catalog.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
-import type { ServiceDeps } from '../model/contract.ts';
 import {
   getTargetVersion,
   getVersion,
@@ -15,7 +14,7 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import type { ServiceTimers } from './timers.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** An instance that no client holds up has ended this long after its delay. */
 const LINGERING_AFTER_MS = 1000;
@@ -34,7 +33,7 @@ export function getShutdownDelayMs(service: Service, instance: Instance): number
  * promise, and the default of 0 protects volumes and singletons.
  */
 export function isLingering(
-  { ports, timers }: ServiceDeps & { readonly timers: ServiceTimers },
+  { ports, timers }: Deps,
   service: Service,
   instance: Instance,
   next: Version,

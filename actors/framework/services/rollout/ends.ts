@@ -1,18 +1,20 @@
 /** Says why an instance is retired, and why its task has ended. */
 import type { EndCause, InstanceEnd } from '#protocol/services/service-views.ts';
+import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
-import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
+import { explainUser } from '../declarations/user.ts';
+import type { InstanceTask } from '../model/contract.ts';
 import {
   getDeployment,
   getTargetVersion,
   type Instance,
+  MESSAGE_MAX,
   type Service,
   type StopReason,
+  type Version,
 } from '../model/records.ts';
-
-/** Bounds the size of records. */
-export const MESSAGE_MAX = 400;
+import type { Deps } from '../store/deps.ts';
 
 const causesByReason: Partial<Record<TaskReason, EndCause>> = {
   REASON_LAUNCH_FAILED: 'launch',
@@ -28,7 +30,7 @@ const causesByReason: Partial<Record<TaskReason, EndCause>> = {
 
 /** Returns why the planner retires the instance. */
 export function explainRetirement(
-  { serviceHost, tasks }: ServiceDeps,
+  { serviceHost, tasks }: Deps,
   service: Service,
   { index, version, location, taskId }: Instance,
 ): StopReason {
@@ -91,4 +93,22 @@ export function formatOutcome(task: InstanceTask, isRetired = false): string {
   const isForced = killedAfterSeconds !== undefined || signal === 'SIGKILL';
   const isPlainStop = isRetired && reason === 'REASON_TASK_KILLED' && !isForced;
   return (isOwnExit || isPlainStop ? (exit ?? message) : (message ?? exit)) ?? state;
+}
+
+/** Returns likely causes of a task's own failure. */
+export function listFailureHints(
+  deps: Deps,
+  { owner }: Service,
+  version: Version,
+  { reason, state }: InstanceTask,
+): string[] {
+  if (reason !== 'REASON_COMMAND_EXITED' && state !== 'TASK_FINISHED') return [];
+  return [explainEntrypoint(version) ?? [], explainUser(deps, version, owner) ?? []].flat();
+}
+
+export function explainEntrypoint({ request: { command, container }, image }: Version) {
+  if (command === undefined || !image?.declarations.hasEntrypoint) return undefined;
+  const [written = container?.entrypoint] = getParameterValues(container?.parameters, 'entrypoint');
+  if (written !== undefined) return undefined;
+  return "command replaces the image's entry point with /bin/sh: use argv to pass arguments to it";
 }

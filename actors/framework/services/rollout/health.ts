@@ -22,8 +22,8 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import type { Deps } from '../store/deps.ts';
 import type { ServiceStore } from '../store/service-store.ts';
-import type { ServiceTimers } from './timers.ts';
 
 /** A task that crashes every few seconds must not count as available in between. */
 const MIN_READY_AFTER_CRASH_MS = 10_000;
@@ -122,10 +122,7 @@ export function hasUsedItsTries({ tries }: Instance): boolean {
  * before that, the version before it becomes the last good one again, and this returns the instance
  * that is in a crash loop.
  */
-export function reviewProbation(
-  { store, timers }: { readonly store: ServiceStore; readonly timers: ServiceTimers },
-  service: Service,
-): Instance | undefined {
+export function reviewProbation({ store, timers }: Deps, service: Service): Instance | undefined {
   const { probation, stableVersion, previousVersion, volatile } = service;
   if (probation === undefined) return undefined;
   const instances = listInstances(service).filter((one) => !isRetired(one));

@@ -6,25 +6,25 @@ import { joinsNetworks } from '#protocol/services/application/networks.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listForwardedIndexes, SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import { listFailureHints } from '../declarations/notes.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { takeRestart } from '../lifecycle/restart-policy.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
-import type { InstanceTask, ServiceDeps } from '../model/contract.ts';
+import type { InstanceTask } from '../model/contract.ts';
 import {
   countEvent,
   getDeployment,
   getVersion,
   type Instance,
   isRetired,
+  MESSAGE_MAX,
   type Service,
   type Version,
 } from '../model/records.ts';
 import { recordUnconfirmedEnd } from '../placement/singleton.ts';
 import { recordCrash } from '../placement/suspects.ts';
-import type { ServiceStore } from '../store/service-store.ts';
+import type { Deps } from '../store/deps.ts';
 import { getShutdownDelayMs } from './draining.ts';
-import { describeEnd, formatOutcome, MESSAGE_MAX, toCause } from './ends.ts';
+import { describeEnd, formatOutcome, listFailureHints, toCause } from './ends.ts';
 import {
   countCrash,
   getMinReadyMs,
@@ -36,13 +36,6 @@ import {
 import { submitInstanceTask } from './launcher.ts';
 import { hasLostVolume } from './obstacles.ts';
 import { isQueuedTooEarly } from './spreading.ts';
-import type { ServiceTimers } from './timers.ts';
-
-export interface RolloutDeps extends ServiceDeps {
-  readonly store: ServiceStore;
-  readonly registry: ServiceRegistry;
-  readonly timers: ServiceTimers;
-}
 
 /** Doubles with each consecutive crash, up to 64 s. */
 const BACKOFF_MIN_MS = 500;
@@ -51,10 +44,12 @@ const SIGNAL_STARTING_AFTER_MS = 30_000;
 const FILES_RESEND_MS = 2_000;
 
 export class InstanceController {
-  private readonly deps: RolloutDeps;
+  private readonly deps: Deps;
+  private readonly registry: ServiceRegistry;
 
-  constructor(deps: RolloutDeps) {
+  constructor(deps: Deps, registry: ServiceRegistry) {
     this.deps = deps;
+    this.registry = registry;
   }
 
   /** Brings the instance's chart up to date with its task, and with the time in its state. */
@@ -100,11 +95,11 @@ export class InstanceController {
 
   /** Lets a draining instance stop once nothing uses it. The catalog's `revision` omits it. */
   awaitDrain(service: Service, instance: Instance, revision: number): void {
-    const { registry, timers, serviceHost, store, ports } = this.deps;
+    const { timers, serviceHost, store, ports } = this.deps;
     const { volatile, taskId } = instance;
     const version = getVersion(service, instance.version);
     const { delaySeconds, timeoutSeconds } = resolveAuto(version).shutdown;
-    if (!registry.isListed(service.name, taskId!))
+    if (!this.registry.isListed(service.name, taskId!))
       volatile.withdrawn ??= { atMs: ports.clock.monotonicMs(), revision };
     const isUnused =
       volatile.withdrawn !== undefined &&
@@ -232,7 +227,7 @@ export class InstanceController {
  * a single host has opened its cluster to others. It serves there until it is replaced.
  */
 export function hasStaleAddress(
-  { serviceHost }: ServiceDeps,
+  { serviceHost }: Deps,
   service: Service,
   { location, version }: Instance,
 ): boolean {

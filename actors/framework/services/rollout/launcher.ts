@@ -4,22 +4,17 @@ import { withImageVolumes } from '#protocol/services/application/image-volumes.t
 import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { getReadinessCheck } from '#protocol/services/lifecycle/image-health-check.ts';
-import type { ApplicationDeps } from '../application/dependencies.ts';
 import { listLinkConstraints, resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
 import { pinImage } from '../images/placement.ts';
 import { getPlaceId, getVersion, type Instance, type Service } from '../model/records.ts';
 import { listBindingConstraints } from '../networks/binding.ts';
 import { toIndexDemand } from '../placement/demands.ts';
-import { listInstanceVolumes } from '../volumes/claims.ts';
-import { provideVolumes } from '../volumes/provisioning.ts';
+import type { Deps } from '../store/deps.ts';
+import { listInstanceVolumes, provideVolumes } from '../volumes/claims.ts';
 
 /** Returns the task's id. Throws MesozooError if a volume cannot be created or the task is rejected. */
-export function submitInstanceTask(
-  deps: ApplicationDeps,
-  service: Service,
-  instance: Instance,
-): string {
+export function submitInstanceTask(deps: Deps, service: Service, instance: Instance): string {
   const { name, owner, agentIndexes } = service;
   const { index } = instance;
   const version = getVersion(service, instance.version);

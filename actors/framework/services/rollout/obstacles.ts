@@ -9,13 +9,12 @@ import {
   type Service,
 } from '../model/records.ts';
 import { findSingletonObstacle } from '../placement/singleton.ts';
-import { listInstanceVolumes } from '../volumes/claims.ts';
-import { findVolumeObstacle } from '../volumes/provisioning.ts';
-import type { RolloutDeps } from './instances.ts';
+import type { Deps } from '../store/deps.ts';
+import { findVolumeObstacle, listInstanceVolumes } from '../volumes/claims.ts';
 
 /** Returns the pending instances that need nothing but room. The others get a `volatile.obstacle`. */
 export function selectSubmittable(
-  deps: RolloutDeps,
+  deps: Deps,
   service: Service,
   pending: readonly Instance[],
 ): Instance[] {
@@ -36,7 +35,7 @@ export function selectSubmittable(
  * Whether a queued task must be withdrawn, because one of its volumes has been lost since it was
  * submitted. It would wait for the old agent for ever, or start on a new volume of the same name.
  */
-export function hasLostVolume(deps: RolloutDeps, service: Service, instance: Instance): boolean {
+export function hasLostVolume(deps: Deps, service: Service, instance: Instance): boolean {
   const volumes = listOwnVolumes(deps, service, instance);
   return (
     volumes.some(({ existing }) => existing === undefined) ||
@@ -52,6 +51,6 @@ export function listAwaitedAgents(service: Service): string[] {
   return [...waits, binding, ...(service.unconfirmed ?? [])].flatMap((one) => one?.agentId ?? []);
 }
 
-export function listOwnVolumes(deps: RolloutDeps, service: Service, { version, index }: Instance) {
+export function listOwnVolumes(deps: Deps, service: Service, { version, index }: Instance) {
   return listInstanceVolumes(deps, getVersion(service, version), service.owner, index);
 }

@@ -1,85 +1,19 @@
-/** Chooses the agents of a service's instances. The allocator still decides whether and when they run. */
+/** Chooses the agents of a `per-agent` service. The allocator still decides whether and when they run. */
 
 import { limits } from '#protocol/core/limits.ts';
-import { resolveDefaults } from '#protocol/resources/defaults.ts';
-import { addResources, fits } from '#protocol/resources/resources.ts';
 import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import { pinImage } from '../images/placement.ts';
-import { isDueForRetry } from '../lifecycle/restart-policy.ts';
-import type { ServiceDeps } from '../model/contract.ts';
 import {
   type Definition,
-  getPlaceId,
   getVersion,
   hasEnded,
-  type Instance,
+  isDueForRetry,
   isRetired,
   listInstances,
   type Service,
 } from '../model/records.ts';
-import { weighSuspects } from '../placement/suspects.ts';
-import { findVolumeAgent, listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
-
-/**
- * Returns the best agent with room for the instance and its new volumes. Agents on which its version
- * crashes come last. Otherwise an agent is better if its host, and then it itself, has fewer other
- * instances of the version. Other versions do not count, because they are being replaced.
- */
-export function chooseSpreadAgent(
-  deps: ServiceDeps,
-  service: Service,
-  instance: Instance,
-): string | undefined {
-  const { tasks, serviceHost } = deps;
-  const version = getVersion(service, instance.version);
-  const demand = tasks.getDemand(pinImage(version));
-  const newVolumesMiB = sumNewVolumesMiB(
-    listInstanceVolumes(deps, version, service.owner, instance.index),
-  );
-  const suspects = weighSuspects(deps, service, instance.version);
-  const peers = Map.groupBy(
-    listInstances(service).filter(
-      (one) => one !== instance && one.version === instance.version && !isRetired(one),
-    ),
-    (one) => findAgent(deps, service, one),
-  );
-  const kept = serviceHost.places.getKept(getPlaceId(service, instance));
-  const agents = serviceHost
-    .listAgents(demand.constraints)
-    .map((one) =>
-      one.agentId === kept?.agentId
-        ? { ...one, free: addResources(one.free, kept.resources) }
-        : one,
-    )
-    .map((agent) => ({ ...agent, peers: peers.get(agent.agentId)?.length ?? 0 }));
-  const onHost = new Map<string, number>();
-  for (const agent of agents)
-    onHost.set(agent.hostname, (onHost.get(agent.hostname) ?? 0) + agent.peers);
-  const [best] = agents
-    .filter(({ free }) => free.disk >= newVolumesMiB)
-    .filter(({ total, free }) => fits(free, resolveDefaults(total, demand)))
-    .sort(
-      (a, b) =>
-        (suspects.get(a.agentId) ?? 0) - (suspects.get(b.agentId) ?? 0) ||
-        onHost.get(a.hostname)! - onHost.get(b.hostname)! ||
-        a.peers - b.peers ||
-        Number(b.agentId === kept?.agentId) - Number(a.agentId === kept?.agentId) ||
-        Number(a.total.gpus > 0) - Number(b.total.gpus > 0) ||
-        (demand.resources.gpus > 0 ? a.free.gpus - b.free.gpus : 0) ||
-        b.free.cpus - a.free.cpus,
-    );
-  return best?.agentId;
-}
-
-/** Returns the agent of the instance's task, or else the one on which its place has room. */
-export function findAgent(
-  { tasks, serviceHost }: ServiceDeps,
-  service: Service,
-  instance: Instance,
-): string | undefined {
-  const task = instance.chart.outerState === 'waiting' ? undefined : tasks.get(instance.taskId!);
-  return (task?.attempt ?? serviceHost.places.getKept(getPlaceId(service, instance)))?.agentId;
-}
+import type { Deps } from '../store/deps.ts';
+import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
 
 export interface AgentIndexes {
   readonly assigned: Service['agentIndexes'];
@@ -92,12 +26,13 @@ export interface AgentIndexes {
  * an update omit the draining agents, whose instances it does not replace.
  */
 export function assignAgentIndexes(
-  { tasks, serviceHost }: ServiceDeps,
+  deps: Deps,
   definition: Definition,
   service: Service | undefined,
   owner: string,
   { includesDraining = false } = {},
 ): AgentIndexes {
+  const { tasks, serviceHost } = deps;
   const { request } = definition;
   const instances = service === undefined ? [] : listInstances(service);
   const open = serviceHost.listAgents(tasks.getDemand(pinImage(definition)).constraints);
@@ -140,7 +75,7 @@ export function assignAgentIndexes(
   // Volumes from before a change to per-agent, or from a removed service, keep their indexes.
   if (hasVolumes(definition) && wanted.values().some((agentId) => !assigned.has(agentId)))
     for (let index = 0; index < limits.instancesPerService; index++) {
-      const volumes = listInstanceVolumes({ serviceHost }, definition, owner, index);
+      const volumes = listInstanceVolumes(deps, definition, owner, index);
       const agentId = findVolumeAgent(volumes.filter(({ scope }) => scope === 'instance'));
       if (agentId === undefined || taken.has(index)) continue;
       if (!assigned.has(agentId)) assigned.set(agentId, index);

@@ -30,11 +30,13 @@ import {
 import { isLasting, isReplacing } from '../placement/blockage.ts';
 import { type DemandOptions, toIndexDemand } from '../placement/demands.ts';
 import { weighSuspects } from '../placement/suspects.ts';
-import { listInstanceVolumes } from '../volumes/claims.ts';
-import { explainDrainedVolume, explainMissingDisk } from '../volumes/provisioning.ts';
+import type { Deps } from '../store/deps.ts';
+import {
+  explainDrainedVolume,
+  explainMissingDisk,
+  listInstanceVolumes,
+} from '../volumes/claims.ts';
 import { mayBeRolledBack } from './health.ts';
-import type { RolloutDeps } from './instances.ts';
-import { findAgent } from './placement.ts';
 import {
   type PlannedInstance,
   planStep,
@@ -42,7 +44,7 @@ import {
   type RolloutGoal,
   type RolloutStep,
 } from './planner.ts';
-import { RoomSearch } from './spreading.ts';
+import { findAgent, RoomSearch } from './spreading.ts';
 
 type Planned = PlannedInstance & { readonly instance: Instance };
 
@@ -54,7 +56,7 @@ const MAY_NOT_STOP_FIRST = `${NEEDS_ROOM}, and none may stop first: set update.m
 
 /** Collects what one pass of the reconciler needs, and declares it at the end of the pass. */
 export class PlacePlan {
-  private readonly deps: RolloutDeps;
+  private readonly deps: Deps;
   private readonly service: Service;
   private readonly demands = new Map<string, PlaceDemand | undefined>();
 
@@ -66,7 +68,7 @@ export class PlacePlan {
   /** An instance has lost its turn, because other instances leave its successor no room. */
   private hasSkipped = false;
 
-  constructor(deps: RolloutDeps, service: Service) {
+  constructor(deps: Deps, service: Service) {
     this.located = new Set(
       listInstances(service).flatMap((one) => (one.location ? one.index : [])),
     );

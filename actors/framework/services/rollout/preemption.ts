@@ -9,19 +9,19 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
-import type { RolloutDeps } from './instances.ts';
+import type { Deps } from '../store/deps.ts';
 
 /** How long the next preemption waits for a replacement that has started to become available. */
 const REPLACEMENT_WAIT_MS = 60_000;
 
 export class InstancePreemption {
-  private readonly deps: RolloutDeps;
+  private readonly deps: Deps;
   private last: { readonly service: Service; readonly index: number; atMs: number } | undefined;
 
   /** By service, for one round of preemption. */
   private readonly costs = new Map<string, number>();
 
-  constructor(deps: RolloutDeps) {
+  constructor(deps: Deps) {
     this.deps = deps;
   }
 

@@ -15,10 +15,11 @@ import {
 import { findLinkedVersion, hasStaleLinks } from '../application/links.ts';
 import { advancePreparation, isPrepared, yieldRoomToCommand } from '../application/preparation.ts';
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
+import type { ServiceRegistry } from '../discovery/registry.ts';
 import { updateStablePorts } from '../discovery/stable-ports.ts';
 import { buildTraefikRoute } from '../discovery/traefik.ts';
 import { observeImages } from '../images/placement.ts';
-import { isDueForRetry, releaseEndedVersion } from '../lifecycle/restart-policy.ts';
+import { releaseEndedVersion } from '../lifecycle/restart-policy.ts';
 import { type ServiceEvent, serviceChart } from '../model/charts.ts';
 import {
   getDeployment,
@@ -28,6 +29,7 @@ import {
   hasCompleted,
   hasEnded,
   type Instance,
+  isDueForRetry,
   isInCrashLoop,
   isPreparing,
   isReady,
@@ -40,11 +42,12 @@ import {
 } from '../model/records.ts';
 import { mustLeaveAgent, updateBinding } from '../placement/application-agent.ts';
 import { confirmEnds } from '../placement/singleton.ts';
+import type { Deps } from '../store/deps.ts';
 import { retireForShutdown } from './agent-shutdown.ts';
 import { DeploymentController } from './deployments.ts';
 import { isLingering } from './draining.ts';
 import { explainRetirement } from './ends.ts';
-import { hasStaleAddress, InstanceController, type RolloutDeps } from './instances.ts';
+import { hasStaleAddress, InstanceController } from './instances.ts';
 import { selectSubmittable } from './obstacles.ts';
 import { assignAgentIndexes } from './placement.ts';
 import { PlacePlan } from './places.ts';
@@ -56,20 +59,22 @@ const SUBMISSIONS_PER_PASS = 20;
 
 export class Reconciler {
   readonly deployments: DeploymentController;
-  private readonly deps: RolloutDeps;
+  private readonly deps: Deps;
+  private readonly registry: ServiceRegistry;
   private readonly instances: InstanceController;
   /** Of the current pass. */
   private places!: PlacePlan;
 
-  constructor(deps: RolloutDeps) {
+  constructor(deps: Deps, registry: ServiceRegistry) {
     this.deps = deps;
+    this.registry = registry;
     this.deployments = new DeploymentController(deps);
-    this.instances = new InstanceController(deps);
+    this.instances = new InstanceController(deps, registry);
   }
 
   /** Runs one pass. Every change marks the service in `store.changed`, which causes another. */
   reconcile(service: Service): void {
-    const { registry, serviceHost, store } = this.deps;
+    const { serviceHost, store } = this.deps;
     this.deployments.deployConfigChange(service);
     for (const instance of listInstances(service)) this.instances.observe(service, instance);
     this.deployments.deployLinkChange(service);
@@ -108,7 +113,7 @@ export class Reconciler {
     for (const instance of listInState(service, 'draining'))
       this.instances.awaitDrain(service, instance, revision);
     const isPublished = () =>
-      registry.isWritten(service.name) && serviceHost.catalog.isApplied(service.name);
+      this.registry.isWritten(service.name) && serviceHost.catalog.isApplied(service.name);
     if (service.chart.isActive) this.deployments.advance(service, isComplete && isPublished());
     const hasTasks = service.volatile.instances.size > 0 || service.beforeDeploy !== undefined;
     if (!service.chart.isActive && (hasTasks || service.unconfirmed || !isPublished())) return;
@@ -250,11 +255,12 @@ export class Reconciler {
 
   /** Returns the catalog's revision. */
   private publish(service: Service): number {
-    const { registry, serviceHost } = this.deps;
+    const { serviceHost } = this.deps;
     service.volatile.linkedVersion = findLinkedVersion(this.deps.store, service);
     const entry = buildCatalogEntry(service);
-    if (service.chart.value === 'removing' && !isServing(service)) registry.withdraw(service.name);
-    else registry.publish(entry, buildTraefikRoute(service));
+    if (service.chart.value === 'removing' && !isServing(service))
+      this.registry.withdraw(service.name);
+    else this.registry.publish(entry, buildTraefikRoute(service));
     return serviceHost.catalog.publish(entry);
   }
 }

@@ -3,9 +3,12 @@
  * resources. Otherwise all of them would go to the first agent that has room.
  */
 
+import { resolveDefaults } from '#protocol/resources/defaults.ts';
+import { addResources, fits } from '#protocol/resources/resources.ts';
 import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
-import { wasProvided } from '../images/placement.ts';
+import { wasProvided } from '../images/fetches.ts';
+import { pinImage } from '../images/placement.ts';
 import {
   getPlaceId,
   getTargetVersion,
@@ -19,8 +22,8 @@ import {
 import { AGENTS_REGISTER_MS, isLasting } from '../placement/blockage.ts';
 import { toIndexDemand } from '../placement/demands.ts';
 import { weighSuspects } from '../placement/suspects.ts';
-import type { RolloutDeps } from './instances.ts';
-import { chooseSpreadAgent, findAgent } from './placement.ts';
+import type { Deps } from '../store/deps.ts';
+import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 
 /** Room often appears on several agents in short succession, as when batch work ends or is killed. */
 const MORE_ROOM_MS = 3000;
@@ -28,7 +31,7 @@ const MORE_ROOM_MS = 3000;
 const KNOWN_AGENTS_MAX = 32;
 
 /** Whether the agents have registered with this leader, or have had time to. */
-export function haveAgentsRegistered({ serviceHost }: RolloutDeps, service: Service): boolean {
+export function haveAgentsRegistered({ serviceHost }: Deps, service: Service): boolean {
   if (!serviceHost.isSettled()) return false;
   if (serviceHost.servingForMs() > AGENTS_REGISTER_MS) return true;
   // While some instances run, this is a failover, and a missing agent has probably failed too.
@@ -42,7 +45,7 @@ export function haveAgentsRegistered({ serviceHost }: RolloutDeps, service: Serv
  * Whether a queued task must be withdrawn, because it would take the first agent that registers.
  * Such tasks remain from `mesozoo down`, during which the master queues the instances' successors.
  */
-export function isQueuedTooEarly(deps: RolloutDeps, service: Service): boolean {
+export function isQueuedTooEarly(deps: Deps, service: Service): boolean {
   if (haveAgentsRegistered(deps, service) || !maySpread(service)) return false;
   return !listInstances(service).some(({ location }) => location);
 }
@@ -52,13 +55,13 @@ export function isQueuedTooEarly(deps: RolloutDeps, service: Service): boolean {
  * batch work does not. On an agent that has its share, it keeps that room and waits briefly for other.
  */
 export class RoomSearch {
-  private readonly deps: RolloutDeps;
+  private readonly deps: Deps;
   private readonly service: Service;
   /** Looking for room examines every agent, and gives all instances of a version the same answer. */
   private readonly versionsWithoutRoom = new Set<number>();
   private crowding: { readonly found: Crowding | undefined; mayImprove?: boolean } | undefined;
 
-  constructor(deps: RolloutDeps, service: Service) {
+  constructor(deps: Deps, service: Service) {
     this.deps = deps;
     this.service = service;
   }
@@ -121,6 +124,63 @@ export class RoomSearch {
   }
 }
 
+/**
+ * Returns the best agent with room for the instance and its new volumes. Agents on which its version
+ * crashes come last. Otherwise an agent is better if its host, and then it itself, has fewer other
+ * instances of the version. Other versions do not count, because they are being replaced.
+ */
+function chooseSpreadAgent(deps: Deps, service: Service, instance: Instance): string | undefined {
+  const { tasks, serviceHost } = deps;
+  const version = getVersion(service, instance.version);
+  const demand = tasks.getDemand(pinImage(version));
+  const newVolumesMiB = sumNewVolumesMiB(
+    listInstanceVolumes(deps, version, service.owner, instance.index),
+  );
+  const suspects = weighSuspects(deps, service, instance.version);
+  const peers = Map.groupBy(
+    listInstances(service).filter(
+      (one) => one !== instance && one.version === instance.version && !isRetired(one),
+    ),
+    (one) => findAgent(deps, service, one),
+  );
+  const kept = serviceHost.places.getKept(getPlaceId(service, instance));
+  const agents = serviceHost
+    .listAgents(demand.constraints)
+    .map((one) =>
+      one.agentId === kept?.agentId
+        ? { ...one, free: addResources(one.free, kept.resources) }
+        : one,
+    )
+    .map((agent) => ({ ...agent, peers: peers.get(agent.agentId)?.length ?? 0 }));
+  const onHost = new Map<string, number>();
+  for (const agent of agents)
+    onHost.set(agent.hostname, (onHost.get(agent.hostname) ?? 0) + agent.peers);
+  const [best] = agents
+    .filter(({ free }) => free.disk >= newVolumesMiB)
+    .filter(({ total, free }) => fits(free, resolveDefaults(total, demand)))
+    .sort(
+      (a, b) =>
+        (suspects.get(a.agentId) ?? 0) - (suspects.get(b.agentId) ?? 0) ||
+        onHost.get(a.hostname)! - onHost.get(b.hostname)! ||
+        a.peers - b.peers ||
+        Number(b.agentId === kept?.agentId) - Number(a.agentId === kept?.agentId) ||
+        Number(a.total.gpus > 0) - Number(b.total.gpus > 0) ||
+        (demand.resources.gpus > 0 ? a.free.gpus - b.free.gpus : 0) ||
+        b.free.cpus - a.free.cpus,
+    );
+  return best?.agentId;
+}
+
+/** Returns the agent of the instance's task, or else the one on which its place has room. */
+export function findAgent(
+  { tasks, serviceHost }: Deps,
+  service: Service,
+  instance: Instance,
+): string | undefined {
+  const task = instance.chart.outerState === 'waiting' ? undefined : tasks.get(instance.taskId!);
+  return (task?.attempt ?? serviceHost.places.getKept(getPlaceId(service, instance)))?.agentId;
+}
+
 interface Crowding {
   /** An agent's even share of the instances. */
   readonly perAgentMax: number;
@@ -129,7 +189,7 @@ interface Crowding {
 }
 
 /** Not during an update, whose instances follow the old ones, and not for a retry after a crash. */
-function findCrowding(deps: RolloutDeps, service: Service): Crowding | undefined {
+function findCrowding(deps: Deps, service: Service): Crowding | undefined {
   const { number, request } = getTargetVersion(service);
   const all = listInstances(service);
   const { pending = [], others = [] } = Object.groupBy(all, ({ chart }) =>
@@ -151,7 +211,7 @@ function findCrowding(deps: RolloutDeps, service: Service): Crowding | undefined
 }
 
 /** Names the agents on which the version keeps crashing, and an agent that has all instances. */
-export function* listPlacementWarnings(deps: RolloutDeps, service: Service) {
+export function* listPlacementWarnings(deps: Deps, service: Service) {
   const { number } = getTargetVersion(service);
   const ready = listInstances(service).filter((one) => isReady(one) && one.version === number);
   const working = new Set(ready.map(({ location }) => location?.agentId));
@@ -177,7 +237,7 @@ function maySpread(service: Service): boolean {
 }
 
 /** Remembers the agents of a healthy service. */
-export function recordKnownAgents({ store }: RolloutDeps, service: Service): void {
+export function recordKnownAgents({ store }: Deps, service: Service): void {
   if (service.chart.value !== 'healthy' || !maySpread(service)) return;
   const instances = listInstances(service).filter((one) => !isRetired(one));
   if (!instances.every(isReady) || instances.length < service.volatile.indexes.length) return;
