@@ -4,7 +4,7 @@ import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts
 import type { Account } from '#protocol/auth/accounts.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { Constraint, Requirement } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { VolumeScope } from '#protocol/services/application/volumes.ts';
 import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
@@ -232,8 +232,13 @@ export interface ServiceHost {
   isSettled(): boolean;
   /** For how long agents have been able to register with this leader. */
   servingForMs(): number;
-  /** Returns the agents that accept tasks and satisfy the constraints. */
-  listAgents(constraints: readonly Constraint[]): readonly CandidateAgent[];
+  /** Returns the open agents on which the allocator may place each of the requests, given room. */
+  listAgents(requests: readonly ResourcesRequest[]): readonly CandidateAgent[];
+  /** Returns the allocator's reason why `listAgents` omits this open agent: `not allowed: …`. */
+  judgeAgent(
+    agentId: string,
+    request: ResourcesRequest,
+  ): { readonly description: string; readonly requirement?: Requirement | undefined };
   /**
    * Whether a drained agent still needs its per-agent services: other work runs or may start there.
    * False if the agent is known to violate the constraints.

@@ -29,8 +29,8 @@ import {
   listInstances,
   type Service,
 } from './model/records.ts';
+import { listAwaitedAgents } from './placement/waits.ts';
 import { markForShutdown } from './rollout/agent-shutdown.ts';
-import { listAwaitedAgents } from './rollout/obstacles.ts';
 import { InstancePreemption } from './rollout/preemption.ts';
 import { Reconciler } from './rollout/reconciler.ts';
 import type { Deps } from './store/deps.ts';

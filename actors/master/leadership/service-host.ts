@@ -1,7 +1,9 @@
 /** Gives services access to the kernel's agents, volumes and service catalog. */
 
+import { canRunAs } from '#protocol/auth/accounts.ts';
 import { qualifyName } from '#protocol/auth/owned-names.ts';
-import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
+import type { AgentId, AttemptId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
+import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type {
   AgentCondition,
   ServiceHost,
@@ -13,6 +15,7 @@ import { isImageAllowed, listPermissionConstraints } from '../frameworks/image-p
 import type { Kernel } from '../kernel/kernel.ts';
 import { type Agent, isUnhealthy } from '../model/agent.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
+import { createShortfallFinder } from '../scheduling/placement/reasons.ts';
 import { acceptsTasks } from '../state/maintenance.ts';
 import { KernelPlaces } from './service-places.ts';
 
@@ -25,6 +28,9 @@ export function createServiceHost(
   { port: ownPort, reservedPorts = [] }: MasterOptions,
 ): ServiceHost {
   const { catalog, ledger, agents, users, writes, messenger } = kernel;
+  /** Adds what the master adds to each request: its account, its permission and its volumes' agent. */
+  const complete = (request: ResourcesRequest) =>
+    kernel.calls.createRequest(kernel.frameworkStore.get(frameworkId)!, '' as RequestId, request);
   return {
     catalog,
     volumes: createServiceVolumes(kernel),
@@ -37,10 +43,12 @@ export function createServiceHost(
       agents.size === kernel.allocator.candidates.size,
     isSettled: () => kernel.leader.isSettled(),
     servingForMs: () => kernel.leader.servingForMs,
-    listAgents(constraints) {
-      const rules = new Constraints(constraints);
+    listAgents(requests) {
+      const pending = requests.map(complete);
+      const rules = new Constraints(pending.flatMap(({ constraints }) => constraints));
       return [...ledger.openAgents()].flatMap(({ agent, free }) => {
         if (!rules.allow(agent!)) return [];
+        if (!pending.every(({ account }) => canRunAs(agent!.account, account))) return [];
         const gpus = rules.countGpus(agent!, free);
         return {
           ...agent!,
@@ -49,6 +57,8 @@ export function createServiceHost(
         };
       });
     },
+    judgeAgent: (agentId, request) =>
+      createShortfallFinder(complete(request), ledger)(ledger.get(agentId as AgentId)!)[0]!,
     isDrainingWithWork(agentId, constraints = []) {
       const drain = kernel.maintenance.getDrain(agentId as AgentId);
       const agent = agents.get(agentId as AgentId);

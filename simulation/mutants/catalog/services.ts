@@ -134,9 +134,9 @@ export const serviceMutants: readonly Mutant[] = [
     description: 'An instance whose volume is lost starts on an empty one.',
     edits: [
       {
-        file: 'actors/framework/services/volumes/claims.ts',
-        find: 'if (loss !== undefined) return { message: loss };',
-        replace: '',
+        file: 'actors/framework/services/placement/waits.ts',
+        find: 'if (loss !== undefined)',
+        replace: 'if (false)',
       },
     ],
   },

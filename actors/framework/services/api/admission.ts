@@ -30,6 +30,7 @@ import {
   type Service,
 } from '../model/records.ts';
 import { listHostPorts, type UsedPort, usesPort } from '../networks/host-ports.ts';
+import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
 import type { Deps } from '../store/deps.ts';
 import { checkReplacements, type ProposedVersion } from './capacity.ts';
@@ -80,16 +81,17 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
   deps.tasks.authorize(task, owner);
   checkRole(deps, caller, task.queue, settings);
   checkRelativeMounts({ request: task, settings }, service);
-  const definition: Definition = {
+  const written: Definition = {
     ...digestPrivateFields(task, deps.seal),
     settings,
     pins: deps.store.config.pin(settings.config),
-    containerUser: chooseContainerUser(deps, { request: task, settings }, owner, service),
     restartedBy: current?.restartedBy,
     ...(spec.image && !spec.healthCheck && !spec.readinessCheck && { writesNoCheck: true }),
   };
+  const containerUser = chooseContainerUser(deps, written, owner, service);
+  const definition = markUnresolved(service, { ...written, containerUser });
   const count = spec.count ?? service?.count ?? 1;
-  return { service, owner, task, definition: markUnresolved(service, definition), count };
+  return { service, owner, task, definition, count };
 }
 
 /** Instances are exempt from the role's time limit, but `beforeDeploy` is not. */
@@ -140,7 +142,7 @@ export function listObstacles(
   const checks = [
     () => checkName(deps, name),
     () => checkSize(definition, deps.getRecordBytesMax()),
-    () => checkRelations(deps, definition, lookUp),
+    () => checkRelations(deps, proposal, lookUp),
     () => checkConfigSize(deps, definition),
     ...listHostPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
     () => count === PER_AGENT && checkAgents(deps, definition),
@@ -196,11 +198,13 @@ export function checkCount(definition: Definition, count: InstanceCount): void {
 function checkAgents(deps: Deps, definition: Definition): void {
   const service = deps.store.services.get(definition.settings.name);
   if (service === undefined || !listInstances(service).some(isReady)) return;
-  if (assignAgentIndexes(deps, definition, service, service.owner).indexes.length === 0)
-    throw new MesozooError(
-      'BAD_REQUEST',
-      `constraints: no agent satisfies them, so all instances of ${service.name} would stop: correct them, or stop the service first`,
-    );
+  const { name, owner } = service;
+  if (assignAgentIndexes(deps, definition, service, owner).indexes.length > 0) return;
+  const cause = explainRejection(deps, { owner, definition }, BINDING_RULES);
+  throw new MesozooError(
+    'BAD_REQUEST',
+    `all instances of ${name} would stop, since ${cause}. If that is intended, stop the service first`,
+  );
 }
 
 /** A write that the tree rejects would make the leader step down. */

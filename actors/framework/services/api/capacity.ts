@@ -8,8 +8,9 @@ import {
 } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
-import { type InstanceCount, PER_AGENT } from '#protocol/services/service-spec.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { toCommandDemand, wasPrepared } from '../application/preparation.ts';
+import { needsNewVolume } from '../application/shared-volumes.ts';
 import { hashTask, listVersionsOfTask } from '../model/definitions.ts';
 import {
   type Definition,
@@ -23,7 +24,8 @@ import {
   type Service,
 } from '../model/records.ts';
 import { listReleasingServices } from '../placement/blockage.ts';
-import { toPlaceDemand } from '../placement/demands.ts';
+import { type DemandOptions, toPlaceDemand } from '../placement/demands.ts';
+import type { Proposal } from '../placement/group-room.ts';
 import { assignAgentIndexes } from '../rollout/placement.ts';
 import type { Deps } from '../store/deps.ts';
 import { explainDrainedVolume, listInstanceVolumes } from '../volumes/claims.ts';
@@ -31,10 +33,7 @@ import { explainDrainedVolume, listInstanceVolumes } from '../volumes/claims.ts'
 /** Each assessment examines every agent. */
 const ASSESSED_MAX = 20;
 
-export interface ProposedVersion {
-  readonly definition: Definition;
-  readonly owner: string;
-  readonly count: InstanceCount;
+export interface ProposedVersion extends Proposal {
   /** The services of the same request that may release room without waiting for this one. */
   readonly releasing?: readonly string[] | undefined;
 }
@@ -68,7 +67,7 @@ export function assessReplacements(
     const assess = (predecessor?: Instance) =>
       deps.serviceHost.places.assess(
         getPlaceId(service, { index }),
-        toPlaceDemand(deps, { owner: service.owner, definition, index, agentId, predecessor }),
+        toPlaceDemand(deps, { owner: service.owner, definition, index, agentId }, { predecessor }),
       );
     return { index, ...assess(old), assessBeside: () => assess() };
   });
@@ -160,15 +159,18 @@ export function measureRoom(
   release: Release,
   needed = indexes.length,
 ): Room {
-  const demands = listDemands(deps, proposal, indexes);
+  const { places } = deps.serviceHost;
+  // Only the first instance needs the disk for a new shared volume.
+  if (indexes.length > 0 && needsNewVolume(deps, proposal.definition, proposal.owner)) {
+    const [first] = listDemands(deps, proposal, indexes.slice(0, 1));
+    const alone = places.measureRoom(first!, needed, release);
+    if (alone.fitting === 0) return alone;
+  }
+  const demands = listDemands(deps, proposal, indexes, { omitsSharedDisk: true });
   const room = { fitting: 0, isWithinQuota: needed === 0 };
   // Instances differ only in the agents to which they are bound.
   for (const group of Map.groupBy(demands, ({ key }) => key).values()) {
-    const { fitting, isWithinQuota } = deps.serviceHost.places.measureRoom(
-      group[0]!,
-      needed,
-      release,
-    );
+    const { fitting, isWithinQuota } = places.measureRoom(group[0]!, needed, release);
     room.fitting += Math.min(fitting, group.length);
     room.isWithinQuota ||= isWithinQuota;
   }
@@ -179,6 +181,7 @@ function listDemands(
   deps: Deps,
   { definition: proposed, owner, count }: ProposedVersion,
   indexes: readonly number[],
+  options?: DemandOptions,
 ) {
   const service = deps.store.services.get(proposed.settings.name);
   const definition = { ...proposed, taskHash: '' };
@@ -186,7 +189,7 @@ function listDemands(
     count === PER_AGENT ? assignAgentIndexes(deps, proposed, service, owner) : {};
   const agents = new Map(assigned.map(([agentId, index]) => [index, agentId]));
   return indexes.map((index) =>
-    toPlaceDemand(deps, { owner, definition, index, agentId: agents.get(index) }),
+    toPlaceDemand(deps, { owner, definition, index, agentId: agents.get(index) }, options),
   );
 }
 

@@ -1,8 +1,6 @@
 /** Finds why a service lacks instances, so that services with one cause can share one alert. */
-import { formatVolumeName, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
-import type { Blocker, EndCause, ServiceSummary } from '#protocol/services/service-views.ts';
+import type { Blocker, ServiceSummary } from '#protocol/services/service-views.ts';
 import { listUnmet } from '../application/dependencies.ts';
-import { listEngineAgents } from '../images/placement.ts';
 import {
   awaitsImage,
   getDeployment,
@@ -17,12 +15,12 @@ import {
   type Service,
 } from '../model/records.ts';
 import { toIndexDemand } from '../placement/demands.ts';
-import { listOwnVolumes } from '../rollout/obstacles.ts';
+import { collectAllowedIds, findRejection } from '../placement/rules.ts';
+import { findBlocker } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** Clients poll the list of all services. */
 const EXAMINED_MAX = 5;
-const AGENT_CAUSES: readonly EndCause[] = ['agentLost', 'kill', 'drain', 'launch'];
 
 export function diagnose(
   deps: Deps,
@@ -35,12 +33,19 @@ export function diagnose(
     instances.filter((one) => isReady(one) || hasEnded(one)).map(({ index }) => index),
   );
   const missing = instances.filter(({ index }) => !served.has(index)).slice(0, EXAMINED_MAX);
-  // The loss of one agent must not hide that the program crashes on the others.
-  const finders = service.chart.value === 'crashLoop' ? [findVolume] : [findVolume, findAgent];
-  const [own] = finders.flatMap((find) => missing.flatMap((one) => find(deps, service, one) ?? []));
+  const blockers = missing.flatMap((one) => findBlocker(deps, service, one) ?? []);
   const blockedBy =
-    own ?? findDependency(deps, service, missing) ?? findEngine(deps, service, missing);
+    blockers.find(({ kind }) => kind === 'volume') ??
+    blockers[0] ??
+    service.volatile.wait?.blocker ??
+    findDependency(deps, service, missing);
   if (blockedBy !== undefined) return { blockedBy };
+  const task = { owner: service.owner, definition: getTargetVersion(service) };
+  const needsAgent = awaitsImage(service) || missing.some(({ location }) => !location);
+  if (needsAgent && task.definition.request.image && collectAllowedIds(deps, task).size === 0) {
+    const found = findRejection(deps, task);
+    if (found?.rule === 'engine') return { blockedBy: { kind: 'engine', name: found.agentId } };
+  }
   const unplaced = missing.find(
     (one) => !one.location && !isRetired(one) && one.chart.context.crashes === 0,
   );
@@ -55,56 +60,7 @@ export function diagnose(
   return obstacle === 'size' ? { isUnschedulable: true } : {};
 }
 
-function findVolume(deps: Deps, service: Service, instance: Instance): Blocker | undefined {
-  const names = listOwnVolumes(deps, service, instance).map(({ name }) => name);
-  if (names.length === 0) return undefined;
-  const volume = deps.serviceHost.volumes
-    .list(names, service.owner)
-    .find(
-      ({ state, usedMiB = 0, sizeMiB }) =>
-        state === 'lost' || (sizeMiB !== UNLIMITED_SIZE && usedMiB >= sizeMiB),
-    );
-  return volume && { kind: 'volume', name: formatVolumeName(volume) };
-}
-
-function findAgent(deps: Deps, service: Service, instance: Instance): Blocker | undefined {
-  const { serviceHost } = deps;
-  const { location, volatile, index, version } = instance;
-  const end = service.volatile.lastEnds.get(index);
-  const candidates = location
-    ? [location.agentId]
-    : [
-        volatile.obstacle?.agentId,
-        service.binding?.agentId,
-        ...listOwnVolumes(deps, service, instance).map(({ existing }) => existing?.agentId),
-        end?.version === version && AGENT_CAUSES.includes(end.cause) ? end.agentId : undefined,
-      ];
-  const name = candidates.find(
-    (id) => id && serviceHost.getAgent(id)?.state !== 'open' && !serviceHost.isAgentGone(id),
-  );
-  return name === undefined ? undefined : { kind: 'agent', name };
-}
-
-/** Names one of the service's possible agents, if it needs an engine and none of them has one. */
-function findEngine(
-  deps: Deps,
-  service: Service,
-  missing: readonly Instance[],
-): Blocker | undefined {
-  const version = getTargetVersion(service);
-  if (version.request.image === undefined || !deps.serviceHost.isImageAllowed(service.owner))
-    return undefined;
-  if (!awaitsImage(service) && missing.every(({ location }) => location)) return undefined;
-  const isPossible = (agentId: string) => agentId === (service.binding?.agentId ?? agentId);
-  if (listEngineAgents(deps, version, service.owner).some(isPossible)) return undefined;
-  const [name] = deps.serviceHost
-    .listAgents(version.request.constraints)
-    .filter((agent) => isPossible(agent.agentId) && agent.getAttribute('docker') !== 'yes')
-    .map(({ agentId }) => agentId)
-    .sort();
-  return name === undefined ? undefined : { kind: 'engine', name };
-}
-
+/** For a service that has not got far enough to wait for its dependency, or has given up. */
 function findDependency(
   deps: Deps,
   service: Service,
@@ -113,7 +69,7 @@ function findDependency(
   const { chart, preparation, failure } = getDeployment(service);
   const hasFailedItself = failure?.isBeforeDeploy || failure?.isImage;
   const isWaiting =
-    missing.some(({ volatile }) => volatile.waitingFor !== undefined) ||
+    missing.some(({ volatile }) => volatile.wait?.kind === 'network') ||
     (service.volatile.instances.size === 0 &&
       service.volatile.indexes.length > 0 &&
       !hasFailedItself);

@@ -3,6 +3,8 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import { listAutoFields, resolveAuto } from '#protocol/services/auto-values.ts';
 import type { ServiceSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
+import { listMembers } from '../application/membership.ts';
+import { collectVolumeGroup, needsNewVolume } from '../application/shared-volumes.ts';
 import { isSameDefinition, listChanges, listVersionsOfTask } from '../model/definitions.ts';
 import {
   getTargetVersion,
@@ -13,6 +15,15 @@ import {
   isRetired,
   listInstances,
 } from '../model/records.ts';
+import { findFixedAgent } from '../placement/application-agent.ts';
+import {
+  createRoomCheck,
+  listGroupAgents,
+  NO_GROUP_ROOM,
+  type Proposal,
+  toProposal,
+} from '../placement/group-room.ts';
+import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 import { listObstacles, readSpec } from './admission.ts';
 import {
@@ -20,15 +31,15 @@ import {
   explainShortage,
   listIndexes,
   measureRoom,
-  type ProposedVersion,
   toRelease,
 } from './capacity.ts';
 
-/** `obstacles` replace those of the service alone. Throws NOT_ALLOWED. */
+/** `file` has all services of the request, and its `obstacles` replace those of this one. Throws NOT_ALLOWED. */
 export function planService(
   deps: Deps,
   spec: ServiceSpec,
   caller: Caller,
+  file: readonly Proposal[] = [],
   obstacles?: readonly Error[],
 ): ServicePlan {
   const { service, owner, definition, count } = readSpec(deps, spec, caller);
@@ -64,21 +75,22 @@ export function planService(
     changes,
     auto: listAutoFields(definition),
     instances,
-    ...checkCapacity(deps, { ...proposal, live }, instances),
+    ...checkCapacity(deps, { ...proposal, file, live }, instances),
     errors: (obstacles ?? listObstacles(deps, definition, owner, count)).map(
       ({ message }) => message,
     ),
   };
 }
 
-interface Proposal extends ProposedVersion {
+interface Change extends Proposal {
+  readonly file: readonly Proposal[];
   readonly live: readonly Instance[];
 }
 
 /** Checks the first step of the rollout and its end. The steps in between need no more than these. */
 function checkCapacity(
   deps: Deps,
-  proposal: Proposal,
+  proposal: Change,
   { start, replace, stop, keep }: ServicePlan['instances'],
 ): Pick<ServicePlan, 'fits' | 'capacity'> {
   const { definition, owner, live } = proposal;
@@ -104,12 +116,14 @@ function checkCapacity(
     ({ obstacle }) => obstacle === 'batchWork' || obstacle === 'size',
   );
   if (blocked !== undefined) return { fits: false, capacity: describeWait(blocked.index, blocked) };
-  const lack = roomAtEnd === 0 && explainExclusion(deps, proposal);
+  const lack = roomAtEnd === 0 && explainRejection(deps, proposal, BINDING_RULES);
   if (lack) return { fits: false, capacity: `no agent can run the new instances: ${lack}` };
   const shortage = explainShortage(deps, proposal);
   if (shortage) return { fits: false, capacity: shortage };
   if (roomAtEnd < needed)
     return { fits: false, capacity: `only ${roomAtEnd} of ${needed} new instances fit: ${remedy}` };
+  const groupShortage = explainNoGroupAgent(deps, proposal);
+  if (groupShortage) return { fits: false, capacity: groupShortage };
   const beside = additional > 0 && stop.length === 0 ? replacements[0]?.assessBeside() : undefined;
   if (beside?.obstacle === 'batchWork')
     return { fits: false, capacity: describeWait(replacements[0]!.index, beside) };
@@ -132,12 +146,27 @@ function describeWait(index: number, { obstacle, summary }: Assessment): string 
   return `the new instance ${index} would wait until ${until}, while the old one serves: ${summary}`;
 }
 
-/** Returns why all agents are excluded by a constraint that a field implies, such as `image`. */
-function explainExclusion({ tasks, serviceHost }: Deps, { definition }: Proposal) {
-  if (serviceHost.listAgents([]).length === 0) return undefined;
-  const { because } =
-    tasks
-      .getDemand(definition.request)
-      .constraints.find((one) => one.because && serviceHost.listAgents([one]).length === 0) ?? {};
-  return because && `each is excluded because ${because}`;
+/** Returns a reason if the service must share an agent, and the rollout would find none with room. */
+function explainNoGroupAgent(deps: Deps, proposal: Change): string | undefined {
+  const { definition, owner, file } = proposal;
+  const { name, application, networks } = definition.settings;
+  if (networks === undefined && !needsNewVolume(deps, definition, owner)) return undefined;
+  const all = [...listMembers(deps.store, application).map(toProposal), ...file];
+  const others = [
+    ...new Map(all.map((one) => [one.definition.settings.name, one])).values(),
+  ].filter(
+    ({ definition: { settings } }) =>
+      settings.application === application && settings.name !== name,
+  );
+  const group = networks
+    ? [proposal, ...others.filter((one) => one.definition.settings.networks)]
+    : collectVolumeGroup(proposal, others);
+  const subject = `the application ${application} needs one agent`;
+  const allowed = listGroupAgents(deps, group);
+  if (typeof allowed === 'string') return `${subject}, but ${allowed}`;
+  const fixedId = networks && findFixedAgent(deps, definition);
+  const withRoom = allowed.filter(createRoomCheck(deps, group));
+  if (withRoom.length === 0) return `${subject}, but ${NO_GROUP_ROOM}`;
+  if (withRoom.some(({ agentId }) => agentId === (fixedId ?? agentId))) return undefined;
+  return `${subject}, but ${fixedId}, which has its networks, cannot run all its instances: request less, or change the constraints`;
 }

@@ -15,7 +15,6 @@ import {
   type ServiceSpec,
 } from '#protocol/services/service-spec.ts';
 import type { InstanceOutput, ServiceChangeReply } from '#protocol/services/service-views.ts';
-import { explainBrokenLink } from '../application/links.ts';
 import { submitCommand } from '../application/preparation.ts';
 import { provideCommandVolumes } from '../application/shared-volumes.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
@@ -34,7 +33,7 @@ import {
   listLiveVersions,
   type Service,
 } from '../model/records.ts';
-import { explainBindingWait } from '../networks/binding.ts';
+import { findWait } from '../placement/waits.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
 import type { Deps } from '../store/deps.ts';
 import {
@@ -84,9 +83,12 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
     },
     'service.planAll': ({ services }, caller) => {
       const application = new Application(deps, services, caller);
+      const file = application.specs.map((one) =>
+        forService(one.name, () => readSpec(deps, one, caller)),
+      );
       const plan = (spec: ServiceSpec) =>
         forService(spec.name, () =>
-          planService(deps, spec, caller, application.listObstacles(spec)),
+          planService(deps, spec, caller, file, application.listObstacles(spec)),
         );
       return { services: application.addUpCapacity(application.specs.map(plan)) };
     },
@@ -288,10 +290,11 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   requireOwner(service, caller, 'ask');
   const version = listLiveVersions(service)[0]!;
   deps.requireUsableRole(caller, version.request.queue);
+  const task = { owner: service.owner, definition: version };
+  // The command may be meant to repair a dependency, or to restore a lost volume.
   const obstacle = version.isUnresolved
     ? 'its image has not been fetched: wait for its deployment, or apply it again'
-    : (explainBrokenLink(deps.store, version) ??
-      explainBindingWait(deps, version) ??
+    : (findWait(deps, task, ['network', 'link'])?.explain() ??
       provideCommandVolumes(deps, version, service.owner));
   if (obstacle !== undefined)
     throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);

@@ -16,7 +16,6 @@ import type {
   ServiceSummary,
 } from '#protocol/services/service-views.ts';
 import { explainBrokenLink } from '../application/links.ts';
-import { explainPreparation } from '../application/preparation.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { listPortWarnings } from '../discovery/stable-ports.ts';
 import {
@@ -35,8 +34,9 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
 import { listSingletonWarnings } from '../placement/singleton.ts';
-import { explainInstance } from '../rollout/deployments.ts';
+import { explainInstance } from '../placement/waits.ts';
 import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../rollout/draining.ts';
 import { listPlacementWarnings } from '../rollout/spreading.ts';
 import type { Deps } from '../store/deps.ts';
@@ -105,7 +105,7 @@ export function toStatus(
   let explanationsLeft = isInspected ? EXPLAINED_MAX : 0;
   const explain = (instance: Instance) => {
     if (explanationsLeft === 0) return undefined;
-    const message = explainInstance(deps.tasks, instance) ?? instance.volatile.filesError;
+    const message = explainInstance(deps, instance) ?? instance.volatile.filesError;
     if (message !== undefined) explanationsLeft -= 1;
     return message;
   };
@@ -114,7 +114,7 @@ export function toStatus(
   const warnings = [
     ...listSingletonWarnings(deps, service),
     ...registry.listErrors(service.name),
-    ...listWarnings(deps, service),
+    ...listWarnings(deps, service, isInspected),
     ...listPlacementWarnings(deps, service),
     ...(volumes ?? []).flatMap((one) => warnIfFilling(one) ?? []),
     ...listProxyWarnings(deps.serviceHost.catalog, service),
@@ -127,7 +127,7 @@ export function toStatus(
     image: isInspected ? toImageView(target) : undefined,
     notes: isInspected ? listNotes(deps, service, getVersion(service, deployment.version)) : [],
     imageCheck: isInspected ? toImageCheck(service) : undefined,
-    waitingFor: isInspected ? explainServiceWait(deps, service) : undefined,
+    waitingFor: isInspected ? explainServiceWait(service) : undefined,
     instances: instances.map((one) => ({
       ...toInstanceView(one),
       reservedOn: findReservedAgent(deps, service, one),
@@ -153,9 +153,9 @@ function toImageView({ image, request, isUnresolved }: Version): ImageView | und
   return image && { name: request.image!, reference: getImageReference(image) };
 }
 
-function explainServiceWait(deps: Deps, service: Service): string | undefined {
+function explainServiceWait(service: Service): string | undefined {
   const { stopsAfter = [] } = service.volatile;
-  if (stopsAfter.length === 0) return explainPreparation(deps, service);
+  if (stopsAfter.length === 0) return service.volatile.wait?.explain();
   return `it stops after the services that depend on it: ${stopsAfter.slice(0, WARNINGS_MAX).join(', ')}`;
 }
 
@@ -199,29 +199,30 @@ function countRequests({ serviceHost }: Deps, service: Service): ServiceStatus['
   return sums;
 }
 
-function* listWarnings({ serviceHost, store }: Deps, service: Service) {
-  const { settings, request } = getTargetVersion(service);
+function* listWarnings(deps: Deps, service: Service, isInspected: boolean) {
+  const { serviceHost, store } = deps;
+  const definition = getTargetVersion(service);
   yield* listPortWarnings(service);
-  const brokenLink = explainBrokenLink(store, getTargetVersion(service));
+  const brokenLink = explainBrokenLink(store, definition);
   if (brokenLink !== undefined) yield brokenLink;
   if (service.volatile.roomWarning !== undefined) yield service.volatile.roomWarning;
   for (const { hostname, errors } of serviceHost.catalog.listReports())
     for (const { port, message } of errors)
-      if (listProxiedPorts(settings).some(({ listen }) => listen === port))
+      if (listProxiedPorts(definition.settings).some(({ listen }) => listen === port))
         yield `the proxy on ${hostname} cannot listen on port ${port}: ${message}`;
   if (
     service.count === PER_AGENT &&
     service.chart.isActive &&
     service.volatile.indexes.length === 0
-  )
-    yield request.image !== undefined && serviceHost.listAgents(request.constraints).length > 0
-      ? 'no allowed agent has a running Docker engine and the image: start the engine, or load the image'
-      : 'no agent satisfies the constraints: change them, or add an agent';
+  ) {
+    const task = { owner: service.owner, definition };
+    yield (isInspected && explainRejection(deps, task, BINDING_RULES)) || 'no agent may run it';
+  }
   for (const { index, location, chart } of listInstances(service)) {
     const state = location && serviceHost.getAgent(location.agentId)?.state;
     if (!chart.isActive || (state !== 'draining' && state !== 'pastDrainDeadline')) continue;
     if (service.count === PER_AGENT && serviceHost.isDrainingWithWork(location!.agentId)) continue;
-    const condition = explainDrainDelay(getTargetVersion(service), state === 'draining');
+    const condition = explainDrainDelay(definition, state === 'draining');
     yield `instance ${index} delays the drain of ${location!.agentId}: ${condition}`;
   }
 }

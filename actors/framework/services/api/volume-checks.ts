@@ -16,7 +16,7 @@ import {
   listVolumes,
   listVolumesIn,
 } from '#protocol/services/application/volumes.ts';
-import { type InstanceCount, PER_AGENT } from '#protocol/services/service-spec.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { hashTask } from '../model/definitions.ts';
 import {
   type Definition,
@@ -25,15 +25,11 @@ import {
   listLiveVersions,
   type Version,
 } from '../model/records.ts';
+import type { Proposal } from '../placement/group-room.ts';
+import { BINDING_RULES, collectAllowedIds, findRejection } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 import { explainForeignVolume, findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
 import { listIndexes } from './capacity.ts';
-
-export interface Proposal {
-  readonly definition: Definition;
-  readonly owner: string;
-  readonly count: InstanceCount;
-}
 
 /** Throws VOLUME_EXISTS if an existing or lost volume of another application, or of none, would be taken over. */
 export function checkVolumeOwnership(deps: Deps, proposal: Proposal): void {
@@ -57,23 +53,24 @@ export function checkVolumeAgents(deps: Deps, proposal: Proposal): void {
   if (!hasVolumes(definition)) return;
   const { tasks, serviceHost } = deps;
   const demand = tasks.getDemand(definition.request);
-  const totals = new Map(serviceHost.listAgents([]).map(({ agentId, total }) => [agentId, total]));
-  const allowed = new Set(serviceHost.listAgents(demand.constraints).map(({ agentId }) => agentId));
+  const agents = new Map(serviceHost.listAgents([]).map((agent) => [agent.agentId, agent]));
+  // Where the local image is may have changed since a stopped or earlier version last asked.
+  const except = [...BINDING_RULES, 'image'] as const;
+  const allowed = collectAllowedIds(deps, proposal, except);
   for (const index of listIndexes(deps, proposal)) {
     const volumes = listInstanceVolumes(deps, definition, owner, index).filter(
       ({ existing }) => existing,
     );
     deps.checkVolumes(volumes, owner);
-    const agentId = findVolumeAgent(volumes);
+    const agent = agents.get(findVolumeAgent(volumes)!);
     // Nothing is known about an agent that is away.
-    const total = totals.get(agentId!);
-    if (total === undefined) continue;
+    if (agent === undefined) continue;
+    const { agentId, total } = agent;
     const bound = `instance ${index} must run on ${agentId}, which has the volume ${volumes[0]!.name}`;
-    const runtime = demand.constraints.find(({ requirement }) => requirement === 'runtime');
-    if (runtime && !serviceHost.listAgents([runtime]).some((one) => one.agentId === agentId))
-      throw refuse(`${bound}, but ${runtime.because}: start or install that first`);
-    if (!allowed.has(agentId!))
+    const found = allowed.has(agentId) ? undefined : findRejection(deps, proposal, except, [agent]);
+    if (found?.rule === 'written')
       throw refuse(`constraints: ${bound}, but does not satisfy them: change them`);
+    if (found !== undefined) throw refuse(`${bound}, but is ${found.reason}`);
     if (!fits(total, resolveDefaults(total, demand)))
       throw refuse(`resources: ${bound}, but not these resources: request less`);
     if (count === PER_AGENT && allowed.size > 1 && volumes.some((one) => one.scope !== 'instance'))

@@ -2,16 +2,13 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import { findCycle } from '#protocol/services/dependency-order.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
-import type { Definition } from '../model/records.ts';
+import { BINDING_RULES, findRejection, type NextTask } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
-import { listLinkConstraints, resolveLink, type SettingsLookup } from './links.ts';
+import { listBridgedLinks, resolveLink, type SettingsLookup } from './links.ts';
 
 /** `lookUpOther` finds the other services. Throws NO_SERVICE, DEPENDENCY_CYCLE or BAD_REQUEST. */
-export function checkRelations(
-  { serviceHost }: Deps,
-  definition: Definition,
-  lookUpOther: SettingsLookup,
-): void {
+export function checkRelations(deps: Deps, task: NextTask, lookUpOther: SettingsLookup): void {
+  const { definition } = task;
   const { name, dependsOn = [], interpolation } = definition.settings;
   const lookUp: SettingsLookup = (one) => (one === name ? definition.settings : lookUpOther(one));
   for (const [index, dependency] of dependsOn.entries())
@@ -41,9 +38,8 @@ export function checkRelations(
       'BAD_REQUEST',
       `service.${interpolation.links[0]}: the network none reaches no service: choose another network`,
     );
-  const constraints = listLinkConstraints(definition);
-  const countAgents = (rules: typeof constraints) => serviceHost.listAgents(rules).length;
-  if (constraints.length > 0 && countAgents(constraints) === 0 && countAgents([]) > 0)
+  if (listBridgedLinks(definition).length === 0) return;
+  if (findRejection(deps, task, [...BINDING_RULES, 'written', 'engine', 'image'])?.rule === 'proxy')
     throw new MesozooError(
       'BAD_REQUEST',
       `service.${interpolation!.links[0]}: a container with a network of its own cannot reach a proxy on loopback, and no agent has a Docker bridge on its host: use the network host, without containerPort and publish, or start the cluster with --proxy-host 0.0.0.0`,

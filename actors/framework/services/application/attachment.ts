@@ -59,3 +59,8 @@ function claimAddress(store: ServiceStore, service: Service, index: number): num
   store.saveService(service);
   return own[index]!;
 }
+
+/** Returns undefined for a version without `networks`, and until an agent is chosen. */
+export function findBoundAgent(store: ServiceStore, { settings }: Definition): string | undefined {
+  return settings.networks && store.services.get(settings.name)?.binding?.agentId;
+}

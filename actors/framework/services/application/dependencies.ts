@@ -7,7 +7,6 @@ import {
   type Definition,
   getDeployment,
   getTargetVersion,
-  getVersion,
   hasEnded,
   type Instance,
   isPreparing,
@@ -17,10 +16,8 @@ import {
   listLiveVersions,
   type Service,
 } from '../model/records.ts';
-import { explainBindingWait } from '../networks/binding.ts';
 import type { Deps } from '../store/deps.ts';
 import type { ServiceStore } from '../store/service-store.ts';
-import { explainBrokenLink } from './links.ts';
 
 const unmetConditions: Readonly<Record<DependencyCondition, string>> = {
   started: 'has not started',
@@ -34,19 +31,17 @@ export function getDependencies({ services }: ServiceStore, name: string): reado
   return (service && getTargetVersion(service).settings.dependsOn) ?? [];
 }
 
-/** Returns why no task of the version may start now, if none may. */
-export function explainWait(deps: Deps, version: Definition): string | undefined {
-  const agentWait = explainBindingWait(deps, version);
-  if (agentWait !== undefined) return agentWait;
-  for (const { name, dependency, condition } of listUnmet(deps, version)) {
-    const waits = `it waits for the service ${name}`;
-    if (dependency === undefined) return `${waits}, which does not exist: apply it`;
-    if (!dependency.chart.isActive)
-      return `${waits}, which is ${dependency.chart.value}: start it again`;
-    if (dependency.chart.value === 'failed') return `${waits}, which has failed: apply it again`;
-    return `${waits}, which ${unmetConditions[condition]}`;
-  }
-  return explainBrokenLink(deps.store, version);
+export function explainUnmet({
+  name,
+  dependency,
+  condition,
+}: ReturnType<typeof listUnmet>[number]): string {
+  const waits = `it waits for the service ${name}`;
+  if (dependency === undefined) return `${waits}, which does not exist: apply it`;
+  const { isActive, value } = dependency.chart;
+  if (!isActive) return `${waits}, which is ${value}: start it again`;
+  if (value === 'failed') return `${waits}, which has failed: apply it again`;
+  return `${waits}, which ${unmetConditions[condition]}`;
 }
 
 /** Whether the proxies know the dependencies' instances, so that a first connection succeeds. */
@@ -54,30 +49,6 @@ export function areDependenciesPublished({ serviceHost }: Deps, { settings }: De
   return (settings.dependsOn ?? []).every(
     (name) => getCondition(settings, name) === 'completed' || serviceHost.catalog.isApplied(name),
   );
-}
-
-/**
- * Returns the pending instances that may be submitted, and records why the others wait. A task that
- * is still queued when a dependency fails is killed: it would otherwise start first after a reboot.
- */
-export function selectStartable(deps: Deps, service: Service): Instance[] {
-  const { tasks } = deps;
-  const byVersion = Map.groupBy(listInstances(service), ({ version }) => version);
-  return [...byVersion].flatMap(([number, instances]) => {
-    const version = getVersion(service, number);
-    const reason = explainWait(deps, version);
-    const pending = instances.filter(({ chart }) => chart.value === 'pending');
-    for (const { volatile, chart, taskId } of instances) {
-      const waitingFor = chart.value === 'pending' ? reason : undefined;
-      // The deployment gets its whole deadline once the wait is over.
-      if (volatile.waitingFor && !waitingFor) service.volatile.progress = undefined;
-      volatile.waitingFor = waitingFor;
-      if (!reason || !chart.isActive || tasks.get(taskId!)?.state !== 'TASK_QUEUED') continue;
-      volatile.withdrawnTaskId = taskId;
-      tasks.kill(taskId!);
-    }
-    return reason === undefined && areDependenciesPublished(deps, version) ? pending : [];
-  });
 }
 
 /** Whether a dependency that it waits for has a deployment in progress, which has its own deadline. */

@@ -3,8 +3,6 @@
  * whenever a task is submitted, and an instance whose links have changed since is replaced.
  */
 
-import type { Constraint } from '#protocol/resources/constraints.ts';
-import { PROXY_ATTRIBUTE } from '#protocol/services/catalog.ts';
 import { listProxiedPorts, type PortSettings } from '#protocol/services/ports.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import {
@@ -93,11 +91,4 @@ export function findLinkedVersion(store: ServiceStore, service: Service): Versio
 export function listBridgedLinks({ request, settings }: Definition): string[] {
   const { links = [] } = settings.interpolation ?? {};
   return getNetwork(request) === 'host' ? [] : links.map((link) => link.split('.')[0]!);
-}
-
-/** Such a container cannot reach a proxy that listens only on loopback. */
-export function listLinkConstraints(definition: Definition): Constraint[] {
-  if (listBridgedLinks(definition).length === 0) return [];
-  const because = 'its proxy listens only on loopback, which the container cannot reach';
-  return [{ attribute: PROXY_ATTRIBUTE, equals: 'yes', because }];
 }

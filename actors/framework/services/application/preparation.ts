@@ -6,10 +6,8 @@
 
 import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
-import { pinImage } from '../images/placement.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
 import {
@@ -28,16 +26,12 @@ import {
   MESSAGE_MAX,
   type Service,
   type Version,
+  type Wait,
 } from '../model/records.ts';
-import { listBindingConstraints } from '../networks/binding.ts';
+import { type NextTask, toRequest } from '../placement/rules.ts';
+import { findWait, VERSION_CONDITIONS } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
-import {
-  areDependenciesPublished,
-  awaitsDeployment,
-  explainWait,
-  mayOvertake,
-} from './dependencies.ts';
-import { listLinkConstraints } from './links.ts';
+import { areDependenciesPublished, awaitsDeployment, mayOvertake } from './dependencies.ts';
 import { buildPayload } from './payload.ts';
 import { explainUnknownImage, provideCommandVolumes } from './shared-volumes.ts';
 
@@ -79,7 +73,6 @@ export function needsBeforeDeploy(
  * something that has a deadline of its own.
  */
 export function advancePreparation(deps: Deps, service: Service): boolean {
-  service.volatile.waitingFor = undefined;
   recoverCommand(deps, service);
   observeCommand(deps, service);
   if (!isPreparing(service) || awaitsImage(service)) return false;
@@ -91,23 +84,18 @@ export function advancePreparation(deps: Deps, service: Service): boolean {
   }
   const version = getTargetVersion(service);
   if (service.beforeDeploy !== undefined) return explainCommand(deps, service);
-  const reason =
-    explainWait(deps, version) ??
-    explainLostVolume(deps, service, version) ??
-    (deps.serviceHost.isSettled()
-      ? provideCommandVolumes(deps, version, service.owner)
-      : undefined);
-  service.volatile.waitingFor = reason && `beforeDeploy cannot start: ${reason}`;
-  if (!reason && deps.serviceHost.isSettled() && areDependenciesPublished(deps, version))
+  const task = { owner: service.owner, definition: version };
+  const wait = findWait(deps, task) ?? provideVolumesOrWait(deps, task);
+  const explain = () => `beforeDeploy cannot start: ${wait!.explain()}`;
+  if (wait !== undefined) service.volatile.wait ??= { ...wait, explain };
+  else if (deps.serviceHost.isSettled() && areDependenciesPublished(deps, version))
     startCommand(deps, service, version);
   return awaitsDeployment(deps, service);
 }
 
-/** A migration must not run on a shared volume that is still being restored. */
-function explainLostVolume({ serviceHost }: Deps, { owner }: Service, { settings }: Version) {
-  return listVolumesIn(settings, 'application', 'external')
-    .map(({ name }) => serviceHost.volumes.explainLoss(name, owner))
-    .find(Boolean);
+function provideVolumesOrWait(deps: Deps, { definition, owner }: NextTask): Wait | undefined {
+  const reason = deps.serviceHost.isSettled() && provideCommandVolumes(deps, definition, owner);
+  return reason ? { kind: 'volume', explain: () => reason } : undefined;
 }
 
 /** Returns what keeps the queued task of `beforeDeploy` waiting, if there is one. */
@@ -176,13 +164,12 @@ export function submitCommand(
 
 function buildCommandRequest(
   deps: Deps,
-  { name }: Service,
-  version: Definition,
+  { name, owner }: Service,
+  definition: Definition,
   purpose: Purpose,
   { command, argv, resources, timeoutSeconds }: Command,
 ) {
-  const { readinessCheck, timeoutWarning, ...base } = pinImage(version);
-  const shared = listVolumesIn(version.settings, 'application', 'external');
+  const { readinessCheck, timeoutWarning, ...base } = toRequest(deps, { owner, definition });
   return {
     ...base,
     name: `${name.slice(0, TASK_NAME_LENGTH_MAX - purpose.length - 1)}.${purpose}`,
@@ -192,37 +179,26 @@ function buildCommandRequest(
     resources: { ...base.resources, ...resources },
     env: { ...base.env, MESOZOO_SERVICE: name },
     labels: { ...base.labels, service: name },
-    volumes: shared.length > 0 ? shared : undefined,
-    constraints: [
-      ...base.constraints,
-      ...listLinkConstraints(version),
-      ...listBindingConstraints(deps.store, version),
-    ],
   };
 }
 
 function awaitDeployments(deps: Deps, service: Service, names: readonly string[]) {
-  service.volatile.waitingFor ??= explainUnknownImage(
-    deps,
-    getTargetVersion(service),
-    service.owner,
-  );
+  let reason = explainUnknownImage(deps, getTargetVersion(service), service.owner);
   for (const name of names) {
     const dependency = deps.store.services.get(name);
     if (dependency && mayOvertake(deps, service, dependency)) continue;
     const chart = dependency && getDeployment(dependency).chart;
     if (chart?.value === 'succeeded' && dependency!.imageCheck === undefined) continue;
     if (chart?.isActive || (dependency && isResolvingImage(dependency)))
-      service.volatile.waitingFor ??= `it waits for the deployment of ${name}`;
+      reason ??= `it waits for the deployment of ${name}`;
     else {
-      service.volatile.waitingFor = undefined;
       fail(deps, service, `the deployment of its dependency ${name} did not succeed`);
       return false;
     }
   }
-  if (service.volatile.waitingFor !== undefined) return true;
-  deps.store.sendToDeployment(service, 'DEPENDENCIES_DEPLOYED');
-  return false;
+  if (reason === undefined) deps.store.sendToDeployment(service, 'DEPENDENCIES_DEPLOYED');
+  else service.volatile.wait ??= { kind: 'service', explain: () => reason };
+  return reason !== undefined;
 }
 
 function startCommand(deps: Deps, service: Service, version: Version): void {
@@ -262,7 +238,8 @@ function observeCommand(deps: Deps, service: Service): void {
   const isWanted = isPreparing(service) && getDeployment(service).number === run.deployment;
   if (task !== undefined && !isFinal(task.state)) {
     const isQueued = task.state === 'TASK_QUEUED';
-    if (isQueued && (!isWanted || explainWait(deps, getTargetVersion(service)))) {
+    const next = { owner: service.owner, definition: getTargetVersion(service) };
+    if (isQueued && (!isWanted || findWait(deps, next, VERSION_CONDITIONS))) {
       run.isWithdrawn = true;
       store.saveService(service);
     }
@@ -287,19 +264,12 @@ function explainCommand({ tasks }: Deps, service: Service): boolean {
   const subject = `beforeDeploy${isOwn ? '' : ` of deployment ${deployment}`} (task ${taskId})`;
   const isRunning = state !== 'TASK_QUEUED' && state !== 'TASK_UNREACHABLE';
   const condition = state === 'TASK_QUEUED' ? 'is queued' : 'is on an unreachable agent';
-  service.volatile.waitingFor = `${subject} ${isRunning ? 'is running' : condition}`;
+  const explain = () => {
+    const detail = tasks.get(taskId)?.state === 'TASK_QUEUED' && tasks.explain(taskId);
+    return `${subject} ${isRunning ? 'is running' : condition}${detail ? `: ${detail}` : ''}`;
+  };
+  service.volatile.wait ??= { kind: 'beforeDeploy', explain };
   return isRunning;
-}
-
-/** Returns what the deployment waits for in its first two states. */
-export function explainPreparation({ tasks }: Deps, service: Service) {
-  const { waitingFor, imageWait } = service.volatile;
-  if (imageWait !== undefined) return imageWait;
-  if (waitingFor === undefined || !isPreparing(service)) return undefined;
-  const taskId = service.beforeDeploy?.taskId;
-  const isQueued = taskId && tasks.get(taskId)?.state === 'TASK_QUEUED';
-  const detail = isQueued ? tasks.explain(taskId) : undefined;
-  return (detail ? `${waitingFor}: ${detail}` : waitingFor).slice(0, MESSAGE_MAX);
 }
 
 function describeFailure(service: Service, task: InstanceTask): string {

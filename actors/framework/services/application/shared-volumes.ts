@@ -4,42 +4,29 @@
  */
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
-import {
-  addResources,
-  contains,
-  fits,
-  NOTHING,
-  type Resources,
-} from '#protocol/resources/resources.ts';
+import { fits } from '#protocol/resources/resources.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
-import { listImageConstraints } from '../images/placement.ts';
-import { awaitsImage, type Definition, getTargetVersion, listInstances } from '../model/records.ts';
-import { listBindingConstraints } from '../networks/binding.ts';
+import { awaitsImage, type Definition } from '../model/records.ts';
+import { createRoomCheck, type Proposal, toProposal } from '../placement/group-room.ts';
+import { listAllowedAgents } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
-import {
-  findVolumeAgent,
-  listInstanceVolumes,
-  provideVolumes,
-  sumNewVolumesMiB,
-} from '../volumes/claims.ts';
-import { listLinkConstraints } from './links.ts';
+import { listInstanceVolumes, provideVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 import { listMembers } from './membership.ts';
 
-/** Excludes the agents that are unsuitable for the application's volumes that do not exist yet. */
-export function listNewVolumeConstraints(
+/** Returns the agents that must not get the application's new volumes, each with the reason. */
+export function findUnsuitableAgents(
   deps: Deps,
   definition: Definition,
   owner: string,
-): Constraint[] {
+): ReadonlyMap<string, string> {
+  const reasons = new Map<string, string>();
   const [missing] = listMissing(deps, definition, owner);
   // An application with networks has one agent already.
-  if (missing === undefined || definition.settings.networks !== undefined) return [];
-  const group = collectGroup(deps, definition);
+  if (missing === undefined || definition.settings.networks !== undefined) return reasons;
+  const group = collectStoredGroup(deps, definition, owner);
   const agents = deps.serviceHost.listAgents([]);
-  const reasons = new Map<string, string>();
-  for (const other of group.slice(1)) {
+  for (const { definition: other } of group.slice(1)) {
     const eligible = new Set(listEligibleAgents(deps, other, owner).map(({ agentId }) => agentId));
     const reason = `it cannot run ${other.settings.name}, which must be beside the volume ${missing.name}`;
     for (const { agentId } of agents) if (!eligible.has(agentId)) reasons.set(agentId, reason);
@@ -47,15 +34,13 @@ export function listNewVolumeConstraints(
   const left = listEligibleAgents(deps, definition, owner).filter(
     (one) => !reasons.has(one.agentId),
   );
-  const tooSmall = selectTooSmall(deps, group, left);
+  if (left.length <= 1) return reasons;
+  const withRoom = new Set(left.filter(createRoomCheck(deps, group)));
   // If no agent has room for all instances at once, some of them can still run.
-  if (tooSmall.length < left.length)
-    for (const { agentId } of tooSmall)
-      reasons.set(
-        agentId,
-        `it has no room for all instances that share the volume ${missing.name}`,
-      );
-  return Array.from(reasons, ([not, because]) => ({ attribute: 'agentId', not, because }));
+  if (withRoom.size === 0) return reasons;
+  const reason = `it has no room for all instances that share the volume ${missing.name}`;
+  for (const agent of left) if (!withRoom.has(agent)) reasons.set(agent.agentId, reason);
+  return reasons;
 }
 
 /** Returns a reason if the service alone could run, but not beside those that share its new volume. */
@@ -64,15 +49,11 @@ export function explainNoCommonAgent(
   definition: Definition,
   owner: string,
 ): string | undefined {
-  const exclusions = listNewVolumeConstraints(deps, definition, owner);
-  if (exclusions.length === 0 || listEligibleAgents(deps, definition, owner, exclusions).length > 0)
-    return undefined;
-  const [agent] = listEligibleAgents(deps, definition, owner);
-  const found = exclusions.find(({ not }) => not === agent?.agentId);
-  return (
-    found &&
-    `no agent can run all services of its volumes (${found.not}: ${found.because}): change their resources or constraints, or add an agent`
-  );
+  const reasons = findUnsuitableAgents(deps, definition, owner);
+  const agents = reasons.size > 0 ? listEligibleAgents(deps, definition, owner) : [];
+  if (agents.length === 0 || agents.some(({ agentId }) => !reasons.has(agentId))) return undefined;
+  const { agentId } = agents[0]!;
+  return `no agent can run all services of its volumes (${agentId}: ${reasons.get(agentId)}): change their resources or constraints, or add an agent`;
 }
 
 /**
@@ -90,9 +71,12 @@ export function provideCommandVolumes(
   );
   const reason = losses[0] ?? explainNoCommonAgent(deps, definition, owner);
   if (reason !== undefined) return reason;
+  const unsuitable = findUnsuitableAgents(deps, definition, owner);
   const chooseAgent = () =>
-    listEligibleAgents(deps, definition, owner, listNewVolumeConstraints(deps, definition, owner))
-      .filter(({ free }) => free.disk >= sumNewVolumesMiB(missing))
+    listEligibleAgents(deps, definition, owner)
+      .filter(
+        ({ agentId, free }) => !unsuitable.has(agentId) && free.disk >= sumNewVolumesMiB(missing),
+      )
       .sort((a, b) => b.free.cpus - a.free.cpus)[0]?.agentId;
   try {
     provideVolumes(deps, missing, owner, chooseAgent);
@@ -114,8 +98,8 @@ export function explainUnknownImage(
   owner: string,
 ): string | undefined {
   if (!needsNewVolume(deps, definition, owner)) return undefined;
-  const name = collectGroup(deps, definition)
-    .map(({ settings }) => settings.name)
+  const name = collectStoredGroup(deps, definition, owner)
+    .map((member) => member.definition.settings.name)
     .find((one) => awaitsImage(deps.store.get(one)));
   return name && `it waits for the image of ${name}, which must run on the same agent`;
 }
@@ -126,14 +110,21 @@ function listMissing(deps: Deps, definition: Definition, owner: string) {
   );
 }
 
-/** Returns the definition, and then the services that shared volumes tie to it, also indirectly. */
-function collectGroup({ store }: Deps, definition: Definition): Definition[] {
-  const listShared = ({ settings }: Definition) =>
-    listVolumesIn(settings, 'application').map(({ name }) => name);
-  const others = listMembers(store, definition.settings.application)
-    .filter(({ name }) => name !== definition.settings.name)
-    .map(getTargetVersion);
-  const group = new Set([definition]);
+/** A stopped service counts too, because the volume will not move when it starts again. */
+function collectStoredGroup({ store }: Deps, definition: Definition, owner: string): Proposal[] {
+  const { name, application } = definition.settings;
+  const others = listMembers(store, application)
+    .filter((one) => one.name !== name)
+    .map((one) => ({ ...toProposal(one), isStopped: false }));
+  const { count = 1 } = store.services.get(name) ?? {};
+  return collectVolumeGroup({ definition, owner, count }, others);
+}
+
+/** Returns `first`, and then the others that shared volumes tie to it, also indirectly. */
+export function collectVolumeGroup(first: Proposal, others: readonly Proposal[]): Proposal[] {
+  const listShared = ({ definition }: Proposal) =>
+    listVolumesIn(definition.settings, 'application').map(({ name }) => name);
+  const group = new Set([first]);
   for (const member of group) {
     const shared = listShared(member);
     for (const other of others)
@@ -143,54 +134,10 @@ function collectGroup({ store }: Deps, definition: Definition): Definition[] {
 }
 
 /** Returns the agents that could run an instance, and hold its new volumes, if they were empty. */
-function listEligibleAgents(
-  deps: Deps,
-  definition: Definition,
-  owner: string,
-  constraints: readonly Constraint[] = [],
-): CandidateAgent[] {
+function listEligibleAgents(deps: Deps, definition: Definition, owner: string): CandidateAgent[] {
   const demand = deps.tasks.getDemand(definition.request);
-  const volumes = listInstanceVolumes(deps, definition, owner, 0);
-  const boundTo = findVolumeAgent(volumes);
-  const newVolumesMiB = sumNewVolumesMiB(volumes);
-  return deps.serviceHost
-    .listAgents([
-      ...demand.constraints,
-      ...listLinkConstraints(definition),
-      ...listImageConstraints(definition),
-      ...listBindingConstraints(deps.store, definition),
-      ...constraints,
-    ])
-    .filter(({ agentId }) => agentId === (boundTo ?? agentId))
-    .filter(
-      ({ total }) => total.disk >= newVolumesMiB && fits(total, resolveDefaults(total, demand)),
-    );
-}
-
-/** Returns the agents on which the group does not fit beside other services. Batch work will end. */
-function selectTooSmall(
-  { store, tasks }: Deps,
-  group: readonly Definition[],
-  agents: readonly CandidateAgent[],
-): CandidateAgent[] {
-  const names = new Set(group.map(({ settings }) => settings.name));
-  const others = [...store.services.values()].filter(({ name }) => !names.has(name));
-  const taken = new Map<string, Resources>();
-  for (const { location, taskId } of others.flatMap(listInstances)) {
-    const attempt = location && tasks.get(taskId!)?.attempt;
-    if (attempt === undefined) continue;
-    const { agentId, resources } = attempt;
-    taken.set(agentId, addResources(taken.get(agentId) ?? NOTHING, resources));
-  }
-  const demands = group.map(({ request, settings }) => {
-    const count = store.services.get(settings.name)?.count;
-    return { ...tasks.getDemand(request), count: typeof count === 'number' ? count : 1 };
-  });
-  return agents.filter(({ agentId, total }) => {
-    const needed = demands.map(({ count, ...demand }): Resources => {
-      const { cpus, mem, gpus } = resolveDefaults(total, demand);
-      return { ...NOTHING, cpus: count * cpus, mem: count * mem, gpus: count * gpus };
-    });
-    return !contains(total, needed.reduce(addResources, taken.get(agentId) ?? NOTHING));
-  });
+  const newVolumesMiB = sumNewVolumesMiB(listInstanceVolumes(deps, definition, owner, 0));
+  return listAllowedAgents(deps, [{ owner, definition, index: 0 }]).filter(
+    ({ total }) => total.disk >= newVolumesMiB && fits(total, resolveDefaults(total, demand)),
+  );
 }

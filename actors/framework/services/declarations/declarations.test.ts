@@ -144,6 +144,17 @@ test.each([{}, { maxSurge: 1 }])(
   },
 );
 
+test('a per-agent service that lacks the grant keeps its count', () => {
+  world.call('user.grant', grant);
+  applyAsAda({ count: 'per-agent' });
+  world.finish();
+  world.call('user.revoke', grant);
+  for (const process of world.running) world.crash(process);
+  world.run(5_000);
+  expect(world.status).toMatchObject({ desired: 2, ready: 0 });
+  expect(world.status.instances[0]!.message).toContain('grant ada docker');
+});
+
 test("without the grant, only the account's own agent pulls and runs its image", () => {
   const own = world.addAgent({ docker: 'yes' });
   own.account = { name: 'ada', uid: 1000 };

@@ -1,20 +1,20 @@
 /** Decides as whom a version's image runs, and explains that decision (decision 128). */
 
-import { canRunAs, isAccount, isRoot } from '#protocol/auth/accounts.ts';
+import { isAccount, isRoot } from '#protocol/auth/accounts.ts';
 import type { ContainerUser } from '#protocol/services/application/container-user.ts';
-import type { WrittenService } from '#protocol/services/auto-values.ts';
 import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
-import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import { hasWorked, listLiveVersions, type Service } from '../model/records.ts';
+import { type Definition, hasWorked, listLiveVersions, type Service } from '../model/records.ts';
+import { IMPLIED_RULES, listAllowedAgents, type NextTask } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** Returns the `containerUser` of a file. Only `runAs` changes that of a service that has worked. */
 export function chooseContainerUser(
   deps: Deps,
-  { request, settings }: WrittenService,
+  definition: Definition,
   owner: string,
   service: Service | undefined,
 ): ContainerUser | undefined {
+  const { request, settings } = definition;
   if (request.image === undefined) return undefined;
   if (settings.runAs === 'account') return 'account';
   const current = service && listLiveVersions(service)[0];
@@ -27,19 +27,16 @@ export function chooseContainerUser(
     // The files of the command that the image replaces belong to the account.
     if (isEstablished && kept === undefined && current.settings.volumes?.length) return 'account';
   }
-  if (findOrdinaryAccount(deps, request, owner) === undefined)
+  if (findOrdinaryAccount(deps, { owner, definition }) === undefined)
     return kept === 'image' ? kept : 'auto';
   return (settings.runAs ?? kept) === undefined && request.user !== undefined ? 'auto' : 'image';
 }
 
 /** Returns a clause if the image runs as another user than it declares, and the file did not ask for that. */
-export function explainUser(
-  deps: Deps,
-  { request, settings, image, containerUser }: WrittenService,
-  owner: string,
-): string | undefined {
+export function explainUser(deps: Deps, definition: Definition, owner: string): string | undefined {
+  const { request, settings, image, containerUser } = definition;
   if (image === undefined || containerUser === 'image' || settings.runAs === 'account') return;
-  const ordinary = findOrdinaryAccount(deps, request, owner);
+  const ordinary = findOrdinaryAccount(deps, { owner, definition });
   const isOverridden = getParameterValues(request.container?.parameters, 'user').length > 0;
   if (ordinary === undefined && (containerUser === 'auto' || isOverridden)) return;
   const account = request.user ?? deps.getAccount(owner);
@@ -49,12 +46,10 @@ export function explainUser(
 }
 
 /** Returns the service's account, unless that is root or the agents' own, for which `auto` suffices. */
-function findOrdinaryAccount(deps: Deps, request: TaskRequest, owner: string): string | undefined {
-  const account = request.user ?? deps.getAccount(owner);
+function findOrdinaryAccount(deps: Deps, task: NextTask): string | undefined {
+  const account = task.definition.request.user ?? deps.getAccount(task.owner);
   if (account === undefined || isRoot(account)) return undefined;
-  const agents = deps.serviceHost
-    .listAgents(request.constraints)
-    .filter((agent) => canRunAs(agent.account, account));
+  const agents = listAllowedAgents(deps, [task], IMPLIED_RULES);
   const isOwn = agents.length > 0 && agents.every((agent) => isAccount(agent.account, account));
   return isOwn ? undefined : account;
 }

@@ -1,9 +1,7 @@
-/** Makes the tasks of a version run its image, on agents that have it or can pull it. */
+/** Has the agents of new instances fetch their image, and follows which agents have a local one. */
 
 import { formatImageDenial } from '#protocol/auth/image-permission.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
 import { getImageReference } from '#protocol/services/application/images.ts';
-import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import {
   type Definition,
   getDeployment,
@@ -11,11 +9,13 @@ import {
   type Instance,
   listInstances,
   listLiveVersions,
-  type Obstacle,
   type Service,
   type Version,
 } from '../model/records.ts';
+import { BINDING_RULES, collectAllowedIds, type Rule } from '../placement/rules.ts';
+import { awaitSuccessor, withdrawIfQueued } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
+import { explainMissingImage, getImageHolders } from './admission.ts';
 import { fetchImage } from './fetches.ts';
 
 /** The most values that a constraint can list. */
@@ -26,59 +26,18 @@ const HOLDER_BYTES = 128;
 const ANSWER_AGE_MAX_MS = 10_000;
 const HEALTHY_ANSWER_AGE_MAX_MS = 60_000;
 
-/** Returns the version's request with its image in place of the tag. */
-export function pinImage(definition: Definition): TaskRequest {
-  const { request, image } = definition;
-  if (image === undefined) return request;
-  return {
-    ...request,
-    image: getImageReference(image),
-    container: request.container && { ...request.container, pull: undefined },
-    constraints: [...request.constraints, ...listImageConstraints(definition)],
-  };
-}
+/** These rules do not keep an agent from fetching an image. */
+export const IGNORED_FOR_FETCH: readonly Rule[] = [...BINDING_RULES, 'image', 'proxy'];
 
-export function listImageConstraints({ image, request, isUnresolved }: Definition): Constraint[] {
-  if (image?.holders === undefined || image.digest !== undefined || isUnresolved) return [];
-  const because = `it does not have this version's local image ${request.image}`;
-  return [{ attribute: 'agentId', in: [...image.holders], because }];
-}
-
-/** Returns the open agents that could run the version if they had its image. */
-export function listEngineAgents(
-  { serviceHost, tasks }: Deps,
-  { request }: Definition,
-  owner: string,
-) {
-  const agents = serviceHost.listAgents([
-    ...tasks.getDemand(request).constraints,
-    ...serviceHost.listPermissionConstraints(owner),
-  ]);
-  return agents.map(({ agentId }) => agentId).sort();
+/** Returns the open agents that may fetch the version's image. */
+export function listEngineAgents(deps: Deps, definition: Definition, owner: string): string[] {
+  return [...collectAllowedIds(deps, { owner, definition }, IGNORED_FOR_FETCH)].sort();
 }
 
 /** A write that the tree rejects would make the leader step down. */
 export function fitsRecord(deps: Deps, version: Version): boolean {
   const holdersBytes = version.image?.digest === undefined ? HOLDERS_MAX * HOLDER_BYTES : 0;
   return Buffer.byteLength(JSON.stringify(version)) + holdersBytes <= deps.getRecordBytesMax();
-}
-
-export function explainMissingImage({ request, image }: Definition, where: string): string {
-  return `the local image ${request.image} (${image!.id}) is missing on ${where}: copy it there with "docker save" and "docker load", or use a registry`;
-}
-
-export function findImageObstacle(
-  deps: Deps,
-  version: Version,
-  owner: string,
-): Obstacle | undefined {
-  if (version.request.image !== undefined && !deps.serviceHost.isImageAllowed(owner))
-    return { message: formatImageDenial(owner) };
-  const holders = listImageConstraints(version)[0]?.in;
-  if (holders === undefined) return undefined;
-  const agentIds = listEngineAgents(deps, version, owner);
-  if (agentIds.length === 0 || agentIds.some((id) => holders.includes(id))) return undefined;
-  return { message: explainMissingImage(version, 'all available agents with a Docker engine') };
 }
 
 /** Whether `predecessor` may stop, because its successor's agent has the image. If not, records why. */
@@ -91,8 +50,7 @@ export function isImageProvided(
 ): boolean {
   const wait = provideImage(deps, service, version, agentId);
   if (wait === undefined) return true;
-  predecessor.volatile.explainWait = () =>
-    `it serves until its successor can start: ${wait.message}`;
+  awaitSuccessor(predecessor, 'can start', () => wait.message);
   // An update fails, while a drain keeps trying.
   if (wait.hasFailed && predecessor.version !== version.number)
     service.volatile.imageFailure = wait.message;
@@ -124,7 +82,7 @@ function provideImage(
 export function observeImages(deps: Deps, service: Service): void {
   if (!service.chart.isActive) return;
   for (const version of listLiveVersions(service))
-    if (listImageConstraints(version).length > 0) updateHolders(deps, service, version);
+    if (getImageHolders(version) !== undefined) updateHolders(deps, service, version);
   if (getDeployment(service).chart.isFinal) return;
   for (const { chart, taskId, location, version } of listInstances(service)) {
     const state = chart.value === 'starting' && deps.tasks.get(taskId!)?.state;
@@ -149,9 +107,5 @@ function updateHolders(deps: Deps, service: Service, version: Version): void {
   if (`${[...holders]}` === `${image.holders}`) return;
   deps.store.setImage(version, { ...image, holders: [...holders] });
   // A queued task has the former agents in its constraints.
-  for (const { chart, taskId, volatile } of listInstances(service)) {
-    if (!chart.isActive || deps.tasks.get(taskId!)?.state !== 'TASK_QUEUED') continue;
-    volatile.withdrawnTaskId = taskId;
-    deps.tasks.kill(taskId!);
-  }
+  for (const instance of listInstances(service)) withdrawIfQueued(deps, instance);
 }

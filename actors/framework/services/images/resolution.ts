@@ -1,13 +1,12 @@
 /** Finds the image that a version's tag names now (decision 125). */
 
-import { formatImageDenial } from '#protocol/auth/image-permission.ts';
-import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import type { ImageRequest } from '#protocol/services/application/images.ts';
-import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';
+import { explainRejection, isBound } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
+import { explainMissingImage } from './admission.ts';
 import { fetchImage } from './fetches.ts';
-import { explainMissingImage, fitsRecord, HOLDERS_MAX, listEngineAgents } from './placement.ts';
+import { fitsRecord, HOLDERS_MAX, IGNORED_FOR_FETCH, listEngineAgents } from './placement.ts';
 
 /** Another agent may have the login or the route that the first one lacks. */
 const PULLS_MAX = 3;
@@ -15,11 +14,12 @@ const PULLS_MAX = 3;
 export type Resolution =
   | { readonly image: VersionImage }
   | { readonly error: string }
-  | { readonly waitingFor: string; readonly lacksAgent?: true };
+  | { readonly waitingFor: () => string; readonly lacksAgent?: true };
 
 /** Call in each pass while it returns `waitingFor`. `version.image` is what the tag last named. */
 export function resolveImage(deps: Deps, service: Service, version: Version): Resolution {
-  if (!deps.serviceHost.isSettled()) return { waitingFor: 'it waits for the agents to register' };
+  if (!deps.serviceHost.isSettled())
+    return { waitingFor: () => 'it waits for the agents to register' };
   const agentIds = listEngineAgents(deps, version, service.owner);
   const isAlwaysPulled = version.request.container?.pull === 'always';
   const present = isAlwaysPulled ? undefined : findPresent(deps, service, version, agentIds);
@@ -40,7 +40,7 @@ function findPresent(
   agentIds: readonly string[],
 ): Resolution | undefined {
   const answers = inspectOnAll(deps, service, request.image!, agentIds);
-  if (answers === undefined) return { waitingFor: `it looks for the image ${request.image}` };
+  if (answers === undefined) return { waitingFor: () => `it looks for the image ${request.image}` };
   const images = [...answers].flatMap(([foundOn, image]) => (image ? { ...image, foundOn } : []));
   // The absence of one agent must not bring back an older image that another one still has.
   const isUsable = last && (last.digest !== undefined || deps.serviceHost.getAgent(last.foundOn));
@@ -67,21 +67,17 @@ function pull(
   for (const agentId of agentIds.toSorted((a, b) => Number(used.has(b)) - Number(used.has(a)))) {
     const { result, isSilent } = fetchImage(deps, service, agentId, request);
     if (isSilent) continue;
-    if (result === undefined) return { waitingFor: `${agentId} pulls the image ${name}` };
+    if (result === undefined) return { waitingFor: () => `${agentId} pulls the image ${name}` };
     if (result.image) return { image: { ...result.image, foundOn: agentId } };
     if (errors.push(`on ${agentId}, ${result.error}`) === PULLS_MAX) break;
   }
   if (errors.length > 0) return { error: errors[0]! };
-  const cause = agentIds.length > 0 ? 'none answers' : explainNoAgent(deps, version, service.owner);
-  return { waitingFor: `no agent can fetch the image ${name}: ${cause}`, lacksAgent: true };
-}
-
-function explainNoAgent({ serviceHost }: Deps, { request }: Version, owner: string): string {
-  if (!serviceHost.isImageAllowed(owner)) return formatImageDenial(owner);
-  if (serviceHost.listAgents([]).length === 0) return 'none accepts tasks';
-  if (serviceHost.listAgents(request.constraints).length === 0)
-    return 'its constraints hold for no agent';
-  return 'none that it may run on has a running Docker engine';
+  const task = { owner: service.owner, definition: version };
+  const explain = () => explainRejection(deps, task, IGNORED_FOR_FETCH) ?? 'none answers';
+  return {
+    waitingFor: () => `no agent can fetch the image ${name}: ${explain()}`,
+    lacksAgent: true,
+  };
 }
 
 /** A digest has another id on each platform, and a local image gets a digest when it is pushed. */
@@ -98,12 +94,11 @@ function findHolders(
   version: Version & { readonly image: VersionImage },
   agentIds: readonly string[],
 ): Resolution {
-  const { image, request, settings } = version;
+  const { image, request } = version;
   const answers = inspectOnAll(deps, service, image.id, agentIds);
-  if (answers === undefined) return { waitingFor: `it looks for the image ${request.image}` };
+  if (answers === undefined) return { waitingFor: () => `it looks for the image ${request.image}` };
   const isMissingOn = (agentId: string) => answers.has(agentId) && !answers.get(agentId);
-  const isBound = service.count === PER_AGENT || hasVolumes(version) || settings.networks;
-  for (const { location } of isBound ? listInstances(service) : [])
+  for (const { location } of isBound(service, version) ? listInstances(service) : [])
     if (location && isMissingOn(location.agentId))
       return { error: explainMissingImage(version, location.agentId) };
   const known = new Set([...(image.holders ?? []), ...answers.keys()]);

@@ -3,7 +3,6 @@
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { RequestedResources } from '#protocol/resources/defaults.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { PayloadView, TaskView } from '#protocol/tasks/task-views.ts';
@@ -38,8 +37,8 @@ export interface InstanceTasks {
     next: (template: TaskTemplate) => void,
     refuse: (error: MesozooError) => void,
   ): void;
-  /** Returns what the allocator would be asked for. */
-  getDemand(request: TaskRequest): RequestedResources & { constraints: readonly Constraint[] };
+  /** Returns the resources that the allocator would be asked for. */
+  getDemand(request: TaskRequest): RequestedResources;
   toResourceRequest(request: TaskRequest, owner: string): ResourcesRequest;
   /** Returns the new task's id. Throws as `mz.task.submit` fails. */
   submit(template: TaskTemplate, owner: string): string;

@@ -13,6 +13,7 @@ import type {
 } from '#protocol/services/application/images.ts';
 import type { InstanceCount, ServiceSettings } from '#protocol/services/service-spec.ts';
 import type {
+  Blocker,
   DeploymentState,
   DeploymentView,
   EndCause,
@@ -105,12 +106,17 @@ export interface StopReason {
   readonly message: string;
 }
 
-/** Why a pending instance is not submitted. */
-export interface Obstacle {
-  readonly message: string;
-  /** The agent that must return, or be marked as gone. */
-  readonly agentId?: string;
+/** Why an instance or a deployment cannot take its next step (placement/waits.ts). */
+export interface Wait {
+  readonly kind: StartCondition | 'room' | 'successor' | 'beforeDeploy';
+  /** The cause, if other services may share it. An alert names it. */
+  readonly blocker?: Blocker | undefined;
+  /** May examine every agent, and find that the wait is over. Call it only when somebody asks. */
+  explain(): string | undefined;
 }
+
+/** What a task needs before it is submitted. */
+export type StartCondition = 'network' | 'service' | 'link' | 'singleton' | 'volume' | 'image';
 
 export interface Instance {
   readonly id: string;
@@ -152,16 +158,12 @@ export interface Instance {
     shutdown?: { readonly taskId: string; readonly firstMs: number; readonly lastMs: number };
     filesSent?: { readonly atMs: number; readonly revision: number };
     filesError?: string;
-    /** Returns why the instance, or its successor, has no room yet. */
-    explainWait?: () => string | undefined;
+    /** Why the pending instance is not submitted, or the outdated one not retired. */
+    wait?: Wait;
     /** Its checks fail only by timing out. */
     isBusy?: boolean;
-    /** Why the pending instance is not submitted. */
-    waitingFor?: string;
     /** A task that was killed in the queue, and whose successor is therefore no restart. */
     withdrawnTaskId?: string;
-    /** Like `waitingFor`, for the reasons of rollout/obstacles.ts. */
-    obstacle?: Obstacle;
   };
 }
 
@@ -221,20 +223,16 @@ export interface Service {
     readonly counts: Partial<Record<'restarts' | DeploymentState, number>>;
     /** Emptied for each deployment and each `imageCheck`. */
     readonly imageFetches: Map<string, ImageFetch>;
-    /** What the resolution of the tag waits for. */
-    imageWait?: string;
     /** Why the agent of a new instance could not fetch the image, in this pass. */
     imageFailure?: string;
     /** The indexes that should have an instance. */
     indexes: readonly number[];
-    /** What the deployment waits for in its first two states. */
-    waitingFor?: string;
+    /** What the deployment waits for in its first two states, or else its `imageCheck`. */
+    wait?: Wait;
     /** The indexes that have no instance and no place, because `beforeDeploy` needs their room. */
     yieldedIndexes?: readonly number[];
     /** The waiting instances have no places, because a dependency needs their room. */
     yieldsToDependency?: boolean;
-    /** Why no agent can be chosen for the application. */
-    bindingObstacle?: string;
     /** An earlier version whose `listen` ports other instances still use. */
     linkedVersion?: Version;
     /** The dependents that are still stopping. Until they have, the service keeps serving. */

@@ -44,6 +44,13 @@ describe('the largest agent, which runs under another account,', () => {
     },
   );
 
+  test('is named with the remedy if no other one is open', () => {
+    const world = createMixedWorld();
+    world.call('cluster.drain', { agentId: 'a2' });
+    world.apply({ count: 'per-agent', user: 'ada' });
+    expect(`${world.status.warnings}`).toMatch(/a1 .* neither as ada nor as root; start an agent/);
+  });
+
   test('gets no instance of a per-agent service', () => {
     const world = createMixedWorld();
     for (const command of ['v1', 'v2']) world.deploy({ count: 'per-agent', user: 'ada', command });
@@ -58,8 +65,10 @@ test.each([
   const world = createWorld(...cpus);
   const file = toFile(networked, { ...networked, count: 2 });
   expect(world.call('service.planAll', file).services.every((one) => one.fits)).toBe(fits);
-  const [alone] = toFile({ ...networked, count: 3 }).services;
-  expect(world.call('service.plan', alone).fits).toBe(fits);
+  for (const fields of [networked, shared]) {
+    const [alone] = toFile({ ...fields, count: 3 }).services;
+    expect(world.call('service.plan', alone).fits).toBe(fits);
+  }
   world.call('service.applyAll', file);
   world.run(5_000);
   expect(world.running).toHaveLength(fits ? 3 : 0);

@@ -1,74 +1,58 @@
 /** Describes the room that the next task of an index needs, for its place (rollout/places.ts). */
 
 import type { PlaceDemand } from '#actors/client/system/service-host.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
-import { listLinkConstraints } from '../application/links.ts';
-import { listNewVolumeConstraints } from '../application/shared-volumes.ts';
-import { listImageConstraints } from '../images/placement.ts';
-import type { Definition, Instance, Service, Version } from '../model/records.ts';
-import { findBoundAgent, listBindingConstraints } from '../networks/binding.ts';
+import { findUnsuitableAgents } from '../application/shared-volumes.ts';
+import type { Instance, Service, Version } from '../model/records.ts';
 import type { Deps } from '../store/deps.ts';
 import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
+import { getRulesKey, type NextTask, toNextTask, toRequest } from './rules.ts';
 
-/** The next task of one index. */
-export interface NextTask {
-  readonly owner: string;
-  readonly definition: Definition & { readonly taskHash: string };
-  readonly index: number;
-  /** With `count: per-agent`. */
-  readonly agentId: string | undefined;
+export interface DemandOptions {
   /** The instance that stops first. */
   readonly predecessor?: Instance | undefined;
   /** The agents on which the version keeps crashing. */
   readonly avoided?: readonly string[];
   /** Excludes the agents that have this many of the service's instances. */
   readonly perAgentMax?: number | undefined;
+  /** Another instance has been charged for the application's new volumes. */
+  readonly omitsSharedDisk?: boolean;
 }
-
-export type DemandOptions = Pick<NextTask, 'predecessor' | 'avoided' | 'perAgentMax'>;
 
 export function toIndexDemand(
   deps: Deps,
-  { owner, agentIndexes }: Service,
+  service: Service,
   index: number,
-  definition: Version,
-  options: DemandOptions = {},
+  { number }: Version,
+  options?: DemandOptions,
 ): PlaceDemand {
-  const agentId = agentIndexes.find((entry) => entry[1] === index)?.[0];
-  return toPlaceDemand(deps, { owner, definition, index, agentId, ...options });
+  return toPlaceDemand(deps, toNextTask(service, { index, version: number }), options);
 }
 
-/** The demand includes the disk for the volumes that do not exist yet. */
+/** Adds to the task's rules where it should not go now, and the disk for its new volumes. */
 export function toPlaceDemand(
   deps: Deps,
-  { owner, definition, index, agentId, predecessor, avoided = [], perAgentMax }: NextTask,
+  task: NextTask & { readonly index: number; readonly definition: Pick<Version, 'taskHash'> },
+  { predecessor, avoided = [], perAgentMax, omitsSharedDisk }: DemandOptions = {},
 ): PlaceDemand {
   const { tasks } = deps;
-  const { request, taskHash } = definition;
+  const { owner, definition, index } = task;
   const volumes = listInstanceVolumes(deps, definition, owner, index);
   const volumeAgents = volumes.map(({ existing }) => existing?.agentId);
-  const newVolumesMiB = sumNewVolumesMiB(volumes);
-  const exclusions = listNewVolumeConstraints(deps, definition, owner);
-  const excluded = [...avoided, ...exclusions.map(({ not }) => not)];
-  const limitedTo = request.image && deps.serviceHost.listPermissionConstraints(owner)[0]?.equals;
+  const charged = omitsSharedDisk ? volumes.filter(({ scope }) => scope === 'instance') : volumes;
+  const newVolumesMiB = sumNewVolumesMiB(charged);
+  const unsuitable = findUnsuitableAgents(deps, definition, owner);
+  const excluded = [...avoided, ...unsuitable.keys()];
   const getRequest = () => {
-    const because = 'this instance belongs to another agent';
-    const constraints: Constraint[] = request.constraints.concat(
-      listLinkConstraints(definition),
-      listImageConstraints(definition),
-      listBindingConstraints(deps.store, definition),
-      agentId === undefined ? [] : { attribute: 'agentId', equals: agentId, because },
-      exclusions,
-      avoided.map((not) => ({ attribute: 'agentId', not })),
+    const request = toRequest(deps, task);
+    const constraints = request.constraints.concat(
+      excluded.map((not) => ({ attribute: 'agentId', not, because: unsuitable.get(not) })),
       perAgentMax === undefined ? [] : { attribute: 'agentId', atMost: perAgentMax },
     );
     const resources = { ...request.resources, disk: (request.resources.disk ?? 0) + newVolumesMiB };
-    const named =
-      volumes.length > 0 ? volumes.map(({ name, path }) => ({ name, path })) : undefined;
-    return tasks.toResourceRequest({ ...request, resources, volumes: named, constraints }, owner);
+    return tasks.toResourceRequest({ ...request, resources, constraints }, owner);
   };
   return {
-    key: `${taskHash} ${agentId ?? findBoundAgent(deps.store, definition)} ${volumeAgents} ${newVolumesMiB} ${excluded} ${perAgentMax} ${listImageConstraints(definition)[0]?.in} ${limitedTo}`,
+    key: `${definition.taskHash} ${getRulesKey(deps, task)} ${volumeAgents} ${newVolumesMiB} ${excluded} ${perAgentMax}`,
     getRequest,
     newVolumesMiB,
     predecessor: predecessor?.taskId && tasks.get(predecessor.taskId)?.attempt?.attemptId,

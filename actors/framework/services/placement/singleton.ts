@@ -5,14 +5,7 @@
  */
 
 import type { InstanceTask } from '../model/contract.ts';
-import {
-  getVersion,
-  type Instance,
-  listInstances,
-  listLiveVersions,
-  type Obstacle,
-  type Service,
-} from '../model/records.ts';
+import { type Instance, listInstances, listLiveVersions, type Service } from '../model/records.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** Call this when the instance's task has ended, or its record is missing, and before its location is reset. */
@@ -44,27 +37,18 @@ export function confirmEnds({ store, serviceHost }: Deps, service: Service): voi
   store.saveService(service);
 }
 
-/** Returns why this pending instance must not be submitted now, if it must not. */
-export function findSingletonObstacle(service: Service, instance: Instance): Obstacle | undefined {
-  if (!getVersion(service, instance.version).settings.singleton) return undefined;
-  const [lost] = service.unconfirmed ?? [];
-  if (lost !== undefined) return { agentId: lost.agentId, message: explainWait(lost.agentId) };
-  const other = listInstances(service).find(({ chart }) => chart.outerState !== 'waiting');
-  return other && { message: `the singleton waits until its task ${other.taskId} has ended` };
-}
-
 /** Explains the waits that no pending instance shows. */
 export function* listSingletonWarnings({ tasks }: Deps, service: Service) {
   if (!isSingleton(service)) return;
   const instances = listInstances(service);
   if (instances.length === 0)
-    for (const { agentId } of service.unconfirmed ?? []) yield explainWait(agentId);
+    for (const { agentId } of service.unconfirmed ?? []) yield explainUnconfirmed(agentId);
   for (const { location, taskId } of instances)
     if (location && tasks.get(taskId!)?.state === 'TASK_UNREACHABLE')
-      yield explainWait(location.agentId);
+      yield explainUnconfirmed(location.agentId);
 }
 
-function explainWait(agentId: string): string {
+export function explainUnconfirmed(agentId: string): string {
   return `the singleton may still run on ${agentId}, and waits until that agent confirms its end: if the agent will not return, make sure that the process has ended, and run "mesozoo agent gone" for it`;
 }
 

@@ -5,12 +5,11 @@ import { listProxiedPorts } from '#protocol/services/ports.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import { explainFailedDependency } from '../application/dependencies.ts';
 import { hasStaleLinks } from '../application/links.ts';
-import { explainPreparation, needsBeforeDeploy } from '../application/preparation.ts';
+import { needsBeforeDeploy } from '../application/preparation.ts';
 import { needsNewVolume } from '../application/shared-volumes.ts';
 import { resolveImage } from '../images/resolution.ts';
 import { findFailedInstance } from '../lifecycle/restart-policy.ts';
 import { deploymentChart } from '../model/charts.ts';
-import type { InstanceTasks } from '../model/contract.ts';
 import { isSameDefinition, listChanges, listImageChange } from '../model/definitions.ts';
 import {
   awaitsImage,
@@ -22,7 +21,6 @@ import {
   getVersion,
   hasCanaries,
   hasCompleted,
-  hasFailed,
   type Instance,
   isPreparing,
   isReady,
@@ -35,6 +33,7 @@ import {
   type VersionImage,
 } from '../model/records.ts';
 import { AGENTS_REGISTER_MS, isBlockedForGood } from '../placement/blockage.ts';
+import { explainInstance } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
 import { isInStartPeriod, isNewVersion, reviewProbation } from './health.ts';
 
@@ -111,7 +110,6 @@ export class DeploymentController {
   /** Takes the next step in resolving the tag of a deployment, or of an unchanged file. */
   advanceResolution(service: Service): void {
     const { store, serviceHost } = this.deps;
-    service.volatile.imageWait = undefined;
     if (!isResolvingImage(service)) return;
     const target = getTargetVersion(service);
     // The file's version has failed meanwhile, and the check is not meant for the last good one.
@@ -123,10 +121,10 @@ export class DeploymentController {
     const found = resolveImage(this.deps, service, target);
     const check = awaitsImage(service) ? undefined : service.imageCheck;
     if ('waitingFor' in found) {
-      service.volatile.imageWait = found.waitingFor;
+      service.volatile.wait = { kind: 'image', explain: found.waitingFor };
       // Unlike a deployment, a check has no deadline that would end the wait for an agent.
       if (!check || !found.lacksAgent || serviceHost.servingForMs() < AGENTS_REGISTER_MS) return;
-      check.error = found.waitingFor;
+      check.error = found.waitingFor().slice(0, MESSAGE_MAX);
     } else if ('error' in found) {
       if (check) check.error = found.error;
       else {
@@ -296,24 +294,24 @@ export class DeploymentController {
     const failedDependency = explainFailedDependency(this.deps, service);
     if (failedDependency !== undefined) return failedDependency;
     if (chart.value === 'awaitingPromotion') return undefined;
-    const { imageFailure, imageWait } = service.volatile;
+    const { imageFailure, wait } = service.volatile;
     if (imageFailure !== undefined) return recordImageFailure(service, imageFailure);
     const isBlocked = isBlockedForGood(this.deps, service);
     if (!this.isPastDeadline(service) && !isBlocked) return undefined;
     service.volatile.blockedSinceMs = undefined;
-    if (awaitsImage(service) && imageWait) return recordImageFailure(service, imageWait);
     if (isPreparing(service)) {
-      const message = explainPreparation(this.deps, service);
+      const message = wait?.explain()?.slice(0, MESSAGE_MAX);
+      if (awaitsImage(service) && message) return recordImageFailure(service, message);
       if (message) deployment.failure = { index: 0, isBeforeDeploy: true, message };
       if (isBlocked)
         return 'beforeDeploy does not fit beside the running instances: lower beforeDeploy.resources, or make room';
       return `beforeDeploy could not run for ${settings.update.deadlineSeconds} s`;
     }
     const stuck = listInstances(service).find((one) =>
-      one.version === number ? !isReady(one) && !hasCompleted(one) : one.volatile.explainWait,
+      one.version === number ? !isReady(one) && !hasCompleted(one) : one.volatile.wait,
     );
     if (stuck !== undefined) {
-      const message = explainInstance(this.deps.tasks, stuck) ?? `it is ${stuck.chart.value}`;
+      const message = explainInstance(this.deps, stuck) ?? `it is ${stuck.chart.value}`;
       const taskId = stuck.location && stuck.taskId;
       deployment.failure ??= { index: stuck.index, taskId, message };
     }
@@ -364,25 +362,4 @@ function chooseSafeguards(service: Service, version: Version, isUntried: boolean
 function recordImageFailure(service: Service, cause: string): string {
   getDeployment(service).failure = { index: 0, isImage: true, message: cause };
   return `the image of version ${getTargetVersion(service).number} could not be fetched`;
-}
-
-/** Returns why an instance is not ready, if that is known. */
-export function explainInstance(tasks: InstanceTasks, instance: Instance): string | undefined {
-  const { obstacle } = instance.volatile;
-  // More room would not help an instance that waits for its volume or its predecessor.
-  if (obstacle !== undefined) return obstacle.message;
-  const lackOfRoom = instance.volatile.explainWait?.();
-  if (lackOfRoom !== undefined) return lackOfRoom.slice(0, MESSAGE_MAX);
-  if (isReady(instance) || isRetired(instance)) return undefined;
-  const { chart, taskId, lastFailure, volatile } = instance;
-  if (volatile.waitingFor !== undefined) return volatile.waitingFor;
-  const task = chart.isActive ? tasks.get(taskId!) : undefined;
-  const current =
-    task?.state === 'TASK_QUEUED' ? tasks.explain(taskId!) : task?.attempt?.checkMessage;
-  if (current !== undefined) return current.slice(0, MESSAGE_MAX);
-  if (chart.context.crashes > 0 || hasFailed(instance)) return lastFailure?.message;
-  // As in Mesos, the agent sends no update while a check has only timed out or failed to connect.
-  return task?.state === 'TASK_RUNNING' && task.attempt?.ready === false
-    ? 'its readiness check gets no answer: nothing listens on its port yet, or the check times out'
-    : undefined;
 }

@@ -20,8 +20,10 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { toNextTask } from '../placement/rules.ts';
 import { recordUnconfirmedEnd } from '../placement/singleton.ts';
 import { recordCrash } from '../placement/suspects.ts';
+import { hasLostVolume, withdrawIfQueued } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
 import { getShutdownDelayMs } from './draining.ts';
 import { describeEnd, formatOutcome, listFailureHints, toCause } from './ends.ts';
@@ -34,7 +36,6 @@ import {
   STABLE_AFTER_MS,
 } from './health.ts';
 import { submitInstanceTask } from './launcher.ts';
-import { hasLostVolume } from './obstacles.ts';
 import { isQueuedTooEarly } from './spreading.ts';
 
 /** Doubles with each consecutive crash, up to 64 s. */
@@ -111,20 +112,17 @@ export class InstanceController {
   }
 
   private observeLiveTask(service: Service, instance: Instance, task: InstanceTask): void {
-    const { tasks, store } = this.deps;
-    const { volatile } = instance;
+    const { deps } = this;
     if (
       task.state === 'TASK_QUEUED' &&
-      (hasLostVolume(this.deps, service, instance) || isQueuedTooEarly(this.deps, service))
-    ) {
-      volatile.withdrawnTaskId = instance.taskId;
-      tasks.kill(instance.taskId!);
-    }
-    if (!hasStaleAddress(this.deps, service, instance)) this.recordLocation(instance, task);
-    volatile.isBusy = isBusy(task);
+      (hasLostVolume(deps, toNextTask(service, instance)) || isQueuedTooEarly(deps, service))
+    )
+      withdrawIfQueued(deps, instance);
+    if (!hasStaleAddress(deps, service, instance)) this.recordLocation(instance, task);
+    instance.volatile.isBusy = isBusy(task);
     const event = toCheckEvent(task, getVersion(service, instance.version));
     if (instance.location !== undefined && instanceChart.canHandle(instance.chart, event))
-      store.sendToInstance(instance, event);
+      deps.store.sendToInstance(instance, event);
     if (task.state === 'TASK_RUNNING') this.updateFiles(service, instance, task);
   }
 

@@ -1,44 +1,33 @@
 /** Submits the task of an instance, with its index, volumes and configuration. */
 
-import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
-import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { getReadinessCheck } from '#protocol/services/lifecycle/image-health-check.ts';
-import { listLinkConstraints, resolveLinks } from '../application/links.ts';
+import { resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
-import { pinImage } from '../images/placement.ts';
 import { getPlaceId, getVersion, type Instance, type Service } from '../model/records.ts';
-import { listBindingConstraints } from '../networks/binding.ts';
 import { toIndexDemand } from '../placement/demands.ts';
+import { toNextTask, toRequest } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 import { listInstanceVolumes, provideVolumes } from '../volumes/claims.ts';
 
 /** Returns the task's id. Throws MesozooError if a volume cannot be created or the task is rejected. */
 export function submitInstanceTask(deps: Deps, service: Service, instance: Instance): string {
-  const { name, owner, agentIndexes } = service;
+  const { name, owner } = service;
   const { index } = instance;
   const version = getVersion(service, instance.version);
-  const base = pinImage(version);
-  const assigned = agentIndexes.find((entry) => entry[1] === index)?.[0];
   provideVolumes(deps, listInstanceVolumes(deps, version, owner, index), owner, () =>
     deps.serviceHost.places.prepareVolumes(
       getPlaceId(service, instance),
       toIndexDemand(deps, service, index, version),
     ),
   );
-  const because = 'this instance belongs to another agent';
+  const base = toRequest(deps, toNextTask(service, instance));
   const request = {
     ...base,
     env: { ...base.env, MESOZOO_SERVICE: name, MESOZOO_INSTANCE: String(index) },
     labels: { ...base.labels, service: name, instance: String(index) },
     healthCheck: resolveAuto(version).healthCheck,
     readinessCheck: getReadinessCheck(version),
-    volumes: listVolumes(withImageVolumes(version), index),
-    constraints: base.constraints.concat(
-      listLinkConstraints(version),
-      listBindingConstraints(deps.store, version),
-      assigned === undefined ? [] : { attribute: 'agentId', equals: assigned, because },
-    ),
   };
   const taskId = deps.tasks.submit({ request, payload: buildPayload(deps, version, index) }, owner);
   instance.links = resolveLinks(deps.store, version);

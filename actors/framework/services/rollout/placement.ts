@@ -2,7 +2,6 @@
 
 import { limits } from '#protocol/core/limits.ts';
 import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
-import { pinImage } from '../images/placement.ts';
 import {
   type Definition,
   getVersion,
@@ -12,6 +11,7 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { BINDING_RULES, collectAllowedIds, IMPLIED_RULES } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
 
@@ -32,18 +32,19 @@ export function assignAgentIndexes(
   owner: string,
   { includesDraining = false } = {},
 ): AgentIndexes {
-  const { tasks, serviceHost } = deps;
-  const { request } = definition;
+  const { serviceHost } = deps;
+  const { constraints } = definition.request;
   const instances = service === undefined ? [] : listInstances(service);
-  const open = serviceHost.listAgents(tasks.getDemand(pinImage(definition)).constraints);
-  // A container can outlast its engine, so only the other constraints end an instance.
-  const constraints = tasks
-    .getDemand(request)
-    .constraints.filter(({ requirement }) => requirement !== 'runtime');
-  const allowed = new Set(serviceHost.listAgents(constraints).map(({ agentId }) => agentId));
-  const wanted = new Set(open.map(({ agentId }) => agentId));
+  const task = { owner, definition };
+  const wanted = collectAllowedIds(deps, task, BINDING_RULES);
+  // A container can outlast what it needed to start, so only the other rules end an instance.
+  const allowed = collectAllowedIds(deps, task, IMPLIED_RULES);
   for (const [agentId] of includesDraining ? service!.agentIndexes : [])
     if (serviceHost.isDrainingWithWork(agentId, constraints)) wanted.add(agentId);
+  // After a revocation the instances wait for the grant, so that the service is reported as down.
+  const isRevoked = definition.request.image !== undefined && !serviceHost.isImageAllowed(owner);
+  for (const [agentId] of service?.agentIndexes ?? [])
+    if (isRevoked && allowed.has(agentId)) wanted.add(agentId);
   const running = new Map<string, number>();
   for (const { location, kept, index, version } of instances.filter((one) => !isRetired(one))) {
     if (location !== undefined) running.set(location.agentId, index);

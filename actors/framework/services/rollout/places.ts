@@ -8,10 +8,8 @@ import { withImageVolumes } from '#protocol/services/application/image-volumes.t
 import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { collectDependencies } from '#protocol/services/dependency-order.ts';
-import { PER_AGENT } from '#protocol/services/service-spec.ts';
-import { explainWait, getDependencies } from '../application/dependencies.ts';
+import { getDependencies } from '../application/dependencies.ts';
 import { findCommandObstacle } from '../application/preparation.ts';
-import { explainNoCommonAgent } from '../application/shared-volumes.ts';
 import { isImageProvided } from '../images/placement.ts';
 import {
   getDeployment,
@@ -29,13 +27,16 @@ import {
 } from '../model/records.ts';
 import { isLasting, isReplacing } from '../placement/blockage.ts';
 import { type DemandOptions, toIndexDemand } from '../placement/demands.ts';
+import { isBound, toNextTask } from '../placement/rules.ts';
 import { weighSuspects } from '../placement/suspects.ts';
-import type { Deps } from '../store/deps.ts';
 import {
-  explainDrainedVolume,
-  explainMissingDisk,
-  listInstanceVolumes,
-} from '../volumes/claims.ts';
+  awaitSuccessor,
+  explainLackOfRoom,
+  findWait,
+  hasVersionWait,
+  VERSION_CONDITIONS,
+} from '../placement/waits.ts';
+import type { Deps } from '../store/deps.ts';
 import { mayBeRolledBack } from './health.ts';
 import {
   type PlannedInstance,
@@ -76,7 +77,8 @@ export class PlacePlan {
     this.service = service;
     service.volatile.imageFailure = undefined;
     this.search = new RoomSearch(deps, service);
-    for (const { volatile } of service.volatile.instances) volatile.explainWait = undefined;
+    for (const { chart, volatile } of service.volatile.instances)
+      if (chart.value !== 'pending') volatile.wait = undefined;
   }
 
   /** Like the planner's `planStep`, but it retires no instance whose successor lacks room. */
@@ -166,8 +168,7 @@ export class PlacePlan {
     const wanted = new Set(service.volatile.indexes).difference(new Set(yieldedIndexes));
     const instances = listInstances(service).filter(({ index }) => wanted.has(index));
     const hasQueued = instances.some((one) => one.chart.isActive && !this.hasAgent(one));
-    const yieldsToDependency =
-      instances.some(({ volatile }) => volatile.waitingFor) && this.isDependencyBlocked();
+    const yieldsToDependency = instances.some(hasVersionWait) && this.isDependencyBlocked();
     service.volatile.yieldsToDependency = yieldsToDependency;
     const { blockedSinceMs = this.deps.ports.clock.monotonicMs() } = service.volatile;
     service.volatile.blockedSinceMs = this.isBlocked() ? blockedSinceMs : undefined;
@@ -180,16 +181,16 @@ export class PlacePlan {
       )
         continue;
       const version = getVersion(service, instance.version);
-      if (instance.volatile.waitingFor !== undefined && yieldsToDependency) continue;
+      if (yieldsToDependency && hasVersionWait(instance)) continue;
       if (this.needsRoom(instance)) {
         const demand = this.request(id, instance.index, version, {
           avoided: this.listAvoided(instance),
           perAgentMax: this.search.getPerAgentMax(instance),
         });
-        const isExplained =
-          (instance.volatile.waitingFor ?? instance.volatile.obstacle) !== undefined;
-        if (instance.chart.value === 'pending' && !isExplained)
-          this.explainLater(instance, version, demand);
+        const task = toNextTask(service, instance);
+        const explain = () => explainLackOfRoom(this.deps, task, id, demand);
+        if (instance.chart.value === 'pending')
+          instance.volatile.wait ??= { kind: 'room', explain };
       } else if (!this.hasAgent(instance) || (!hasQueued && mayBeRolledBack(service, instance)))
         demands.set(id, undefined);
     }
@@ -250,7 +251,7 @@ export class PlacePlan {
     );
     if (this.awaitsSuccessor || (missing.length === 0 && !this.hasSkipped)) return false;
     return (
-      !missing.some((one) => this.hasAgent(one) || one.volatile.waitingFor) &&
+      !missing.some((one) => this.hasAgent(one) || hasVersionWait(one)) &&
       this.listObstacles(missing, target).every(isLasting)
     );
   }
@@ -281,7 +282,7 @@ export class PlacePlan {
     // A new leader first returns to each place what it had, and only then places any task.
     if (chart.isActive) return !serviceHost.isSettled() && !this.hasAgent(instance);
     if (hasEnded(instance)) return false;
-    if (volatile.obstacle === undefined) return true;
+    if (volatile.wait === undefined || hasVersionWait(instance)) return true;
     const isLost = listVolumes(withImageVolumes(getVersion(service, version)), index)?.some(
       ({ name }) => serviceHost.volumes.explainLoss(name, service.owner),
     );
@@ -317,10 +318,8 @@ export class PlacePlan {
    */
   private listAvoided(instance: Instance): string[] {
     const { deps, service } = this;
-    const { volumes = [], networks } = withImageVolumes(getVersion(service, instance.version));
     const kept = deps.serviceHost.places.getKept(getPlaceId(service, instance));
-    if (kept === undefined || volumes.length > 0 || networks || service.count === PER_AGENT)
-      return [];
+    if (kept === undefined || isBound(service, getVersion(service, instance.version))) return [];
     const suspects = weighSuspects(deps, service, instance.version);
     return suspects.has(kept.agentId) ? [...suspects.keys()] : [];
   }
@@ -341,18 +340,17 @@ export class PlacePlan {
 
   /** Returns whether the successor has room, and may start. */
   private requestSuccessor(predecessor: Instance, version: Version): boolean {
-    const { index } = predecessor;
-    const id = getPlaceId(this.service, { index, version: version.number });
-    const demand = this.request(id, index, version, { predecessor });
+    const { deps, service } = this;
+    const successor = { index: predecessor.index, version: version.number };
+    const id = getPlaceId(service, successor);
+    const demand = this.request(id, successor.index, version, { predecessor });
     if (isRetired(predecessor)) return true;
-    const wait = explainWait(this.deps, version);
-    const agentId = this.deps.serviceHost.places.findSecuredAgent(id, demand);
-    if (wait !== undefined)
-      predecessor.volatile.explainWait = () => `it serves until its successor can start: ${wait}`;
-    else if (agentId)
-      return isImageProvided(this.deps, this.service, version, agentId, predecessor);
-    else
-      this.explainLater(predecessor, version, demand, 'it serves until its successor has room: ');
+    const task = toNextTask(service, successor);
+    const wait = findWait(deps, task, VERSION_CONDITIONS);
+    const agentId = deps.serviceHost.places.findSecuredAgent(id, demand);
+    if (wait !== undefined) awaitSuccessor(predecessor, 'can start', wait.explain);
+    else if (agentId) return isImageProvided(deps, service, version, agentId, predecessor);
+    else awaitSuccessor(predecessor, 'has room', () => explainLackOfRoom(deps, task, id, demand));
     return false;
   }
 
@@ -363,27 +361,6 @@ export class PlacePlan {
     const lastAgentId = isAlone ? this.service.volatile.lastEnds.get(index)?.agentId : undefined;
     this.demands.set(id, { ...demand, lastAgentId });
     return demand;
-  }
-
-  /** An explanation examines every agent, so it is made only when somebody asks. */
-  private explainLater(
-    instance: Instance,
-    version: Version,
-    demand: PlaceDemand,
-    prefix = '',
-  ): void {
-    const { deps, service } = this;
-    const { index, volatile } = instance;
-    volatile.explainWait = () => {
-      const id = getPlaceId(service, { index, version: version.number });
-      const { obstacle, summary } = deps.serviceHost.places.assess(id, demand);
-      if (obstacle === 'none') return undefined;
-      const volumes = listInstanceVolumes(deps, version, service.owner, index);
-      const isPending = instance.chart.value === 'pending';
-      const disk = isPending ? explainMissingDisk(deps, service, instance) : undefined;
-      const sharing = explainNoCommonAgent(deps, version, service.owner);
-      return `${prefix}${explainDrainedVolume(deps, volumes) ?? disk ?? sharing ?? summary}`;
-    };
   }
 
   private hasAgent({ chart, taskId }: Instance): boolean {

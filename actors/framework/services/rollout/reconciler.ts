@@ -3,14 +3,12 @@
  * next step. It acts only on stored state, so a new leader continues wherever the old one stopped.
  */
 
-import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { isExclusive, PER_AGENT } from '#protocol/services/service-spec.ts';
 import {
   awaitsCompletion,
   awaitsDeployment,
   listStoppingDependents,
-  selectStartable,
 } from '../application/dependencies.ts';
 import { findLinkedVersion, hasStaleLinks } from '../application/links.ts';
 import { advancePreparation, isPrepared, yieldRoomToCommand } from '../application/preparation.ts';
@@ -41,18 +39,19 @@ import {
   type Version,
 } from '../model/records.ts';
 import { mustLeaveAgent, updateBinding } from '../placement/application-agent.ts';
+import { isBound } from '../placement/rules.ts';
 import { confirmEnds } from '../placement/singleton.ts';
+import { hasVersionWait, selectSubmittable } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
 import { retireForShutdown } from './agent-shutdown.ts';
 import { DeploymentController } from './deployments.ts';
 import { isLingering } from './draining.ts';
 import { explainRetirement } from './ends.ts';
 import { hasStaleAddress, InstanceController } from './instances.ts';
-import { selectSubmittable } from './obstacles.ts';
 import { assignAgentIndexes } from './placement.ts';
 import { PlacePlan } from './places.ts';
 import { countTowardSurge, type PlannedInstance } from './planner.ts';
-import { haveAgentsRegistered, recordKnownAgents } from './spreading.ts';
+import { recordKnownAgents } from './spreading.ts';
 
 /** Keeps a turn short when a large service starts. */
 const SUBMISSIONS_PER_PASS = 20;
@@ -78,6 +77,7 @@ export class Reconciler {
     this.deployments.deployConfigChange(service);
     for (const instance of listInstances(service)) this.instances.observe(service, instance);
     this.deployments.deployLinkChange(service);
+    service.volatile.wait = undefined;
     this.deployments.advanceResolution(service);
     observeImages(this.deps, service);
     updateBinding(this.deps, service);
@@ -91,8 +91,8 @@ export class Reconciler {
     updateStablePorts(this.deps, service);
     this.places = new PlacePlan(this.deps, service);
     const isComplete = this.stepAll(service);
-    const startable = selectStartable(this.deps, service);
-    const isWaiting = listInstances(service).some(({ volatile }) => volatile.waitingFor);
+    const submittable = selectSubmittable(this.deps, service);
+    const isWaiting = listInstances(service).some(hasVersionWait);
     // The deadline is paused during a wait that has a time limit of its own.
     if (
       isPreparationTimed ||
@@ -100,12 +100,8 @@ export class Reconciler {
       (isWaiting && awaitsDeployment(this.deps, service))
     )
       service.volatile.progress = undefined;
-    // Otherwise all instances would start on the first agent that registers.
-    const pending = haveAgentsRegistered(this.deps, service) ? startable : [];
-    const submittable = selectSubmittable(this.deps, service, pending)
-      .values()
-      .filter((instance) => this.places.takeRoom(instance));
-    for (const instance of submittable.take(SUBMISSIONS_PER_PASS))
+    const withRoom = submittable.values().filter((instance) => this.places.takeRoom(instance));
+    for (const instance of withRoom.take(SUBMISSIONS_PER_PASS))
       this.instances.submit(service, instance);
     recordKnownAgents(this.deps, service);
     this.places.declare();
@@ -223,9 +219,9 @@ export class Reconciler {
     // An agent that this leader has not heard from may have died with the previous one.
     else if (chart.value === 'available' && agent !== 'away') health = 'available';
 
-    const { volumes, singleton, networks } = withImageVolumes(version);
+    const { singleton } = version.settings;
     const stopsFirst = resolveAuto(version).update.maxSurge === 0;
-    const isMovable = service.count !== PER_AGENT && !volumes?.length && !networks;
+    const isMovable = !isBound(service, version);
     const isOutdated =
       (instance.version !== version.number && !mayStayOutdated(service, instance)) ||
       hasStaleLinks(this.deps.store, instance) ||

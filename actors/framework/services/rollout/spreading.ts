@@ -5,10 +5,8 @@
 
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { addResources, fits } from '#protocol/resources/resources.ts';
-import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { wasProvided } from '../images/fetches.ts';
-import { pinImage } from '../images/placement.ts';
 import {
   getPlaceId,
   getTargetVersion,
@@ -21,6 +19,7 @@ import {
 } from '../model/records.ts';
 import { AGENTS_REGISTER_MS, isLasting } from '../placement/blockage.ts';
 import { toIndexDemand } from '../placement/demands.ts';
+import { isBound, listAllowedAgents, toNextTask } from '../placement/rules.ts';
 import { weighSuspects } from '../placement/suspects.ts';
 import type { Deps } from '../store/deps.ts';
 import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
@@ -87,8 +86,8 @@ export class RoomSearch {
     const hasMoved = instance.volatile.crowdedSinceMs && !this.getPerAgentMax(instance);
     // Its predecessor has stopped because this agent has the image.
     const hasImage = instance.taskId === undefined && wasProvided(service, version, before);
-    const isBound = service.count === PER_AGENT || version.settings.networks;
-    const isChosen = hasMoved || hasImage || version.request.placement || isBound;
+    const hasOneAgent = service.count === PER_AGENT || version.settings.networks;
+    const isChosen = hasMoved || hasImage || version.request.placement || hasOneAgent;
     const preferred = isChosen ? undefined : chooseSpreadAgent(deps, service, instance);
     const agentId = places.secure(id, demand, preferred);
     if (agentId !== undefined && agentId !== before) this.crowding = undefined;
@@ -119,7 +118,7 @@ export class RoomSearch {
     if (!this.crowding!.mayImprove) return false;
     volatile.crowdedSinceMs ??= deps.ports.clock.monotonicMs();
     if (deps.timers.isDue(service, volatile.crowdedSinceMs + MORE_ROOM_MS)) return false;
-    volatile.obstacle = { message: 'it waits briefly for room on other agents' };
+    volatile.wait = { kind: 'room', explain: () => 'it waits briefly for room on other agents' };
     return true;
   }
 }
@@ -132,7 +131,7 @@ export class RoomSearch {
 function chooseSpreadAgent(deps: Deps, service: Service, instance: Instance): string | undefined {
   const { tasks, serviceHost } = deps;
   const version = getVersion(service, instance.version);
-  const demand = tasks.getDemand(pinImage(version));
+  const demand = tasks.getDemand(version.request);
   const newVolumesMiB = sumNewVolumesMiB(
     listInstanceVolumes(deps, version, service.owner, instance.index),
   );
@@ -144,8 +143,7 @@ function chooseSpreadAgent(deps: Deps, service: Service, instance: Instance): st
     (one) => findAgent(deps, service, one),
   );
   const kept = serviceHost.places.getKept(getPlaceId(service, instance));
-  const agents = serviceHost
-    .listAgents(demand.constraints)
+  const agents = listAllowedAgents(deps, [toNextTask(service, instance)])
     .map((one) =>
       one.agentId === kept?.agentId
         ? { ...one, free: addResources(one.free, kept.resources) }
@@ -190,7 +188,7 @@ interface Crowding {
 
 /** Not during an update, whose instances follow the old ones, and not for a retry after a crash. */
 function findCrowding(deps: Deps, service: Service): Crowding | undefined {
-  const { number, request } = getTargetVersion(service);
+  const { number } = getTargetVersion(service);
   const all = listInstances(service);
   const { pending = [], others = [] } = Object.groupBy(all, ({ chart }) =>
     chart.value === 'pending' && chart.context.crashes === 0 ? 'pending' : 'others',
@@ -198,7 +196,7 @@ function findCrowding(deps: Deps, service: Service): Crowding | undefined {
   if (pending.length === 0 || !maySpread(service)) return undefined;
   if (all.some(({ version }) => version !== number)) return undefined;
   if (weighSuspects(deps, service, number).size > 0) return undefined;
-  const agents = deps.serviceHost.listAgents(deps.tasks.getDemand(request).constraints);
+  const agents = listAllowedAgents(deps, [toNextTask(service, pending[0]!)]);
   if (agents.length === 0) return undefined;
   // Hosts get equal shares, so the agents of the host with the fewest get the most.
   const hosts = [...Map.groupBy(agents, ({ hostname }) => hostname).values()];
@@ -231,9 +229,8 @@ export function* listPlacementWarnings(deps: Deps, service: Service) {
 /** Other services have one instance, or agents that their volumes or their settings determine. */
 function maySpread(service: Service): boolean {
   const version = getTargetVersion(service);
-  const { count, volatile } = service;
-  const isBound = count === PER_AGENT || version.request.placement || hasVolumes(version);
-  return volatile.indexes.length > 1 && !isBound && !version.settings.networks;
+  const isChosen = version.request.placement || isBound(service, version);
+  return service.volatile.indexes.length > 1 && !isChosen;
 }
 
 /** Remembers the agents of a healthy service. */

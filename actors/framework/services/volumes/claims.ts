@@ -4,6 +4,7 @@ import type { ServiceVolumes, VolumeClaim } from '#actors/client/system/service-
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { describeApplication } from '#protocol/services/application/names.ts';
 import {
@@ -17,10 +18,7 @@ import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import {
   type Definition,
   getTargetVersion,
-  getVersion,
-  type Instance,
   listLiveVersions,
-  type Obstacle,
   type Service,
 } from '../model/records.ts';
 import type { Deps } from '../store/deps.ts';
@@ -101,27 +99,6 @@ export function listClaims(
   });
 }
 
-/** Returns why an instance with these volumes must not be submitted now, if it must not. */
-export function findVolumeObstacle(
-  { serviceHost }: Deps,
-  volumes: readonly InstanceVolume[],
-  owner: string,
-): Obstacle | undefined {
-  for (const { name, scope, application, existing } of volumes) {
-    if (scope !== 'external' && existing && existing.application !== application)
-      return { message: explainForeignVolume(name, existing.application) };
-    const loss = serviceHost.volumes.explainLoss(name, owner);
-    if (loss !== undefined) return { message: loss };
-    const agentId = existing?.agentId;
-    if (agentId !== undefined && serviceHost.getAgent(agentId) === undefined)
-      return {
-        agentId,
-        message: `the volume ${name} is on ${agentId}, which is not connected: start that agent, or if it or its data will not return, run "mesozoo agent gone" for it`,
-      };
-  }
-  return undefined;
-}
-
 export function explainForeignVolume(name: string, holder: string | undefined): string {
   return `the volume ${name} exists, and belongs to ${describeApplication(holder)}: choose another name, or to use its data, mount it as {name: ${name}, scope: external}`;
 }
@@ -135,21 +112,6 @@ export function explainDrainedVolume(
   const state = existing && serviceHost.getAgent(existing.agentId)?.state;
   if (state !== 'draining' && state !== 'pastDrainDeadline') return undefined;
   return `the volume ${name} is on ${existing!.agentId}, which is drained and starts no task: run "mesozoo agent undrain ${existing!.agentId}"`;
-}
-
-/** Returns a reason if the disk that volumes leave on each agent is too small for the new ones. */
-export function explainMissingDisk(
-  deps: Deps,
-  service: Service,
-  { version: number, index }: Instance,
-): string | undefined {
-  const version = getVersion(service, number);
-  const volumes = listInstanceVolumes(deps, version, service.owner, index);
-  const sizeMiB = sumNewVolumesMiB(volumes);
-  const agents = deps.serviceHost.listAgents(deps.tasks.getDemand(version.request).constraints);
-  if (agents.length === 0 || agents.some(({ total }) => total.disk >= sizeMiB)) return undefined;
-  const names = volumes.map(({ name }) => name).join(' and ');
-  return `no agent has ${sizeMiB} MiB of free disk for ${names}: lower sizeMiB, remove another volume, or add an agent`;
 }
 
 /**

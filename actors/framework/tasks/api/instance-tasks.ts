@@ -27,8 +27,7 @@ export function createInstanceTasks(
     getDemand(request) {
       const demand = toResourceRequest({ request, owner: LOCAL_USER });
       const resources = { ...fromMesos(demand.resources as never), ports: demand.port_count };
-      const { unnamed, constraints = [] } = demand;
-      return { resources: resources as ResourceRequest, unnamed, constraints };
+      return { resources: resources as ResourceRequest, unnamed: demand.unnamed };
     },
     toResourceRequest: (request, owner) => toResourceRequest({ request, owner }),
     submit: (template, owner) => submit({ ...template, owner, isForService: true }).id,
