@@ -8,6 +8,7 @@ import type { AgentPorts } from '#actors/agent/model/ports.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { HostUsage } from '#actors/ports/host-usage.ts';
 import { REVOCABLE_ATTRIBUTE } from '#protocol/agents/revocation.ts';
+import type { Account } from '#protocol/auth/accounts.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { SimulatedShutdown } from '../processes/host-shutdown.ts';
@@ -35,6 +36,8 @@ export interface AgentNodeOptions {
   readonly world: World;
   readonly number: number;
   readonly total: Resources;
+  /** Without it, the agent runs the tasks of all accounts. */
+  readonly account?: Account | undefined;
   /** Without it, a stop always leaves the tasks running. */
   readonly shutdown?: SimulatedShutdown;
   readonly onStart: (process: VirtualProcess) => void;
@@ -46,10 +49,11 @@ export interface AgentNode extends ClusterNode<AgentActor> {
   readonly proxy: SimulatedProxy;
   readonly volumes: SimulatedVolumes;
   readonly attributes: Readonly<Record<string, string>>;
+  readonly account: Account | undefined;
 }
 
 export function makeAgentNode(options: AgentNodeOptions): AgentNode {
-  const { world, number, total, shutdown, onStart, onEnd } = options;
+  const { world, number, total, account, shutdown, onStart, onEnd } = options;
   const name = `agent${number}`;
   const disk = new SimulatedDisk(world.scheduler, world.random.fork(`disk ${name}`));
   const taskProcesses = new HostProcesses({
@@ -74,6 +78,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
     kind: 'agent',
     name,
     attributes,
+    account,
     disk,
     taskProcesses,
     proxy,
@@ -98,6 +103,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           name,
           total,
           attributes,
+          account,
           version: 'simulated',
           timing: { starvationMs: STARVATION_MS, ...world.tuning.agentTiming },
           uptime: () => ({ bootId: taskProcesses.bootId, ms: world.nowMs }),

@@ -8,6 +8,8 @@ export const CONFIG_FILE = 'settings';
 
 export interface ServiceRecord {
   readonly name: string;
+  /** The account that its file names. */
+  readonly user: string | undefined;
   /** These four are fixed for a run. A version has either `canary` canaries or none. */
   readonly maxSurge: number | undefined;
   readonly maxUnavailable: number;

@@ -40,6 +40,8 @@ export const AGENT: Resources = {
   gpus: 0,
   ports: [[31_000, 31_007]],
 };
+/** An agent with this account cannot run the services that name another. */
+const GUEST = { name: 'guest', uid: 1000 };
 /** Interval at which the clients poll their tasks in the recovery phase. */
 const PROBE_MS = 500;
 
@@ -159,6 +161,7 @@ export class TaskWorkload implements Workload {
           world,
           number,
           total: AGENT,
+          account: profile.services === true && number === 1 ? GUEST : undefined,
           shutdown: this.shutdown,
           onStart: (process) => {
             this.processes.started(process);

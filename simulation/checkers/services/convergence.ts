@@ -1,5 +1,6 @@
 /** Describes how a service differs from what its user has asked for. Without faults, that must end. */
 import type { Service } from '#actors/framework/services/model/records.ts';
+import { canRunAs } from '#protocol/auth/accounts.ts';
 import { SERVICES_PATH } from '#protocol/services/instance-znode.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
@@ -80,6 +81,11 @@ function* compareActive(
   const outcomes = finalRelease ? ['succeeded'] : ['succeeded', 'rolledBack', 'failed'];
   if (!outcomes.includes(chart.value)) yield ['deployment', [chart.value], outcomes];
   yield ['count', [service.count], [count]];
+  // An instance that is bound to an agent which the allocator rejects would wait for ever.
+  const accepted = agents.filter(({ account }) => canRunAs(account, record.user));
+  const acceptedIds = new Set<unknown>(accepted.map(({ process }) => process.actor?.agentId));
+  const bound = service.agentIndexes.map(([agentId]) => agentId);
+  yield ['bound agents', bound, bound.filter((agentId) => acceptedIds.has(agentId))];
   const { request, image, isUnresolved } = oracle.getVersion(
     name,
     service.stableVersion ?? version,
@@ -90,7 +96,7 @@ function* compareActive(
   const read = (variable: string) => live.map(({ spec }) => spec.env[variable]);
   const repeat = (value: unknown) => live.map(() => value);
   const drained = oracle.listChildren(treePaths.maintenance);
-  const open = agents
+  const open = accepted
     .filter(({ process }) => !drained.includes(process.actor!.agentId))
     .map((agent) => agent.name);
   const hosts = live.map(({ hostname }) => hostname);

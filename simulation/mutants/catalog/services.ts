@@ -152,6 +152,17 @@ export const serviceMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'account-ignored-for-binding',
+    description: 'An instance is bound to an agent that cannot run its account.',
+    edits: [
+      {
+        file: 'actors/master/leadership/service-host.ts',
+        find: 'canRunAs(agent!.account, account)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
     name: 'partial-catalog-sent',
     description: 'A new leader sends its catalog before it has published every recovered service.',
     edits: [

@@ -37,6 +37,7 @@ export class ServiceUser {
     const { maxSurge } = random.pick([{ maxSurge: 0 }, { maxSurge: 1 }, {}, { maxSurge: 2 }]);
     this.record = {
       name,
+      user: random.fork('account').chance(0.25) ? name : undefined,
       maxSurge,
       maxUnavailable: maxSurge === 0 ? 1 : random.pick([0, 0, 1]),
       canary: random.pick([1, 2]),
@@ -104,6 +105,7 @@ export class ServiceUser {
     const spec: ServiceInput = {
       name,
       count,
+      user: record.user,
       image: this.image,
       command: scripts[kind],
       env: {
