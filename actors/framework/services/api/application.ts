@@ -12,6 +12,7 @@ import { checkUnlistedWriters } from '../application/membership.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { getTargetVersion } from '../model/records.ts';
 import { listHostPorts, usesPort } from '../networks/host-ports.ts';
+import { RESOURCE_NAMES, ROUNDING } from '../placement/group-room.ts';
 import type { Deps } from '../store/deps.ts';
 import { collectErrors, listObstacles, readSpec } from './admission.ts';
 import { checkVolumesTogether } from './volume-checks.ts';
@@ -91,10 +92,8 @@ export class Application {
     return plans.map((plan, at) => {
       const { resources } = tasks.getDemand(splitSpec(this.specs[at]!).task);
       const { length } = plan.instances.start;
-      const names = ['cpus', 'mem', 'disk', 'gpus'] as const;
-      for (const name of names) free[name] -= length * (resources[name] ?? 0);
-      // Amounts have three decimals.
-      const missing = names.find((name) => resources[name] && free[name] < -0.0005);
+      for (const name of RESOURCE_NAMES) free[name] -= length * (resources[name] ?? 0);
+      const missing = RESOURCE_NAMES.find((name) => resources[name] && free[name] < -ROUNDING);
       if (!plan.fits || length === 0 || missing === undefined) return plan;
       const capacity = `the services of the file together need more ${missing} than is free: request less, or add agents`;
       return { ...plan, fits: false, capacity };

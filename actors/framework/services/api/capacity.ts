@@ -161,7 +161,7 @@ export function measureRoom(
 ): Room {
   const { places } = deps.serviceHost;
   // Only the first instance needs the disk for a new shared volume.
-  if (indexes.length > 0 && needsNewVolume(deps, proposal.definition, proposal.owner)) {
+  if (indexes.length > 0 && needsNewVolume(deps, proposal)) {
     const [first] = listDemands(deps, proposal, indexes.slice(0, 1));
     const alone = places.measureRoom(first!, needed, release);
     if (alone.fitting === 0) return alone;

@@ -6,7 +6,6 @@ import {
   getDeployment,
   getPlaceId,
   getTargetVersion,
-  getVersion,
   hasEnded,
   type Instance,
   isReady,
@@ -14,8 +13,8 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
-import { toIndexDemand } from '../placement/demands.ts';
-import { collectAllowedIds, findRejection } from '../placement/rules.ts';
+import { toPlaceDemand } from '../placement/demands.ts';
+import { collectAllowedIds, findRejection, toNextTask } from '../placement/rules.ts';
 import { findBlocker } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
 
@@ -50,12 +49,7 @@ export function diagnose(
     (one) => !one.location && !isRetired(one) && one.chart.context.crashes === 0,
   );
   if (unplaced === undefined) return {};
-  const demand = toIndexDemand(
-    deps,
-    service,
-    unplaced.index,
-    getVersion(service, unplaced.version),
-  );
+  const demand = toPlaceDemand(deps, toNextTask(service, unplaced));
   const obstacle = deps.serviceHost.places.findObstacle(getPlaceId(service, unplaced), demand);
   return obstacle === 'size' ? { isUnschedulable: true } : {};
 }

@@ -148,9 +148,9 @@ function describeWait(index: number, { obstacle, summary }: Assessment): string 
 
 /** Returns a reason if the service must share an agent, and the rollout would find none with room. */
 function explainNoGroupAgent(deps: Deps, proposal: Change): string | undefined {
-  const { definition, owner, file } = proposal;
+  const { definition, file } = proposal;
   const { name, application, networks } = definition.settings;
-  if (networks === undefined && !needsNewVolume(deps, definition, owner)) return undefined;
+  if (networks === undefined && !needsNewVolume(deps, proposal)) return undefined;
   const all = [...listMembers(deps.store, application).map(toProposal), ...file];
   const others = [
     ...new Map(all.map((one) => [one.definition.settings.name, one])).values(),

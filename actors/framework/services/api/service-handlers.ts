@@ -294,8 +294,7 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   // The command may be meant to repair a dependency, or to restore a lost volume.
   const obstacle = version.isUnresolved
     ? 'its image has not been fetched: wait for its deployment, or apply it again'
-    : (findWait(deps, task, ['network', 'link'])?.explain() ??
-      provideCommandVolumes(deps, version, service.owner));
+    : (findWait(deps, task, ['network', 'link'])?.explain() ?? provideCommandVolumes(deps, task));
   if (obstacle !== undefined)
     throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);
   const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;

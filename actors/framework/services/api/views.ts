@@ -34,6 +34,7 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { toProposal } from '../placement/group-room.ts';
 import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
 import { listSingletonWarnings } from '../placement/singleton.ts';
 import { explainInstance } from '../placement/waits.ts';
@@ -214,10 +215,9 @@ function* listWarnings(deps: Deps, service: Service, isInspected: boolean) {
     service.count === PER_AGENT &&
     service.chart.isActive &&
     service.volatile.indexes.length === 0
-  ) {
-    const task = { owner: service.owner, definition };
-    yield (isInspected && explainRejection(deps, task, BINDING_RULES)) || 'no agent may run it';
-  }
+  )
+    yield (isInspected && explainRejection(deps, toProposal(service), BINDING_RULES)) ||
+      'no agent may run it';
   for (const { index, location, chart } of listInstances(service)) {
     const state = location && serviceHost.getAgent(location.agentId)?.state;
     if (!chart.isActive || (state !== 'draining' && state !== 'pastDrainDeadline')) continue;

@@ -28,6 +28,7 @@ import {
   type Version,
   type Wait,
 } from '../model/records.ts';
+import { toProposal } from '../placement/group-room.ts';
 import { type NextTask, toRequest } from '../placement/rules.ts';
 import { findWait, VERSION_CONDITIONS } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
@@ -93,8 +94,8 @@ export function advancePreparation(deps: Deps, service: Service): boolean {
   return awaitsDeployment(deps, service);
 }
 
-function provideVolumesOrWait(deps: Deps, { definition, owner }: NextTask): Wait | undefined {
-  const reason = deps.serviceHost.isSettled() && provideCommandVolumes(deps, definition, owner);
+function provideVolumesOrWait(deps: Deps, task: NextTask): Wait | undefined {
+  const reason = deps.serviceHost.isSettled() && provideCommandVolumes(deps, task);
   return reason ? { kind: 'volume', explain: () => reason } : undefined;
 }
 
@@ -183,7 +184,7 @@ function buildCommandRequest(
 }
 
 function awaitDeployments(deps: Deps, service: Service, names: readonly string[]) {
-  let reason = explainUnknownImage(deps, getTargetVersion(service), service.owner);
+  let reason = explainUnknownImage(deps, toProposal(service));
   for (const name of names) {
     const dependency = deps.store.services.get(name);
     if (dependency && mayOvertake(deps, service, dependency)) continue;
@@ -238,8 +239,7 @@ function observeCommand(deps: Deps, service: Service): void {
   const isWanted = isPreparing(service) && getDeployment(service).number === run.deployment;
   if (task !== undefined && !isFinal(task.state)) {
     const isQueued = task.state === 'TASK_QUEUED';
-    const next = { owner: service.owner, definition: getTargetVersion(service) };
-    if (isQueued && (!isWanted || findWait(deps, next, VERSION_CONDITIONS))) {
+    if (isQueued && (!isWanted || findWait(deps, toProposal(service), VERSION_CONDITIONS))) {
       run.isWithdrawn = true;
       store.saveService(service);
     }

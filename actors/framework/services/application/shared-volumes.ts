@@ -7,33 +7,27 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
-import { awaitsImage, type Definition } from '../model/records.ts';
+import { awaitsImage } from '../model/records.ts';
 import { createRoomCheck, type Proposal, toProposal } from '../placement/group-room.ts';
-import { listAllowedAgents } from '../placement/rules.ts';
+import { listAllowedAgents, type NextTask } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 import { listInstanceVolumes, provideVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 import { listMembers } from './membership.ts';
 
 /** Returns the agents that must not get the application's new volumes, each with the reason. */
-export function findUnsuitableAgents(
-  deps: Deps,
-  definition: Definition,
-  owner: string,
-): ReadonlyMap<string, string> {
+export function findUnsuitableAgents(deps: Deps, task: NextTask): ReadonlyMap<string, string> {
   const reasons = new Map<string, string>();
-  const [missing] = listMissing(deps, definition, owner);
+  const [missing] = listMissing(deps, task);
   // An application with networks has one agent already.
-  if (missing === undefined || definition.settings.networks !== undefined) return reasons;
-  const group = collectStoredGroup(deps, definition, owner);
+  if (missing === undefined || task.definition.settings.networks !== undefined) return reasons;
+  const group = collectStoredGroup(deps, task);
   const agents = deps.serviceHost.listAgents([]);
-  for (const { definition: other } of group.slice(1)) {
-    const eligible = new Set(listEligibleAgents(deps, other, owner).map(({ agentId }) => agentId));
-    const reason = `it cannot run ${other.settings.name}, which must be beside the volume ${missing.name}`;
+  for (const other of group.slice(1)) {
+    const eligible = new Set(listEligibleAgents(deps, other).map(({ agentId }) => agentId));
+    const reason = `it cannot run ${other.definition.settings.name}, which must be beside the volume ${missing.name}`;
     for (const { agentId } of agents) if (!eligible.has(agentId)) reasons.set(agentId, reason);
   }
-  const left = listEligibleAgents(deps, definition, owner).filter(
-    (one) => !reasons.has(one.agentId),
-  );
+  const left = listEligibleAgents(deps, task).filter((one) => !reasons.has(one.agentId));
   if (left.length <= 1) return reasons;
   const withRoom = new Set(left.filter(createRoomCheck(deps, group)));
   // If no agent has room for all instances at once, some of them can still run.
@@ -44,13 +38,9 @@ export function findUnsuitableAgents(
 }
 
 /** Returns a reason if the service alone could run, but not beside those that share its new volume. */
-export function explainNoCommonAgent(
-  deps: Deps,
-  definition: Definition,
-  owner: string,
-): string | undefined {
-  const reasons = findUnsuitableAgents(deps, definition, owner);
-  const agents = reasons.size > 0 ? listEligibleAgents(deps, definition, owner) : [];
+export function explainNoCommonAgent(deps: Deps, task: NextTask): string | undefined {
+  const reasons = findUnsuitableAgents(deps, task);
+  const agents = reasons.size > 0 ? listEligibleAgents(deps, task) : [];
   if (agents.length === 0 || agents.some(({ agentId }) => !reasons.has(agentId))) return undefined;
   const { agentId } = agents[0]!;
   return `no agent can run all services of its volumes (${agentId}: ${reasons.get(agentId)}): change their resources or constraints, or add an agent`;
@@ -60,26 +50,21 @@ export function explainNoCommonAgent(
  * Creates the application's volumes for a command that runs before any instance has needed them.
  * Returns the reason if that is not possible now.
  */
-export function provideCommandVolumes(
-  deps: Deps,
-  definition: Definition,
-  owner: string,
-): string | undefined {
-  const missing = listMissing(deps, definition, owner);
+export function provideCommandVolumes(deps: Deps, task: NextTask): string | undefined {
+  const missing = listMissing(deps, task);
   const losses = missing.flatMap(
-    ({ name }) => deps.serviceHost.volumes.explainLoss(name, owner) ?? [],
+    ({ name }) => deps.serviceHost.volumes.explainLoss(name, task.owner) ?? [],
   );
-  const reason = losses[0] ?? explainNoCommonAgent(deps, definition, owner);
+  const reason = losses[0] ?? explainNoCommonAgent(deps, task);
   if (reason !== undefined) return reason;
-  const unsuitable = findUnsuitableAgents(deps, definition, owner);
-  const chooseAgent = () =>
-    listEligibleAgents(deps, definition, owner)
-      .filter(
-        ({ agentId, free }) => !unsuitable.has(agentId) && free.disk >= sumNewVolumesMiB(missing),
-      )
+  const chooseAgent = () => {
+    const unsuitable = findUnsuitableAgents(deps, task);
+    return listEligibleAgents(deps, task)
+      .filter((one) => !unsuitable.has(one.agentId) && one.free.disk >= sumNewVolumesMiB(missing))
       .sort((a, b) => b.free.cpus - a.free.cpus)[0]?.agentId;
+  };
   try {
-    provideVolumes(deps, missing, owner, chooseAgent);
+    provideVolumes(deps, missing, task.owner, chooseAgent);
     return undefined;
   } catch (error) {
     if (error instanceof MesozooError) return error.message;
@@ -87,31 +72,27 @@ export function provideCommandVolumes(
   }
 }
 
-export function needsNewVolume(deps: Deps, definition: Definition, owner: string): boolean {
-  return listMissing(deps, definition, owner).length > 0;
+export function needsNewVolume(deps: Deps, task: NextTask): boolean {
+  return listMissing(deps, task).length > 0;
 }
 
 /** A local image limits the agents of its service, so a new volume waits until all images are known. */
-export function explainUnknownImage(
-  deps: Deps,
-  definition: Definition,
-  owner: string,
-): string | undefined {
-  if (!needsNewVolume(deps, definition, owner)) return undefined;
-  const name = collectStoredGroup(deps, definition, owner)
+export function explainUnknownImage(deps: Deps, task: NextTask): string | undefined {
+  if (!needsNewVolume(deps, task)) return undefined;
+  const name = collectStoredGroup(deps, task)
     .map((member) => member.definition.settings.name)
     .find((one) => awaitsImage(deps.store.get(one)));
   return name && `it waits for the image of ${name}, which must run on the same agent`;
 }
 
-function listMissing(deps: Deps, definition: Definition, owner: string) {
+function listMissing(deps: Deps, { definition, owner }: NextTask) {
   return listInstanceVolumes(deps, definition, owner, 0).filter(
     ({ scope, existing }) => scope === 'application' && existing === undefined,
   );
 }
 
 /** A stopped service counts too, because the volume will not move when it starts again. */
-function collectStoredGroup({ store }: Deps, definition: Definition, owner: string): Proposal[] {
+function collectStoredGroup({ store }: Deps, { definition, owner }: NextTask): Proposal[] {
   const { name, application } = definition.settings;
   const others = listMembers(store, application)
     .filter((one) => one.name !== name)
@@ -134,7 +115,7 @@ export function collectVolumeGroup(first: Proposal, others: readonly Proposal[])
 }
 
 /** Returns the agents that could run an instance, and hold its new volumes, if they were empty. */
-function listEligibleAgents(deps: Deps, definition: Definition, owner: string): CandidateAgent[] {
+function listEligibleAgents(deps: Deps, { definition, owner }: NextTask): CandidateAgent[] {
   const demand = deps.tasks.getDemand(definition.request);
   const newVolumesMiB = sumNewVolumesMiB(listInstanceVolumes(deps, definition, owner, 0));
   return listAllowedAgents(deps, [{ owner, definition, index: 0 }]).filter(

@@ -2,10 +2,12 @@
 
 import type { PlaceDemand } from '#actors/client/system/service-host.ts';
 import { findUnsuitableAgents } from '../application/shared-volumes.ts';
-import type { Instance, Service, Version } from '../model/records.ts';
+import type { Instance, Version } from '../model/records.ts';
 import type { Deps } from '../store/deps.ts';
 import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
-import { getRulesKey, type NextTask, toNextTask, toRequest } from './rules.ts';
+import { getRulesKey, type NextTask, toRequest } from './rules.ts';
+
+export type IndexTask = NextTask & { index: number; definition: Pick<Version, 'taskHash'> };
 
 export interface DemandOptions {
   /** The instance that stops first. */
@@ -18,20 +20,10 @@ export interface DemandOptions {
   readonly omitsSharedDisk?: boolean;
 }
 
-export function toIndexDemand(
-  deps: Deps,
-  service: Service,
-  index: number,
-  { number }: Version,
-  options?: DemandOptions,
-): PlaceDemand {
-  return toPlaceDemand(deps, toNextTask(service, { index, version: number }), options);
-}
-
 /** Adds to the task's rules where it should not go now, and the disk for its new volumes. */
 export function toPlaceDemand(
   deps: Deps,
-  task: NextTask & { readonly index: number; readonly definition: Pick<Version, 'taskHash'> },
+  task: IndexTask,
   { predecessor, avoided = [], perAgentMax, omitsSharedDisk }: DemandOptions = {},
 ): PlaceDemand {
   const { tasks } = deps;
@@ -40,7 +32,7 @@ export function toPlaceDemand(
   const volumeAgents = volumes.map(({ existing }) => existing?.agentId);
   const charged = omitsSharedDisk ? volumes.filter(({ scope }) => scope === 'instance') : volumes;
   const newVolumesMiB = sumNewVolumesMiB(charged);
-  const unsuitable = findUnsuitableAgents(deps, definition, owner);
+  const unsuitable = findUnsuitableAgents(deps, task);
   const excluded = [...avoided, ...unsuitable.keys()];
   const getRequest = () => {
     const request = toRequest(deps, task);

@@ -14,9 +14,9 @@ import type { Deps } from '../store/deps.ts';
 import { type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 import { listAllowedAgents } from './rules.ts';
 
-const RESOURCE_NAMES = ['cpus', 'mem', 'disk', 'gpus'] as const;
+export const RESOURCE_NAMES = ['cpus', 'mem', 'disk', 'gpus'] as const;
 /** Amounts have three decimals. */
-const ROUNDING = 0.0005;
+export const ROUNDING = 0.0005;
 
 export const NO_GROUP_ROOM =
   'none has room for all its instances beside other services: request less, or add a larger agent';
@@ -95,7 +95,9 @@ export function listLiveTasks({ tasks }: Deps, service: Service) {
 function listGroupVolumes(deps: Deps, group: readonly Proposal[]): InstanceVolume[] {
   return group.flatMap((member) => {
     // A service that is scaled to 0 will need its data again.
-    const indexes = [...Array(Math.max(1, countOnAgent(member))).keys()];
+    const first = listInstanceVolumes(deps, member.definition, member.owner, 0);
+    if (countOnAgent(member) <= 1 || first.every(({ scope }) => scope !== 'instance')) return first;
+    const indexes = [...Array(countOnAgent(member)).keys()];
     return indexes.flatMap((at) => listInstanceVolumes(deps, member.definition, member.owner, at));
   });
 }

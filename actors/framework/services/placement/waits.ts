@@ -202,7 +202,7 @@ export function explainLackOfRoom(deps: Deps, task: NextTask, id: string, demand
   const cause =
     agents.length > 0 && agents.every(({ total }) => total.disk < newVolumesMiB)
       ? `no agent has ${newVolumesMiB} MiB of free disk for ${volumes.map(({ name }) => name).join(' and ')}: lower sizeMiB, remove another volume, or add an agent`
-      : explainNoCommonAgent(deps, task.definition, task.owner);
+      : explainNoCommonAgent(deps, task);
   return (explainDrainedVolume(deps, volumes) ?? cause ?? summary).slice(0, MESSAGE_MAX);
 }
 

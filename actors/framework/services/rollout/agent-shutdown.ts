@@ -8,7 +8,8 @@ import {
   SHUTDOWN_LEASE_MS,
   SHUTDOWN_SKEW_MS,
 } from '#protocol/services/stop-policy.ts';
-import { getTargetVersion, type Instance, listInstances, type Service } from '../model/records.ts';
+import { getDependencies } from '../application/dependencies.ts';
+import { type Instance, listInstances, type Service } from '../model/records.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** The mark expires unless it is repeated, because the agent may be restarted instead. */
@@ -38,13 +39,9 @@ export function retireForShutdown(deps: Deps, service: Service): void {
 }
 
 /** Returns the running instances of the services that depend on `service`. */
-function listDependents({ store: { services } }: Deps, service: Service): Instance[] {
-  const getDependencies = (name: string) => {
-    const found = services.get(name);
-    return found && getTargetVersion(found).settings.dependsOn;
-  };
-  return findDependents(service.name, services.keys(), getDependencies)
-    .flatMap((name) => listInstances(services.get(name)!))
+function listDependents({ store }: Deps, service: Service): Instance[] {
+  return findDependents(service.name, store.services.keys(), (name) => getDependencies(store, name))
+    .flatMap((name) => listInstances(store.get(name)))
     .filter(({ location }) => location !== undefined);
 }
 

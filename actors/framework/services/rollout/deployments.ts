@@ -78,7 +78,7 @@ export class DeploymentController {
       needsImage ||
       runsBeforeDeploy ||
       after.length > 0 ||
-      needsNewVolume(this.deps, version, service.owner)
+      needsNewVolume(this.deps, { owner: service.owner, definition: version })
         ? { after, awaitsImage: needsImage, runsBeforeDeploy, usesCanaries, keptCount }
         : undefined;
     if (previous) this.end(service, 'SUPERSEDED', `deployment ${number} superseded it`);

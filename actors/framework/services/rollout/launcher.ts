@@ -4,8 +4,8 @@ import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { getReadinessCheck } from '#protocol/services/lifecycle/image-health-check.ts';
 import { resolveLinks } from '../application/links.ts';
 import { buildPayload } from '../application/payload.ts';
-import { getPlaceId, getVersion, type Instance, type Service } from '../model/records.ts';
-import { toIndexDemand } from '../placement/demands.ts';
+import { getPlaceId, type Instance, type Service } from '../model/records.ts';
+import { toPlaceDemand } from '../placement/demands.ts';
 import { toNextTask, toRequest } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 import { listInstanceVolumes, provideVolumes } from '../volumes/claims.ts';
@@ -13,15 +13,15 @@ import { listInstanceVolumes, provideVolumes } from '../volumes/claims.ts';
 /** Returns the task's id. Throws MesozooError if a volume cannot be created or the task is rejected. */
 export function submitInstanceTask(deps: Deps, service: Service, instance: Instance): string {
   const { name, owner } = service;
-  const { index } = instance;
-  const version = getVersion(service, instance.version);
+  const task = toNextTask(service, instance);
+  const { index, definition: version } = task;
   provideVolumes(deps, listInstanceVolumes(deps, version, owner, index), owner, () =>
     deps.serviceHost.places.prepareVolumes(
       getPlaceId(service, instance),
-      toIndexDemand(deps, service, index, version),
+      toPlaceDemand(deps, task),
     ),
   );
-  const base = toRequest(deps, toNextTask(service, instance));
+  const base = toRequest(deps, task);
   const request = {
     ...base,
     env: { ...base.env, MESOZOO_SERVICE: name, MESOZOO_INSTANCE: String(index) },

@@ -26,7 +26,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import { isLasting, isReplacing } from '../placement/blockage.ts';
-import { type DemandOptions, toIndexDemand } from '../placement/demands.ts';
+import { type DemandOptions, type IndexTask, toPlaceDemand } from '../placement/demands.ts';
 import { isBound, toNextTask } from '../placement/rules.ts';
 import { weighSuspects } from '../placement/suspects.ts';
 import {
@@ -180,14 +180,13 @@ export class PlacePlan {
         (hasEnded(instance) && !mayBeRolledBack(service, instance))
       )
         continue;
-      const version = getVersion(service, instance.version);
       if (yieldsToDependency && hasVersionWait(instance)) continue;
       if (this.needsRoom(instance)) {
-        const demand = this.request(id, instance.index, version, {
+        const task = toNextTask(service, instance);
+        const demand = this.request(id, task, {
           avoided: this.listAvoided(instance),
           perAgentMax: this.search.getPerAgentMax(instance),
         });
-        const task = toNextTask(service, instance);
         const explain = () => explainLackOfRoom(this.deps, task, id, demand);
         if (instance.chart.value === 'pending')
           instance.volatile.wait ??= { kind: 'room', explain };
@@ -267,7 +266,8 @@ export class PlacePlan {
     const seen = new Set<string>();
     for (const instance of instances) {
       const id = getPlaceId(service, instance);
-      const demand = toIndexDemand(deps, service, instance.index, version);
+      const task = toNextTask(service, { index: instance.index, version: version.number });
+      const demand = toPlaceDemand(deps, task);
       const key = places.getKept(id) ? id : demand.key;
       if (!seen.has(key)) yield places.findObstacle(id, demand);
       seen.add(key);
@@ -328,8 +328,9 @@ export class PlacePlan {
   private skip(predecessor: Instance, version: Version): boolean {
     const { deps, service } = this;
     const { places } = deps.serviceHost;
-    const id = getPlaceId(service, { index: predecessor.index, version: version.number });
-    const demand = toIndexDemand(deps, service, predecessor.index, version, { predecessor });
+    const successor = { index: predecessor.index, version: version.number };
+    const id = getPlaceId(service, successor);
+    const demand = toPlaceDemand(deps, toNextTask(service, successor), { predecessor });
     if (places.findSecuredAgent(id, demand) || !isLasting(places.findObstacle(id, demand)))
       return false;
     // The first one asks for room anyway, so that batch work does not take what another service frees.
@@ -343,9 +344,9 @@ export class PlacePlan {
     const { deps, service } = this;
     const successor = { index: predecessor.index, version: version.number };
     const id = getPlaceId(service, successor);
-    const demand = this.request(id, successor.index, version, { predecessor });
-    if (isRetired(predecessor)) return true;
     const task = toNextTask(service, successor);
+    const demand = this.request(id, task, { predecessor });
+    if (isRetired(predecessor)) return true;
     const wait = findWait(deps, task, VERSION_CONDITIONS);
     const agentId = deps.serviceHost.places.findSecuredAgent(id, demand);
     if (wait !== undefined) awaitSuccessor(predecessor, 'can start', wait.explain);
@@ -354,11 +355,13 @@ export class PlacePlan {
     return false;
   }
 
-  private request(id: string, index: number, version: Version, options: DemandOptions) {
-    const demand = toIndexDemand(this.deps, this.service, index, version, options);
+  private request(id: string, task: IndexTask, options: DemandOptions) {
+    const demand = toPlaceDemand(this.deps, task, options);
     // A successor that starts beside its predecessor has no agent to return to.
-    const isAlone = !this.located.has(index);
-    const lastAgentId = isAlone ? this.service.volatile.lastEnds.get(index)?.agentId : undefined;
+    const isAlone = !this.located.has(task.index);
+    const lastAgentId = isAlone
+      ? this.service.volatile.lastEnds.get(task.index)?.agentId
+      : undefined;
     this.demands.set(id, { ...demand, lastAgentId });
     return demand;
   }

@@ -18,7 +18,7 @@ import {
   type Service,
 } from '../model/records.ts';
 import { AGENTS_REGISTER_MS, isLasting } from '../placement/blockage.ts';
-import { toIndexDemand } from '../placement/demands.ts';
+import { toPlaceDemand } from '../placement/demands.ts';
 import { isBound, listAllowedAgents, toNextTask } from '../placement/rules.ts';
 import { weighSuspects } from '../placement/suspects.ts';
 import type { Deps } from '../store/deps.ts';
@@ -80,7 +80,7 @@ export class RoomSearch {
     if (mayWait && this.awaitsOtherAgent(instance)) return false;
     if (mayWait && before === undefined && this.versionsWithoutRoom.has(version.number))
       return false;
-    const demand = toIndexDemand(deps, service, instance.index, version);
+    const demand = toPlaceDemand(deps, toNextTask(service, instance));
     // A request that fails would take turns with the one that counts on the predecessor, in each pass.
     if (mayWait && isSuccessor && places.findObstacle(id, demand) !== 'none') return false;
     const hasMoved = instance.volatile.crowdedSinceMs && !this.getPerAgentMax(instance);
@@ -106,12 +106,10 @@ export class RoomSearch {
 
   private awaitsOtherAgent(instance: Instance): boolean {
     const { deps, service } = this;
-    const { volatile, index, version } = instance;
+    const { volatile } = instance;
     const perAgentMax = this.getPerAgentMax(instance);
     if (perAgentMax === undefined) return false;
-    const demand = toIndexDemand(deps, service, index, getVersion(service, version), {
-      perAgentMax,
-    });
+    const demand = toPlaceDemand(deps, toNextTask(service, instance), { perAgentMax });
     this.crowding!.mayImprove ??= !isLasting(
       deps.serviceHost.places.findObstacle(getPlaceId(service, instance), demand),
     );
