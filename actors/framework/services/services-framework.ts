@@ -16,10 +16,10 @@ import type { WeightedSteps } from '../../core/commit-slicer.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
 import { createConfigHandlers } from './api/config-handlers.ts';
-import { buildServiceMetrics } from './api/metrics.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
-import { recordFetchReply } from './images/fetches.ts';
+import { markForShutdown } from './instances/agent-shutdown.ts';
+import { InstancePreemption } from './instances/preemption.ts';
 import type { ServiceDeps } from './model/contract.ts';
 import {
   getCommandPlaceId,
@@ -29,14 +29,14 @@ import {
   listInstances,
   type Service,
 } from './model/records.ts';
+import { recordFetchReply } from './needs/image-fetches.ts';
+import { listClaims } from './needs/volumes.ts';
 import { listAwaitedAgents } from './placement/waits.ts';
-import { markForShutdown } from './rollout/agent-shutdown.ts';
-import { InstancePreemption } from './rollout/preemption.ts';
 import { Reconciler } from './rollout/reconciler.ts';
+import { buildServiceMetrics } from './status/metrics.ts';
 import type { Deps } from './store/deps.ts';
 import { ServiceStore } from './store/service-store.ts';
 import { ServiceTimers } from './store/timers.ts';
-import { listClaims } from './volumes/claims.ts';
 
 /** Agents that join, leave or are drained raise no event here, so every service is checked this often. */
 const RESYNC_MS = 1000;

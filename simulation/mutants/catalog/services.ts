@@ -63,7 +63,7 @@ export const serviceMutants: readonly Mutant[] = [
     description: 'A deployment continues after its beforeDeploy command has failed.',
     edits: [
       {
-        file: 'actors/framework/services/application/preparation.ts',
+        file: 'actors/framework/services/rollout/preparation.ts',
         find: "if (task.state === 'TASK_FINISHED') {",
         replace: 'if (true) {',
       },
@@ -74,7 +74,7 @@ export const serviceMutants: readonly Mutant[] = [
     description: 'An instance is signalled while proxies still have connections to it.',
     edits: [
       {
-        file: 'actors/framework/services/rollout/instances.ts',
+        file: 'actors/framework/services/instances/instances.ts',
         find: 'serviceHost.catalog.isDrained(taskId!, volatile.withdrawn.revision)',
         replace: 'true',
       },
@@ -85,7 +85,7 @@ export const serviceMutants: readonly Mutant[] = [
     description: 'At a shutdown an instance stops before those that depend on it.',
     edits: [
       {
-        file: 'actors/framework/services/rollout/agent-shutdown.ts',
+        file: 'actors/framework/services/instances/agent-shutdown.ts',
         find: '= listDependents(deps, service)',
         replace: '= []',
       },
@@ -101,7 +101,7 @@ export const serviceMutants: readonly Mutant[] = [
     description: 'An instance counts as ready whatever its checks report.',
     edits: [
       {
-        file: 'actors/framework/services/rollout/instances.ts',
+        file: 'actors/framework/services/instances/instances.ts',
         find: 'toCheckEvent(task, getVersion(service, instance.version))',
         replace: "'CHECKS_PASSED'",
       },
@@ -112,7 +112,7 @@ export const serviceMutants: readonly Mutant[] = [
     description: 'A running instance never gets changed configuration files.',
     edits: [
       {
-        file: 'actors/framework/services/rollout/instances.ts',
+        file: 'actors/framework/services/instances/instances.ts',
         find: 'revision <= (instance.filesRevision ?? 0)',
         replace: 'true',
       },

@@ -6,6 +6,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
 import type { ConfigChangeReply, ConfigVersionView } from '#protocol/services/config-api.ts';
+import { checkConfigSize } from '../admission/checks.ts';
 import {
   getDeployment,
   getVersion,
@@ -14,7 +15,6 @@ import {
   type Service,
 } from '../model/records.ts';
 import type { ConfigStore, ConfigVersion } from '../store/config-store.ts';
-import { checkConfigSize } from './admission.ts';
 import type { HandlerDeps } from './service-handlers.ts';
 
 type Change = Omit<MasterRequest<'config.set'>, 'value'>;

@@ -15,8 +15,22 @@ import {
   type ServiceSpec,
 } from '#protocol/services/service-spec.ts';
 import type { InstanceOutput, ServiceChangeReply } from '#protocol/services/service-views.ts';
-import { submitCommand } from '../application/preparation.ts';
-import { provideCommandVolumes } from '../application/shared-volumes.ts';
+import { Application, forService, type Payloads } from '../admission/application.ts';
+import { explainShortage } from '../admission/capacity.ts';
+import {
+  checkCount,
+  checkName,
+  getManaged,
+  readSpec,
+  requireDeployable,
+  requireOwner,
+} from '../admission/checks.ts';
+import { planService } from '../admission/plan.ts';
+import {
+  checkVolumeAgents,
+  checkVolumeOwnership,
+  listResized,
+} from '../admission/volume-checks.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { serviceChart } from '../model/charts.ts';
 import type { TaskTemplate } from '../model/contract.ts';
@@ -33,24 +47,14 @@ import {
   listLiveVersions,
   type Service,
 } from '../model/records.ts';
+import { provideCommandVolumes } from '../placement/shared-volumes.ts';
 import { findWait } from '../placement/waits.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
+import { submitCommand } from '../rollout/preparation.ts';
+import { toDefinitionView } from '../status/definition.ts';
+import { listNotes } from '../status/notes.ts';
+import { toDeploymentView, toImageCheck, toStatus, toSummary } from '../status/views.ts';
 import type { Deps } from '../store/deps.ts';
-import {
-  checkCount,
-  checkName,
-  getManaged,
-  readSpec,
-  requireDeployable,
-  requireOwner,
-} from './admission.ts';
-import { Application, forService, type Payloads } from './application.ts';
-import { explainShortage } from './capacity.ts';
-import { toDefinitionView } from './definition.ts';
-import { listNotes } from './notes.ts';
-import { planService } from './plan.ts';
-import { toDeploymentView, toImageCheck, toStatus, toSummary } from './views.ts';
-import { checkVolumeAgents, checkVolumeOwnership, listResized } from './volume-checks.ts';
 
 export interface HandlerDeps extends Deps {
   readonly registry: ServiceRegistry;

@@ -10,8 +10,6 @@ import type {
   UnlistedEndpoint,
 } from '#protocol/services/catalog.ts';
 import { findSamePort, listProxiedPorts } from '#protocol/services/ports.ts';
-import { listNetworks } from '../application/attachment.ts';
-import { listBridgedLinks } from '../application/links.ts';
 import {
   getTargetVersion,
   getVersion,
@@ -27,6 +25,8 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { listBridgedLinks } from '../needs/links.ts';
+import { listNetworks } from '../needs/networks.ts';
 
 export function buildCatalogEntry(service: Service): CatalogEntry {
   const instances = listInstances(service).filter(({ location }) => location !== undefined);

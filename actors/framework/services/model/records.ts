@@ -52,7 +52,7 @@ export interface VersionImage extends ResolvedImage {
   readonly holders?: readonly string[];
 }
 
-/** A request to an agent (images/fetches.ts). */
+/** A request to an agent (needs/image-fetches.ts). */
 export interface ImageFetch extends ImageRequest {
   readonly agentId: string;
   readonly requestId: number;
@@ -141,14 +141,14 @@ export interface Instance {
   hasCrashedLate?: boolean;
   /** Set while the cluster stops the current task. It becomes part of the index's last end. */
   stopReason?: StopReason;
-  /** The ports of other services that the current task was given (application/links.ts). */
+  /** The ports of other services that the current task was given (needs/links.ts). */
   links?: Readonly<Record<string, number>>;
   /** The revision of the configuration files that the current task has. */
   filesRevision?: number;
   readonly volatile: {
     /** When the chart entered its state, or this leader recovered it. */
     enteredAtMs: number;
-    /** When the pending instance first had room only on an agent that has its share (rollout/spreading.ts). */
+    /** When the pending instance first had room only on an agent that has its share (placement/spreading.ts). */
     crowdedSinceMs?: number;
     /** When a draining instance was first absent from the znodes, and the catalog's revision then. */
     withdrawn?: { readonly atMs: number; readonly revision: number };
@@ -209,7 +209,7 @@ export interface Service {
   knownAgents?: string[];
   /** Each service of the application has a copy (placement/application-agent.ts). */
   binding?: AgentBinding;
-  /** By instance index, its fixed address on the application's networks (application/attachment.ts). */
+  /** By instance index, its fixed address on the application's networks (needs/networks.ts). */
   addressIndexes?: readonly number[];
   /** A singleton's lost attempts, whose processes may still run. Never empty. */
   unconfirmed?: { readonly agentId: string; readonly attemptId: string }[];

@@ -6,7 +6,6 @@
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
 import { AUTO } from '#protocol/core/auto.ts';
 import { listMounts } from '#protocol/services/application/mounts.ts';
-import { listMembers } from '../application/membership.ts';
 import {
   type AgentBinding,
   awaitsImage,
@@ -16,8 +15,9 @@ import {
   listPlacedVersions,
   type Service,
 } from '../model/records.ts';
+import { listMembers } from '../needs/membership.ts';
+import { listWantedIndexes } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { listWantedIndexes } from '../volumes/claims.ts';
 import {
   createRoomCheck,
   listGroupAgents,

@@ -1,6 +1,5 @@
 /** Decides when waiting cannot give a deployment the room that it lacks (decision 90). */
 import type { Obstacle } from '#actors/client/system/service-host.ts';
-import { hasStaleLinks } from '../application/links.ts';
 import {
   getDeployment,
   getTargetVersion,
@@ -9,6 +8,7 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { hasStaleLinks } from '../needs/links.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** Each service is reconciled every second, so by then the others have shown what they release. */

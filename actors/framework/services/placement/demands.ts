@@ -1,11 +1,11 @@
 /** Describes the room that the next task of an index needs, for its place (rollout/places.ts). */
 
 import type { PlaceDemand } from '#actors/client/system/service-host.ts';
-import { findUnsuitableAgents } from '../application/shared-volumes.ts';
 import type { Instance, Version } from '../model/records.ts';
+import { listInstanceVolumes, sumNewVolumesMiB } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 import { getRulesKey, type NextTask, toRequest } from './rules.ts';
+import { findUnsuitableAgents } from './shared-volumes.ts';
 
 export type IndexTask = NextTask & { index: number; definition: Pick<Version, 'taskHash'> };
 

@@ -10,8 +10,8 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { type InstanceVolume, listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
 import { listAllowedAgents } from './rules.ts';
 
 export const RESOURCE_NAMES = ['cpus', 'mem', 'disk', 'gpus'] as const;

@@ -10,10 +10,10 @@ import { listVolumes, listVolumesIn } from '#protocol/services/application/volum
 import { PROXY_ATTRIBUTE } from '#protocol/services/catalog.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import { findBoundAgent } from '../application/attachment.ts';
-import { listBridgedLinks } from '../application/links.ts';
-import { getImageHolders, pinImage } from '../images/admission.ts';
 import { type Definition, getVersion, type Instance, type Service } from '../model/records.ts';
+import { getImageHolders, pinImage } from '../needs/image.ts';
+import { listBridgedLinks } from '../needs/links.ts';
+import { findBoundAgent } from '../needs/networks.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** A task that is not submitted yet. */

@@ -7,11 +7,6 @@ import type { PlaceDemand } from '#actors/client/system/service-host.ts';
 import { formatImageDenial } from '#protocol/auth/image-permission.ts';
 import { formatVolumeName, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import type { Blocker, EndCause } from '#protocol/services/service-views.ts';
-import { findBoundAgent } from '../application/attachment.ts';
-import { areDependenciesPublished, explainUnmet, listUnmet } from '../application/dependencies.ts';
-import { explainBrokenLink } from '../application/links.ts';
-import { explainNoCommonAgent } from '../application/shared-volumes.ts';
-import { explainMissingImage, getImageHolders } from '../images/admission.ts';
 import {
   getPlaceId,
   getVersion,
@@ -25,18 +20,23 @@ import {
   type StartCondition,
   type Wait,
 } from '../model/records.ts';
-import { haveAgentsRegistered } from '../rollout/spreading.ts';
-import type { Deps } from '../store/deps.ts';
+import { areDependenciesPublished, explainUnmet, listUnmet } from '../needs/dependencies.ts';
+import { explainMissingImage, getImageHolders } from '../needs/image.ts';
+import { explainBrokenLink } from '../needs/links.ts';
+import { findBoundAgent } from '../needs/networks.ts';
 import {
   explainDrainedVolume,
   explainForeignVolume,
   findVolumeAgent,
   type InstanceVolume,
   listInstanceVolumes,
-} from '../volumes/claims.ts';
+} from '../needs/volumes.ts';
+import type { Deps } from '../store/deps.ts';
 import { explainMissingBinding } from './application-agent.ts';
 import { collectAllowedIds, listAllowedAgents, type NextTask, toNextTask } from './rules.ts';
+import { explainNoCommonAgent } from './shared-volumes.ts';
 import { explainUnconfirmed } from './singleton.ts';
+import { haveAgentsRegistered } from './spreading.ts';
 
 type Finder = (deps: Deps, task: NextTask) => Omit<Wait, 'kind'> | undefined;
 

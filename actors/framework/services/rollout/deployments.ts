@@ -3,12 +3,8 @@
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
-import { explainFailedDependency } from '../application/dependencies.ts';
-import { hasStaleLinks } from '../application/links.ts';
-import { needsBeforeDeploy } from '../application/preparation.ts';
-import { needsNewVolume } from '../application/shared-volumes.ts';
-import { resolveImage } from '../images/resolution.ts';
-import { findFailedInstance } from '../lifecycle/restart-policy.ts';
+import { isInStartPeriod, isNewVersion, reviewProbation } from '../instances/health.ts';
+import { findFailedInstance } from '../instances/restart-policy.ts';
 import { deploymentChart } from '../model/charts.ts';
 import { isSameDefinition, listChanges, listImageChange } from '../model/definitions.ts';
 import {
@@ -32,10 +28,14 @@ import {
   type Version,
   type VersionImage,
 } from '../model/records.ts';
+import { explainFailedDependency } from '../needs/dependencies.ts';
+import { hasStaleLinks } from '../needs/links.ts';
 import { AGENTS_REGISTER_MS, isBlockedForGood } from '../placement/blockage.ts';
+import { needsNewVolume } from '../placement/shared-volumes.ts';
 import { explainInstance } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
-import { isInStartPeriod, isNewVersion, reviewProbation } from './health.ts';
+import { resolveImage } from './image-resolution.ts';
+import { needsBeforeDeploy } from './preparation.ts';
 
 export interface DeploymentRequest extends Pick<Deployment, 'cause' | 'author' | 'idempotencyKey'> {
   /** Default: the current count. */

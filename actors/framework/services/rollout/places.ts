@@ -8,9 +8,7 @@ import { withImageVolumes } from '#protocol/services/application/image-volumes.t
 import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { collectDependencies } from '#protocol/services/dependency-order.ts';
-import { getDependencies } from '../application/dependencies.ts';
-import { findCommandObstacle } from '../application/preparation.ts';
-import { isImageProvided } from '../images/placement.ts';
+import { mayBeRolledBack } from '../instances/health.ts';
 import {
   getDeployment,
   getPlaceId,
@@ -25,9 +23,12 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { getDependencies } from '../needs/dependencies.ts';
 import { isLasting, isReplacing } from '../placement/blockage.ts';
 import { type DemandOptions, type IndexTask, toPlaceDemand } from '../placement/demands.ts';
+import { isImageProvided } from '../placement/images.ts';
 import { isBound, toNextTask } from '../placement/rules.ts';
+import { findAgent, RoomSearch } from '../placement/spreading.ts';
 import { weighSuspects } from '../placement/suspects.ts';
 import {
   awaitSuccessor,
@@ -37,7 +38,6 @@ import {
   VERSION_CONDITIONS,
 } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
-import { mayBeRolledBack } from './health.ts';
 import {
   type PlannedInstance,
   planStep,
@@ -45,7 +45,7 @@ import {
   type RolloutGoal,
   type RolloutStep,
 } from './planner.ts';
-import { findAgent, RoomSearch } from './spreading.ts';
+import { findCommandObstacle } from './preparation.ts';
 
 type Planned = PlannedInstance & { readonly instance: Instance };
 

@@ -5,19 +5,15 @@
 
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { isExclusive, PER_AGENT } from '#protocol/services/service-spec.ts';
-import {
-  awaitsCompletion,
-  awaitsDeployment,
-  listStoppingDependents,
-} from '../application/dependencies.ts';
-import { findLinkedVersion, hasStaleLinks } from '../application/links.ts';
-import { advancePreparation, isPrepared, yieldRoomToCommand } from '../application/preparation.ts';
 import { buildCatalogEntry } from '../discovery/catalog-entry.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { updateStablePorts } from '../discovery/stable-ports.ts';
 import { buildTraefikRoute } from '../discovery/traefik.ts';
-import { observeImages } from '../images/placement.ts';
-import { releaseEndedVersion } from '../lifecycle/restart-policy.ts';
+import { retireForShutdown } from '../instances/agent-shutdown.ts';
+import { isLingering } from '../instances/draining.ts';
+import { explainRetirement } from '../instances/ends.ts';
+import { hasStaleAddress, InstanceController } from '../instances/instances.ts';
+import { releaseEndedVersion } from '../instances/restart-policy.ts';
 import { type ServiceEvent, serviceChart } from '../model/charts.ts';
 import {
   getDeployment,
@@ -38,20 +34,24 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import {
+  awaitsCompletion,
+  awaitsDeployment,
+  listStoppingDependents,
+} from '../needs/dependencies.ts';
+import { findLinkedVersion, hasStaleLinks } from '../needs/links.ts';
 import { mustLeaveAgent, updateBinding } from '../placement/application-agent.ts';
+import { observeImages } from '../placement/images.ts';
+import { assignAgentIndexes } from '../placement/per-agent.ts';
 import { isBound } from '../placement/rules.ts';
 import { confirmEnds } from '../placement/singleton.ts';
+import { recordKnownAgents } from '../placement/spreading.ts';
 import { hasVersionWait, selectSubmittable } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
-import { retireForShutdown } from './agent-shutdown.ts';
 import { DeploymentController } from './deployments.ts';
-import { isLingering } from './draining.ts';
-import { explainRetirement } from './ends.ts';
-import { hasStaleAddress, InstanceController } from './instances.ts';
-import { assignAgentIndexes } from './placement.ts';
 import { PlacePlan } from './places.ts';
 import { countTowardSurge, type PlannedInstance } from './planner.ts';
-import { recordKnownAgents } from './spreading.ts';
+import { advancePreparation, isPrepared, yieldRoomToCommand } from './preparation.ts';
 
 /** Keeps a turn short when a large service starts. */
 const SUBMISSIONS_PER_PASS = 20;

@@ -8,11 +8,11 @@ import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
 import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { awaitsImage } from '../model/records.ts';
-import { createRoomCheck, type Proposal, toProposal } from '../placement/group-room.ts';
-import { listAllowedAgents, type NextTask } from '../placement/rules.ts';
+import { listMembers } from '../needs/membership.ts';
+import { listInstanceVolumes, provideVolumes, sumNewVolumesMiB } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { listInstanceVolumes, provideVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
-import { listMembers } from './membership.ts';
+import { createRoomCheck, type Proposal, toProposal } from './group-room.ts';
+import { listAllowedAgents, type NextTask } from './rules.ts';
 
 /** Returns the agents that must not get the application's new volumes, each with the reason. */
 export function findUnsuitableAgents(deps: Deps, task: NextTask): ReadonlyMap<string, string> {

@@ -9,8 +9,6 @@ import {
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
-import { toCommandDemand, wasPrepared } from '../application/preparation.ts';
-import { needsNewVolume } from '../application/shared-volumes.ts';
 import { hashTask, listVersionsOfTask } from '../model/definitions.ts';
 import {
   type Definition,
@@ -23,12 +21,14 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { explainDrainedVolume, listInstanceVolumes } from '../needs/volumes.ts';
 import { listReleasingServices } from '../placement/blockage.ts';
 import { type DemandOptions, toPlaceDemand } from '../placement/demands.ts';
 import type { Proposal } from '../placement/group-room.ts';
-import { assignAgentIndexes } from '../rollout/placement.ts';
+import { assignAgentIndexes } from '../placement/per-agent.ts';
+import { needsNewVolume } from '../placement/shared-volumes.ts';
+import { toCommandDemand, wasPrepared } from '../rollout/preparation.ts';
 import type { Deps } from '../store/deps.ts';
-import { explainDrainedVolume, listInstanceVolumes } from '../volumes/claims.ts';
 
 /** Each assessment examines every agent. */
 const ASSESSED_MAX = 20;

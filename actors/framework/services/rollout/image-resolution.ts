@@ -2,11 +2,16 @@
 
 import type { ImageRequest } from '#protocol/services/application/images.ts';
 import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';
+import { explainMissingImage } from '../needs/image.ts';
+import { fetchImage } from '../needs/image-fetches.ts';
+import {
+  fitsRecord,
+  HOLDERS_MAX,
+  IGNORED_FOR_FETCH,
+  listEngineAgents,
+} from '../placement/images.ts';
 import { explainRejection, isBound } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
-import { explainMissingImage } from './admission.ts';
-import { fetchImage } from './fetches.ts';
-import { fitsRecord, HOLDERS_MAX, IGNORED_FOR_FETCH, listEngineAgents } from './placement.ts';
 
 /** Another agent may have the login or the route that the first one lacks. */
 const PULLS_MAX = 3;

@@ -11,9 +11,9 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
-import { BINDING_RULES, collectAllowedIds, IMPLIED_RULES } from '../placement/rules.ts';
+import { findVolumeAgent, listInstanceVolumes } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
+import { BINDING_RULES, collectAllowedIds, IMPLIED_RULES } from './rules.ts';
 
 export interface AgentIndexes {
   readonly assigned: Service['agentIndexes'];

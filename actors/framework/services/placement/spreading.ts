@@ -6,7 +6,6 @@
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { addResources, fits } from '#protocol/resources/resources.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
-import { wasProvided } from '../images/fetches.ts';
 import {
   getPlaceId,
   getTargetVersion,
@@ -17,12 +16,13 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
-import { AGENTS_REGISTER_MS, isLasting } from '../placement/blockage.ts';
-import { toPlaceDemand } from '../placement/demands.ts';
-import { isBound, listAllowedAgents, toNextTask } from '../placement/rules.ts';
-import { weighSuspects } from '../placement/suspects.ts';
+import { wasProvided } from '../needs/image-fetches.ts';
+import { listInstanceVolumes, sumNewVolumesMiB } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { listInstanceVolumes, sumNewVolumesMiB } from '../volumes/claims.ts';
+import { AGENTS_REGISTER_MS, isLasting } from './blockage.ts';
+import { toPlaceDemand } from './demands.ts';
+import { isBound, listAllowedAgents, toNextTask } from './rules.ts';
+import { weighSuspects } from './suspects.ts';
 
 /** Room often appears on several agents in short succession, as when batch work ends or is killed. */
 const MORE_ROOM_MS = 3000;

@@ -1,6 +1,5 @@
 /** Finds why a service lacks instances, so that services with one cause can share one alert. */
 import type { Blocker, ServiceSummary } from '#protocol/services/service-views.ts';
-import { listUnmet } from '../application/dependencies.ts';
 import {
   awaitsImage,
   getDeployment,
@@ -13,6 +12,7 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { listUnmet } from '../needs/dependencies.ts';
 import { toPlaceDemand } from '../placement/demands.ts';
 import { collectAllowedIds, findRejection, toNextTask } from '../placement/rules.ts';
 import { findBlocker } from '../placement/waits.ts';

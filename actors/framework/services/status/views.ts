@@ -15,9 +15,9 @@ import type {
   ServiceStatus,
   ServiceSummary,
 } from '#protocol/services/service-views.ts';
-import { explainBrokenLink } from '../application/links.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { listPortWarnings } from '../discovery/stable-ports.ts';
+import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../instances/draining.ts';
 import {
   countUpdated,
   type Deployment,
@@ -34,14 +34,14 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
+import { explainBrokenLink } from '../needs/links.ts';
+import { listVolumeViews } from '../needs/volumes.ts';
 import { toProposal } from '../placement/group-room.ts';
 import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
 import { listSingletonWarnings } from '../placement/singleton.ts';
+import { listPlacementWarnings } from '../placement/spreading.ts';
 import { explainInstance } from '../placement/waits.ts';
-import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../rollout/draining.ts';
-import { listPlacementWarnings } from '../rollout/spreading.ts';
 import type { Deps } from '../store/deps.ts';
-import { listVolumeViews } from '../volumes/claims.ts';
 import { diagnose } from './diagnosis.ts';
 import { listNotes } from './notes.ts';
 

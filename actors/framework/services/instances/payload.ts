@@ -3,9 +3,9 @@
 import type { TaskPayload } from '#actors/shared/auth/seal.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import type { Version } from '../model/records.ts';
+import { resolveLinks } from '../needs/links.ts';
+import { buildAttachment } from '../needs/networks.ts';
 import type { Deps } from '../store/deps.ts';
-import { buildAttachment } from './attachment.ts';
-import { resolveLinks } from './links.ts';
 
 /**
  * Returns the version's payload, with the configuration as variables and files, and with the values

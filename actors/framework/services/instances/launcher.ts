@@ -2,13 +2,13 @@
 
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { getReadinessCheck } from '#protocol/services/lifecycle/image-health-check.ts';
-import { resolveLinks } from '../application/links.ts';
-import { buildPayload } from '../application/payload.ts';
 import { getPlaceId, type Instance, type Service } from '../model/records.ts';
+import { resolveLinks } from '../needs/links.ts';
+import { listInstanceVolumes, provideVolumes } from '../needs/volumes.ts';
 import { toPlaceDemand } from '../placement/demands.ts';
 import { toNextTask, toRequest } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
-import { listInstanceVolumes, provideVolumes } from '../volumes/claims.ts';
+import { buildPayload } from './payload.ts';
 
 /** Returns the task's id. Throws MesozooError if a volume cannot be created or the task is rejected. */
 export function submitInstanceTask(deps: Deps, service: Service, instance: Instance): string {

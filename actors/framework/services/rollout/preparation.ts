@@ -8,6 +8,7 @@ import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.t
 import { MesozooError } from '#protocol/core/errors.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
+import { buildPayload } from '../instances/payload.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
 import {
@@ -28,13 +29,12 @@ import {
   type Version,
   type Wait,
 } from '../model/records.ts';
+import { areDependenciesPublished, awaitsDeployment, mayOvertake } from '../needs/dependencies.ts';
 import { toProposal } from '../placement/group-room.ts';
 import { type NextTask, toRequest } from '../placement/rules.ts';
+import { explainUnknownImage, provideCommandVolumes } from '../placement/shared-volumes.ts';
 import { findWait, VERSION_CONDITIONS } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
-import { areDependenciesPublished, awaitsDeployment, mayOvertake } from './dependencies.ts';
-import { buildPayload } from './payload.ts';
-import { explainUnknownImage, provideCommandVolumes } from './shared-volumes.ts';
 
 const TASK_NAME_LENGTH_MAX = 63;
 

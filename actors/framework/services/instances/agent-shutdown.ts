@@ -8,8 +8,8 @@ import {
   SHUTDOWN_LEASE_MS,
   SHUTDOWN_SKEW_MS,
 } from '#protocol/services/stop-policy.ts';
-import { getDependencies } from '../application/dependencies.ts';
 import { type Instance, listInstances, type Service } from '../model/records.ts';
+import { getDependencies } from '../needs/dependencies.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** The mark expires unless it is repeated, because the agent may be restarted instead. */

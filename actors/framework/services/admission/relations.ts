@@ -2,9 +2,9 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import { findCycle } from '#protocol/services/dependency-order.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
+import { listBridgedLinks, resolveLink, type SettingsLookup } from '../needs/links.ts';
 import { BINDING_RULES, findRejection, type NextTask } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
-import { listBridgedLinks, resolveLink, type SettingsLookup } from './links.ts';
 
 /** `lookUpOther` finds the other services. Throws NO_SERVICE, DEPENDENCY_CYCLE or BAD_REQUEST. */
 export function checkRelations(deps: Deps, task: NextTask, lookUpOther: SettingsLookup): void {

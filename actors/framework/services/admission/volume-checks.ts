@@ -25,10 +25,10 @@ import {
   listLiveVersions,
   type Version,
 } from '../model/records.ts';
+import { explainForeignVolume, findVolumeAgent, listInstanceVolumes } from '../needs/volumes.ts';
 import type { Proposal } from '../placement/group-room.ts';
 import { BINDING_RULES, collectAllowedIds, findRejection } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
-import { explainForeignVolume, findVolumeAgent, listInstanceVolumes } from '../volumes/claims.ts';
 import { listIndexes } from './capacity.ts';
 
 /** Throws VOLUME_EXISTS if an existing or lost volume of another application, or of none, would be taken over. */

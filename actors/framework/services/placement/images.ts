@@ -12,11 +12,11 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import { BINDING_RULES, collectAllowedIds, type Rule } from '../placement/rules.ts';
-import { awaitSuccessor, withdrawIfQueued } from '../placement/waits.ts';
+import { explainMissingImage, getImageHolders } from '../needs/image.ts';
+import { fetchImage } from '../needs/image-fetches.ts';
 import type { Deps } from '../store/deps.ts';
-import { explainMissingImage, getImageHolders } from './admission.ts';
-import { fetchImage } from './fetches.ts';
+import { BINDING_RULES, collectAllowedIds, type Rule } from './rules.ts';
+import { awaitSuccessor, withdrawIfQueued } from './waits.ts';
 
 /** The most values that a constraint can list. */
 export const HOLDERS_MAX = 256;

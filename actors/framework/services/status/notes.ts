@@ -18,10 +18,10 @@ import {
 import { findImageHealthCheck } from '#protocol/services/lifecycle/image-health-check.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
-import { listSandboxMounts } from '../declarations/mounts.ts';
-import { explainUser } from '../declarations/user.ts';
+import { explainEntrypoint } from '../instances/ends.ts';
+import { explainUser } from '../instances/user.ts';
 import type { Service, Version } from '../model/records.ts';
-import { explainEntrypoint } from '../rollout/ends.ts';
+import { listSandboxMounts } from '../needs/mounts.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** Returns clauses without a final period. The version may not have its image yet. */

@@ -3,8 +3,6 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import { listAutoFields, resolveAuto } from '#protocol/services/auto-values.ts';
 import type { ServiceSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
-import { listMembers } from '../application/membership.ts';
-import { collectVolumeGroup, needsNewVolume } from '../application/shared-volumes.ts';
 import { isSameDefinition, listChanges, listVersionsOfTask } from '../model/definitions.ts';
 import {
   getTargetVersion,
@@ -15,6 +13,7 @@ import {
   isRetired,
   listInstances,
 } from '../model/records.ts';
+import { listMembers } from '../needs/membership.ts';
 import { findFixedAgent } from '../placement/application-agent.ts';
 import {
   createRoomCheck,
@@ -24,8 +23,8 @@ import {
   toProposal,
 } from '../placement/group-room.ts';
 import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
+import { collectVolumeGroup, needsNewVolume } from '../placement/shared-volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { listObstacles, readSpec } from './admission.ts';
 import {
   assessReplacements,
   explainShortage,
@@ -33,6 +32,7 @@ import {
   measureRoom,
   toRelease,
 } from './capacity.ts';
+import { listObstacles, readSpec } from './checks.ts';
 
 /** `file` has all services of the request, and its `obstacles` replace those of this one. Throws NOT_ALLOWED. */
 export function planService(

@@ -13,12 +13,7 @@ import {
   type ServiceSpec,
   splitSpec,
 } from '#protocol/services/service-spec.ts';
-import { checkRelations } from '../application/admission.ts';
-import { lookUpIn } from '../application/links.ts';
-import { checkMembership, listMembers } from '../application/membership.ts';
-import { checkRelativeMounts } from '../declarations/mounts.ts';
-import { chooseContainerUser } from '../declarations/user.ts';
-import { markUnresolved } from '../images/admission.ts';
+import { chooseContainerUser } from '../instances/user.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {
   type Definition,
@@ -29,11 +24,16 @@ import {
   listListeningVersions,
   type Service,
 } from '../model/records.ts';
-import { listHostPorts, type UsedPort, usesPort } from '../networks/host-ports.ts';
+import { markUnresolved } from '../needs/image.ts';
+import { lookUpIn } from '../needs/links.ts';
+import { checkMembership, listMembers } from '../needs/membership.ts';
+import { checkRelativeMounts } from '../needs/mounts.ts';
+import { assignAgentIndexes } from '../placement/per-agent.ts';
 import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
-import { assignAgentIndexes } from '../rollout/placement.ts';
 import type { Deps } from '../store/deps.ts';
 import { checkReplacements, type ProposedVersion } from './capacity.ts';
+import { listHostPorts, type UsedPort, usesPort } from './host-ports.ts';
+import { checkRelations } from './relations.ts';
 import {
   checkVolumeAgents,
   checkVolumeNames,

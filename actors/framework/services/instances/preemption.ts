@@ -1,7 +1,6 @@
 /** Stops preempted instances like any other, and one at a time in the whole cluster. */
 import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
 import { findDependents } from '#protocol/services/stop-policy.ts';
-import { getDependencies } from '../application/dependencies.ts';
 import {
   getTargetVersion,
   type Instance,
@@ -9,6 +8,7 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
+import { getDependencies } from '../needs/dependencies.ts';
 import type { Deps } from '../store/deps.ts';
 
 /** How long the next preemption waits for a replacement that has started to become available. */

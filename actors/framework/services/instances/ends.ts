@@ -3,7 +3,6 @@ import type { EndCause, InstanceEnd } from '#protocol/services/service-views.ts'
 import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
-import { explainUser } from '../declarations/user.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import {
   getDeployment,
@@ -15,6 +14,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import type { Deps } from '../store/deps.ts';
+import { explainUser } from './user.ts';
 
 const causesByReason: Partial<Record<TaskReason, EndCause>> = {
   REASON_LAUNCH_FAILED: 'launch',

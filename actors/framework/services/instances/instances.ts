@@ -7,7 +7,6 @@ import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listForwardedIndexes, SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
-import { takeRestart } from '../lifecycle/restart-policy.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import {
@@ -22,6 +21,7 @@ import {
 } from '../model/records.ts';
 import { toNextTask } from '../placement/rules.ts';
 import { recordUnconfirmedEnd } from '../placement/singleton.ts';
+import { isQueuedTooEarly } from '../placement/spreading.ts';
 import { recordCrash } from '../placement/suspects.ts';
 import { hasLostVolume, withdrawIfQueued } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
@@ -36,7 +36,7 @@ import {
   STABLE_AFTER_MS,
 } from './health.ts';
 import { submitInstanceTask } from './launcher.ts';
-import { isQueuedTooEarly } from './spreading.ts';
+import { takeRestart } from './restart-policy.ts';
 
 /** Doubles with each consecutive crash, up to 64 s. */
 const BACKOFF_MIN_MS = 500;
@@ -84,7 +84,7 @@ export class InstanceController {
       store.setTask(instance, taskId);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      // Its volume is created where its place gets room (places.ts).
+      // Its volume is created where its place gets room (rollout/places.ts).
       if (error.code === 'NO_AGENT') return;
       this.onCrash(service, instance, `it could not be started: ${error.message}`);
       return;

@@ -7,14 +7,14 @@ import { addResources, NOTHING } from '#protocol/resources/resources.ts';
 import { collectDependencies, sortByDependencies } from '#protocol/services/dependency-order.ts';
 import { type ServiceSpec, splitSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
-import { lookUpIn, type SettingsLookup } from '../application/links.ts';
-import { checkUnlistedWriters } from '../application/membership.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { getTargetVersion } from '../model/records.ts';
-import { listHostPorts, usesPort } from '../networks/host-ports.ts';
+import { lookUpIn, type SettingsLookup } from '../needs/links.ts';
+import { checkUnlistedWriters } from '../needs/membership.ts';
 import { RESOURCE_NAMES, ROUNDING } from '../placement/group-room.ts';
 import type { Deps } from '../store/deps.ts';
-import { collectErrors, listObstacles, readSpec } from './admission.ts';
+import { collectErrors, listObstacles, readSpec } from './checks.ts';
+import { listHostPorts, usesPort } from './host-ports.ts';
 import { checkVolumesTogether } from './volume-checks.ts';
 
 export type Payloads = ReadonlyMap<string, TaskTemplate['payload']>;
