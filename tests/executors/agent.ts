@@ -15,7 +15,7 @@ import type { AttemptId } from '#protocol/core/ids.ts';
 import { NOTHING } from '#protocol/resources/resources.ts';
 import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
 import { ContainerProcesses } from '#runtime/agent/containers/container-processes.ts';
-import type { ContainerOptions } from '#runtime/agent/containers/engine-setup.ts';
+import type { ContainerOptions } from '#runtime/agent/containers/docker/engine-setup.ts';
 import { getWorkDirectory } from '#runtime/agent/sandbox/layout.ts';
 
 const seal = new Seal('system:secret');

@@ -43,21 +43,21 @@ import { buildExecSpec, findSandboxCommand, prepareSandbox, probeSandbox } from 
 import { findBridgeAddress } from './docker/bridge.ts';
 import { ContainerCheckpoint } from './docker/checkpoint.ts';
 import { Container, maySignal } from './docker/container.ts';
-import { DockerExec } from './docker/exec.ts';
-import type { PrivateNetworks } from './docker/private-networks.ts';
 import {
   type ContainerOptions,
   createDockerDeps,
   findDriverObstacle,
   PING_MS,
-} from './engine-setup.ts';
-import { fetchImage } from './image-inspection.ts';
-import { KeptImages } from './kept-images.ts';
+} from './docker/engine-setup.ts';
+import { DockerExec } from './docker/exec.ts';
+import { fetchImage } from './docker/image-inspection.ts';
+import { KeptImages } from './docker/kept-images.ts';
+import { type PreparationDeps, prepareContainer } from './docker/prepare-image.ts';
+import type { PrivateNetworks } from './docker/private-networks.ts';
+import { createRunAsRoot } from './docker/root-programs.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
 import type { PreparedLaunch } from './launch/prepared.ts';
-import { createRunAsRoot } from './ownership/root-programs.ts';
-import { type PreparationDeps, prepareContainer } from './prepare-image.ts';
 
 type Launched = ProcessIdentity | LaunchFailure;
 

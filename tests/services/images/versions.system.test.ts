@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { silentLog } from '#actors/testing/silent-log.ts';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
-import { KeptImages } from '#runtime/agent/containers/kept-images.ts';
+import { KeptImages } from '#runtime/agent/containers/docker/kept-images.ts';
 import { ImageHost } from './host.ts';
 
 const GOOD = ['CMD ["sleep", "600"]', 'EXPOSE 80'];

@@ -7,7 +7,7 @@ import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { computeOomAdjustment } from '../../cgroups/oom-score.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import type { User } from '../../host/users.ts';
-import type { UserMode } from '../launch/image-user.ts';
+import type { UserMode } from './image-user.ts';
 import type { Image } from './images.ts';
 import { parsePairs, RunParameters } from './parameters.ts';
 

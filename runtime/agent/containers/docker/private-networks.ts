@@ -12,10 +12,10 @@ import type {
   AttachedNetwork,
   NetworkAttachment,
 } from '#protocol/services/application/networks.ts';
-import { getFixedAddress, planSubnet } from '../launch/subnets.ts';
 import { type Engine, EngineError, encodeFilters, objectId } from './engine.ts';
 import { AGENT_LABEL, type ContainerInventory } from './inventory.ts';
 import { BUILT_IN_NETWORKS } from './parameters.ts';
+import { getFixedAddress, planSubnet } from './subnets.ts';
 
 const KEY_LABEL = 'mesozoo.network';
 /** Another agent of the host may take a subnet between its probe and its use. */

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { Logger } from '#actors/ports/actor.ts';
 import { anyText, list, nullish, record } from '#protocol/core/checks.ts';
-import { type Engine, encodeFilters } from './docker/engine.ts';
+import { type Engine, encodeFilters } from './engine.ts';
 
 const imageList = list(record({ Id: anyText, RepoTags: nullish(list(anyText)) }));
 

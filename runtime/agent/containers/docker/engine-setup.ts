@@ -1,10 +1,10 @@
 /** Sets up an agent's use of the Docker engine. */
 import type { Logger } from '#actors/ports/actor.ts';
 import { anyText, optional, record } from '#protocol/core/checks.ts';
-import { Engine } from './docker/engine.ts';
-import { ContainerInventory } from './docker/inventory.ts';
-import { PrivateNetworks } from './docker/private-networks.ts';
+import { Engine } from './engine.ts';
+import { ContainerInventory } from './inventory.ts';
 import type { PreparationDeps } from './prepare-image.ts';
+import { PrivateNetworks } from './private-networks.ts';
 
 export const PING_MS = 5_000;
 const ENGINE_OUTAGE_MS = 120_000;

@@ -8,15 +8,15 @@ import type { ImageSpec } from '#actors/ports/containers.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
-import { findProgram } from '../linux/programs.ts';
-import type { ContainerDeps } from './docker/container.ts';
-import { createBody } from './docker/create-body.ts';
-import { ensureImage } from './docker/images.ts';
-import type { PrivateNetworks } from './docker/private-networks.ts';
-import { chooseUserMode, shareSandbox } from './launch/image-user.ts';
-import { wrapWithUser } from './launch/mounts.ts';
-import type { LaunchContext, PreparedLaunch } from './launch/prepared.ts';
-import { prepareVolumes } from './ownership/volume-preparation.ts';
+import { findProgram } from '../../linux/programs.ts';
+import { wrapWithUser } from '../launch/mounts.ts';
+import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
+import type { ContainerDeps } from './container.ts';
+import { createBody } from './create-body.ts';
+import { chooseUserMode, shareSandbox } from './image-user.ts';
+import { ensureImage } from './images.ts';
+import type { PrivateNetworks } from './private-networks.ts';
+import { prepareVolumes } from './volume-preparation.ts';
 
 export interface PreparationDeps extends ContainerDeps {
   readonly networks: PrivateNetworks;
@@ -37,7 +37,7 @@ export async function prepareContainer(
   };
   const userMode = chooseUserMode(container, context);
   const hostContext = userMode === 'account' ? context : shareSandbox(spec, context);
-  const relay = [findProgram('perl'), join(import.meta.dirname, 'docker/relay.pl'), engine.socket];
+  const relay = [findProgram('perl'), join(import.meta.dirname, 'relay.pl'), engine.socket];
   const rest = [
     context.checkpointDirectory,
     formatInputMode(spec),

@@ -5,7 +5,7 @@ import type { ImageSpec } from '#actors/ports/containers.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { closeDirectory } from '#runtime/storage/traversable.ts';
-import type { LaunchContext } from './prepared.ts';
+import type { LaunchContext } from '../launch/prepared.ts';
 
 export type UserMode = 'account' | 'image';
 

@@ -8,11 +8,11 @@ import type { Mount } from '#actors/ports/containers.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { closeVolume, isKnownEmpty } from '../../host/closed-volumes.ts';
 import { findProgram } from '../../linux/programs.ts';
-import type { ContainerDeps } from '../docker/container.ts';
-import type { EngineError } from '../docker/engine.ts';
-import type { UserMode } from '../launch/image-user.ts';
 import { wrapWithUser } from '../launch/mounts.ts';
 import type { LaunchContext } from '../launch/prepared.ts';
+import type { ContainerDeps } from './container.ts';
+import type { EngineError } from './engine.ts';
+import type { UserMode } from './image-user.ts';
 
 type Deps = Pick<ContainerDeps, 'engine' | 'inventory'>;
 

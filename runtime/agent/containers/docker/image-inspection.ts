@@ -18,8 +18,8 @@ import {
   type ImageResult,
   resolvedImage,
 } from '#protocol/services/application/images.ts';
-import type { Engine } from './docker/engine.ts';
-import { ensureImage, isInRegistry } from './docker/images.ts';
+import type { Engine } from './engine.ts';
+import { ensureImage, isInRegistry } from './images.ts';
 import type { KeptImages } from './kept-images.ts';
 
 const words = nullish(list(anyText));

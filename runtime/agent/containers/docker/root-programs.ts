@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { anyNumber, record } from '#protocol/core/checks.ts';
 import { NOT_RUN, type RunAsRoot } from '../../host/run-as-root.ts';
-import type { ContainerDeps } from '../docker/container.ts';
+import type { ContainerDeps } from './container.ts';
 
 /** No registry can have this name, so no task can pull another image under it. */
 const EMPTY_IMAGE = 'mesozoo.invalid/empty';
