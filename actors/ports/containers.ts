@@ -2,8 +2,8 @@
  * The part of a launch spec that describes its container. Implemented in
  * `runtime/agent/containers/`.
  */
-import type { ContainerUser } from '#protocol/services/application/container-user.ts';
-import type { NetworkAttachment } from '#protocol/services/application/networks.ts';
+import type { ContainerUser } from '#protocol/services/spec/container-user.ts';
+import type { NetworkAttachment } from '#protocol/services/spec/networks.ts';
 import type { DockerParameters } from '#protocol/tasks/spec/docker-parameters.ts';
 
 /** Relative paths are inside the attempt's sandbox, where a missing source is created. */

@@ -4,7 +4,7 @@
  */
 
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
-import type { ImageRequest, ImageResult } from '#protocol/services/application/images.ts';
+import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { OutputName, ProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { Rlimits } from '#protocol/tasks/spec/task-limits.ts';

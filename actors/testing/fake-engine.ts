@@ -7,7 +7,7 @@ import {
   type ImageRequest,
   type ImageResult,
   type ResolvedImage,
-} from '#protocol/services/application/images.ts';
+} from '#protocol/services/spec/images.ts';
 
 export class FakeRegistry {
   /** If set, every pull fails with it. */

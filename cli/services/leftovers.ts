@@ -1,7 +1,8 @@
 /** Warns of what `apply` leaves behind: it removes no service, and moves no data. */
-import { toShortName } from '#protocol/services/application/names.ts';
+
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { ServiceSummary } from '#protocol/services/service-views.ts';
+import { toShortName } from '#protocol/services/spec/names.ts';
 import type { Context } from '../core/context.ts';
 import { send } from './requests.ts';
 import { listVolumes } from './volumes.ts';

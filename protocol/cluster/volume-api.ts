@@ -14,7 +14,7 @@ import {
 } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
 import { volumeName } from '../resources/volumes.ts';
-import { applicationName } from '../services/application/names.ts';
+import { applicationName } from '../services/spec/names.ts';
 
 const agentId = z.string().min(1).max(128);
 

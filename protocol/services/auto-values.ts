@@ -7,11 +7,11 @@ import { AUTO, type OrAuto } from '../core/auto.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
 import { CHECK_DELAY_SECONDS, CHECK_GRACE_SECONDS } from '../tasks/spec/health.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
-import type { ContainerUser } from './application/container-user.ts';
-import { findOverlapField, hasVolumes } from './application/image-volumes.ts';
-import type { ResolvedImage } from './application/images.ts';
-import { getReadinessCheck } from './lifecycle/image-health-check.ts';
 import type { ServiceSettings } from './service-spec.ts';
+import type { ContainerUser } from './spec/container-user.ts';
+import { getReadinessCheck } from './spec/image-health-check.ts';
+import { findOverlapField, hasVolumes } from './spec/image-volumes.ts';
+import type { ResolvedImage } from './spec/images.ts';
 
 const MIN_READY_SECONDS = 1;
 /** Nothing but its survival shows that a program without a check has started. */

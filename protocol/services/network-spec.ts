@@ -3,12 +3,6 @@
 import { z } from 'zod';
 import { portNumber } from '../tasks/spec/container-info.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
-import {
-  findNetworkErrors,
-  joinsNetworks,
-  PRIVATE_NETWORK,
-  privateNetworkFields,
-} from './application/networks.ts';
 import { SERVICE_DOMAIN } from './catalog.ts';
 import {
   type PortSettings,
@@ -17,6 +11,12 @@ import {
   SERVICE_PORTS_MAX,
   type ServicePort,
 } from './ports.ts';
+import {
+  findNetworkErrors,
+  joinsNetworks,
+  PRIVATE_NETWORK,
+  privateNetworkFields,
+} from './spec/networks.ts';
 
 const portName = z
   .string()

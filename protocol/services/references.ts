@@ -2,7 +2,6 @@
 
 import { limits } from '../core/limits.ts';
 import { countPorts, getNetwork } from '../tasks/spec/container-request.ts';
-import { isOnlyInternal } from './application/networks.ts';
 import { configKey } from './config-api.ts';
 import { type FieldPath, getTextKind, listStrings } from './interpolation/fields.ts';
 import { explainUnsafe, listContexts } from './interpolation/shell.ts';
@@ -14,6 +13,7 @@ import {
 } from './interpolation/syntax.ts';
 import { requestPorts } from './network-spec.ts';
 import type { ServiceSpec } from './service-spec.ts';
+import { isOnlyInternal } from './spec/networks.ts';
 
 /** What the master must know in order to launch a version with `interpolate`. */
 export interface Interpolation {

@@ -5,7 +5,6 @@
 import { z } from 'zod';
 import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
-import { serviceName } from './application/names.ts';
 import { idempotencyKey } from './config-api.ts';
 import { instanceCount, serviceSpec } from './service-spec.ts';
 import type {
@@ -17,6 +16,7 @@ import type {
   ServiceStatus,
   ServiceSummary,
 } from './service-views.ts';
+import { serviceName } from './spec/names.ts';
 
 const name = serviceName.describe("The service's name");
 

@@ -6,10 +6,10 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { extensionKey, jobSecrets, schemaLocation } from '../tasks/job-file.ts';
-import { applicationName, serviceName } from './application/names.ts';
-import { applicationNetworks } from './application/networks.ts';
-import { applicationVolumes } from './application/volumes.ts';
 import { serviceSpec } from './service-spec.ts';
+import { applicationName, serviceName } from './spec/names.ts';
+import { applicationNetworks } from './spec/networks.ts';
+import { applicationVolumes } from './spec/volumes.ts';
 
 const file = serviceSpec.shape.files
   .unwrap()

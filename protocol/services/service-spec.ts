@@ -17,23 +17,8 @@ import {
 import { taskSignals } from '../tasks/spec/signals.ts';
 import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
 import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
-import { runAs } from './application/container-user.ts';
-import { hasVolumes } from './application/image-volumes.ts';
-import { applicationName, findNameErrors, serviceName } from './application/names.ts';
-import {
-  findNetworkOverlaps,
-  type PrivateNetworkSettings,
-  publishesSeveralPorts,
-} from './application/networks.ts';
-import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './application/volumes.ts';
 import { resolveAuto, type WrittenService } from './auto-values.ts';
 import { configKey } from './config-api.ts';
-import {
-  findLifecycleErrors,
-  type LifecycleSettings,
-  lifecycleFields,
-  toLifecycleSettings,
-} from './lifecycle/fields.ts';
 import {
   findPortConflicts,
   findServedPort,
@@ -44,6 +29,21 @@ import {
 } from './network-spec.ts';
 import type { PortSettings } from './ports.ts';
 import { describeInterpolation, findReferenceErrors, type Interpolation } from './references.ts';
+import { runAs } from './spec/container-user.ts';
+import { hasVolumes } from './spec/image-volumes.ts';
+import {
+  findLifecycleErrors,
+  type LifecycleSettings,
+  lifecycleFields,
+  toLifecycleSettings,
+} from './spec/lifecycle.ts';
+import { applicationName, findNameErrors, serviceName } from './spec/names.ts';
+import {
+  findNetworkOverlaps,
+  type PrivateNetworkSettings,
+  publishesSeveralPorts,
+} from './spec/networks.ts';
+import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './spec/volumes.ts';
 import { SERVICE_GRACE_SECONDS } from './stop-policy.ts';
 
 export const PER_AGENT = 'per-agent';

@@ -14,7 +14,7 @@ import type {
   ProcessIdentity,
   ProcessUsage,
 } from '#actors/ports/processes.ts';
-import { getRepository } from '#protocol/services/application/images.ts';
+import { getRepository } from '#protocol/services/spec/images.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';

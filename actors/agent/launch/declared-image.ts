@@ -1,5 +1,5 @@
 /** Makes a service's container run as its image declares, where a batch task's would not (decision 128). */
-import { isWithin } from '#protocol/services/application/mounts.ts';
+import { isWithin } from '#protocol/services/spec/mounts.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { TaskPayload } from '../../shared/auth/seal.ts';
 import type { AssignedTask } from '../model/task.ts';

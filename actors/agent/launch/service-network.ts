@@ -1,6 +1,7 @@
 /** Decides which networks a service's container joins, and where on the host its ports are bound. */
-import type { NetworkAttachment } from '#protocol/services/application/networks.ts';
+
 import { DEFAULT_PROXY_HOST } from '#protocol/services/catalog.ts';
+import type { NetworkAttachment } from '#protocol/services/spec/networks.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { AgentOptions } from '../model/options.ts';
 

@@ -1,7 +1,7 @@
 /** Answers a master's requests for images. They need no resources, and are not checkpointed. */
 
 import type { MasterMessages } from '#protocol/agents/messages.ts';
-import type { ImageResult } from '#protocol/services/application/images.ts';
+import type { ImageResult } from '#protocol/services/spec/images.ts';
 import type { Processes } from '../../ports/processes.ts';
 
 export class ImageFetcher {

@@ -1,7 +1,7 @@
 /** A fake Processes port whose processes the test controls. */
 
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
-import type { ImageRequest, ImageResult } from '#protocol/services/application/images.ts';
+import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { ExecHandlers, ProbeResult, ProbeTarget } from '../../ports/exec.ts';

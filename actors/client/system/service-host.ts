@@ -6,9 +6,9 @@ import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type { Constraint, Requirement } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
-import type { VolumeScope } from '#protocol/services/application/volumes.ts';
 import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import type { VolumeScope } from '#protocol/services/spec/volumes.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 
 /** An agent that accepts tasks. */

@@ -18,8 +18,8 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { ContainerUser } from '#protocol/services/application/container-user.ts';
-import type { NetworkAttachment } from '#protocol/services/application/networks.ts';
+import type { ContainerUser } from '#protocol/services/spec/container-user.ts';
+import type { NetworkAttachment } from '#protocol/services/spec/networks.ts';
 import type { Grant } from '#protocol/tasks/spec/task-files.ts';
 import type { Random } from '../../ports/actor.ts';
 

@@ -1,7 +1,7 @@
 /** The keys of a Compose service that mount something. */
 import { posix } from 'node:path';
 import { z } from 'zod';
-import { toPathVolumeName } from '#protocol/services/application/image-volumes.ts';
+import { toPathVolumeName } from '#protocol/services/spec/image-volumes.ts';
 import {
   allowKeys,
   allowValues,

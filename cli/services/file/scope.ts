@@ -1,14 +1,11 @@
 /** Replaces the short names in a service of a named application by those of the cluster. */
 
-import { toFullName } from '#protocol/services/application/names.ts';
-import {
-  type ApplicationNetworks,
-  DEFAULT_NETWORK,
-} from '#protocol/services/application/networks.ts';
-import type { ApplicationVolumes, ServiceVolume } from '#protocol/services/application/volumes.ts';
 import { getField, getTextKind, listStrings } from '#protocol/services/interpolation/fields.ts';
 import { formatParts, type Part, parseText } from '#protocol/services/interpolation/syntax.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { toFullName } from '#protocol/services/spec/names.ts';
+import { type ApplicationNetworks, DEFAULT_NETWORK } from '#protocol/services/spec/networks.ts';
+import type { ApplicationVolumes, ServiceVolume } from '#protocol/services/spec/volumes.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 
 export interface ApplicationScope {

@@ -6,10 +6,10 @@ import { dirname, resolve } from 'node:path';
 import { isScalar, parseDocument } from 'yaml';
 import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { serviceNamePattern, toFullName } from '#protocol/services/application/names.ts';
 import { type FieldPath, getField } from '#protocol/services/interpolation/fields.ts';
 import { buildApplicationSchema, fileHeader } from '#protocol/services/service-file.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { serviceNamePattern, toFullName } from '#protocol/services/spec/names.ts';
 import type { Platform } from '../../core/context.ts';
 import {
   decodeText,

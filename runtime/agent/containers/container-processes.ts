@@ -23,7 +23,7 @@ import type {
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { ImageRequest, ImageResult } from '#protocol/services/application/images.ts';
+import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { listAllowedCpus } from '../host/host-load.ts';

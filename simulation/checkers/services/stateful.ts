@@ -1,6 +1,6 @@
 /** Checks the guarantees of volumes and singletons against the directories and processes that exist. */
 
-import { listVolumes } from '#protocol/services/application/volumes.ts';
+import { listVolumes } from '#protocol/services/spec/volumes.ts';
 import type { Violations } from '../../core/violations.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
 import {

@@ -4,7 +4,6 @@ import { type Caller, requireManagePermission } from '#actors/shared/auth/caller
 import { requireWithinLongest } from '#protocol/cluster/role-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { PRIVILEGED_PORT_MAX } from '#protocol/services/ports.ts';
 import {
   findOverlaps,
@@ -13,6 +12,7 @@ import {
   type ServiceSpec,
   splitSpec,
 } from '#protocol/services/service-spec.ts';
+import { listVolumesIn } from '#protocol/services/spec/volumes.ts';
 import { chooseContainerUser } from '../instances/user.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {

@@ -4,19 +4,19 @@ import type { VolumeSize } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import {
   findOverlapField,
   hasVolumes,
   listImageVolumes,
   listMountTargets,
-} from '#protocol/services/application/image-volumes.ts';
+} from '#protocol/services/spec/image-volumes.ts';
 import {
   findMounts,
   getScope,
   listVolumes,
   listVolumesIn,
-} from '#protocol/services/application/volumes.ts';
-import { PER_AGENT } from '#protocol/services/service-spec.ts';
+} from '#protocol/services/spec/volumes.ts';
 import { hashTask } from '../model/definitions.ts';
 import {
   type Definition,

@@ -4,9 +4,9 @@
  */
 
 import type { PortClaim, ServiceHost } from '#actors/client/system/service-host.ts';
-import { hasVolumes, withImageVolumes } from '#protocol/services/application/image-volumes.ts';
-import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { isExclusive } from '#protocol/services/service-spec.ts';
+import { hasVolumes, withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
+import { listVolumes } from '#protocol/services/spec/volumes.ts';
 import {
   getPlaceId,
   listInstances,

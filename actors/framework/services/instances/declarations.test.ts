@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { toPathVolumeName } from '#protocol/services/application/image-volumes.ts';
+import { toPathVolumeName } from '#protocol/services/spec/image-volumes.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
 

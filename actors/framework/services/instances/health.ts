@@ -2,11 +2,11 @@
 
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { listProxiedPorts } from '#protocol/services/ports.ts';
 import {
   findImageHealthCheck,
   getReadinessCheck,
-} from '#protocol/services/lifecycle/image-health-check.ts';
-import { listProxiedPorts } from '#protocol/services/ports.ts';
+} from '#protocol/services/spec/image-health-check.ts';
 import type { HealthView } from '#protocol/tasks/check-results.ts';
 import type { InstanceTask } from '../model/contract.ts';
 import {

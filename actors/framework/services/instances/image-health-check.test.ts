@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ImageDeclarations } from '#protocol/services/application/images.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import type { ImageDeclarations } from '#protocol/services/spec/images.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const app = { image: 'app', count: 1 };

@@ -2,9 +2,9 @@
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
-import { joinsNetworks } from '#protocol/services/application/networks.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listForwardedIndexes, SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
+import { joinsNetworks } from '#protocol/services/spec/networks.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { type InstanceEvent, instanceChart } from '../model/charts.ts';

@@ -1,7 +1,7 @@
 /** Submits the task of an instance, with its index, volumes and configuration. */
 
 import { resolveAuto } from '#protocol/services/auto-values.ts';
-import { getReadinessCheck } from '#protocol/services/lifecycle/image-health-check.ts';
+import { getReadinessCheck } from '#protocol/services/spec/image-health-check.ts';
 import { getPlaceId, type Instance, type Service } from '../model/records.ts';
 import { resolveLinks } from '../needs/links.ts';
 import { listInstanceVolumes, provideVolumes } from '../needs/volumes.ts';

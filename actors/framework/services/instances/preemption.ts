@@ -1,5 +1,5 @@
 /** Stops preempted instances like any other, and one at a time in the whole cluster. */
-import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
+import { withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
 import { findDependents } from '#protocol/services/stop-policy.ts';
 import {
   getTargetVersion,

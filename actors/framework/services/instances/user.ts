@@ -1,7 +1,7 @@
 /** Decides as whom a version's image runs, and explains that decision (decision 128). */
 
 import { isAccount, isRoot } from '#protocol/auth/accounts.ts';
-import type { ContainerUser } from '#protocol/services/application/container-user.ts';
+import type { ContainerUser } from '#protocol/services/spec/container-user.ts';
 import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
 import { type Definition, hasWorked, listLiveVersions, type Service } from '../model/records.ts';
 import { IMPLIED_RULES, listAllowedAgents, type NextTask } from '../placement/rules.ts';

@@ -1,9 +1,9 @@
 /** Gives definitions that behave alike one form, so that writing a default changes nothing. */
 
-import { getScope } from '#protocol/services/application/volumes.ts';
 import { resolveAuto, type WrittenService } from '#protocol/services/auto-values.ts';
 import { getDefaultRule } from '#protocol/services/network-spec.ts';
 import { listForwardedIndexes } from '#protocol/services/ports.ts';
+import { getScope } from '#protocol/services/spec/volumes.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 

@@ -5,12 +5,6 @@
 
 import type { KeptAllocation } from '#actors/client/system/service-host.ts';
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
-import type { ContainerUser } from '#protocol/services/application/container-user.ts';
-import type {
-  ImageRequest,
-  ImageResult,
-  ResolvedImage,
-} from '#protocol/services/application/images.ts';
 import type { InstanceCount, ServiceSettings } from '#protocol/services/service-spec.ts';
 import type {
   Blocker,
@@ -20,6 +14,8 @@ import type {
   InstanceEnd,
   InstanceFailure,
 } from '#protocol/services/service-views.ts';
+import type { ContainerUser } from '#protocol/services/spec/container-user.ts';
+import type { ImageRequest, ImageResult, ResolvedImage } from '#protocol/services/spec/images.ts';
 import type { deploymentChart, instanceChart, serviceChart } from './charts.ts';
 import type { TaskTemplate } from './contract.ts';
 

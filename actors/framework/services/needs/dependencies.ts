@@ -1,7 +1,7 @@
 /** Enforces `dependsOn`: when a service may start an instance, and when it may stop its instances. */
 
 import { collectDependencies } from '#protocol/services/dependency-order.ts';
-import { type DependencyCondition, getCondition } from '#protocol/services/lifecycle/fields.ts';
+import { type DependencyCondition, getCondition } from '#protocol/services/spec/lifecycle.ts';
 import { findDependents } from '#protocol/services/stop-policy.ts';
 import {
   type Definition,

@@ -4,7 +4,7 @@
  */
 
 import type { AgentMessages } from '#protocol/agents/messages.ts';
-import { getRepository, type ImageRequest } from '#protocol/services/application/images.ts';
+import { getRepository, type ImageRequest } from '#protocol/services/spec/images.ts';
 import type { ImageFetch, Service, Version } from '../model/records.ts';
 import type { Deps } from '../store/deps.ts';
 

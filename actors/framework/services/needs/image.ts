@@ -1,6 +1,6 @@
 /** The one image that all tasks of a version run (decision 125). */
 
-import { getImageReference } from '#protocol/services/application/images.ts';
+import { getImageReference } from '#protocol/services/spec/images.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { type Definition, listLiveVersions, type Service } from '../model/records.ts';
 

@@ -1,8 +1,8 @@
 /** An application has no record: it consists of the services and volumes that name it (decision 124). */
 import { MesozooError } from '#protocol/core/errors.ts';
-import { describeApplication, type ScopedName } from '#protocol/services/application/names.ts';
-import { listVolumesIn } from '#protocol/services/application/volumes.ts';
 import type { ServiceSettings } from '#protocol/services/service-spec.ts';
+import { describeApplication, type ScopedName } from '#protocol/services/spec/names.ts';
+import { listVolumesIn } from '#protocol/services/spec/volumes.ts';
 import { getTargetVersion, type Service } from '../model/records.ts';
 import type { ServiceStore } from '../store/service-store.ts';
 

@@ -1,7 +1,7 @@
 /** A relative mount source is in the sandbox, which each start replaces. */
 import { MesozooError } from '#protocol/core/errors.ts';
-import { isWithin, listMounts } from '#protocol/services/application/mounts.ts';
 import type { WrittenService } from '#protocol/services/auto-values.ts';
+import { isWithin, listMounts } from '#protocol/services/spec/mounts.ts';
 import { listLiveVersions, type Service } from '../model/records.ts';
 
 /**

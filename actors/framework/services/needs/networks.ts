@@ -1,12 +1,12 @@
 /** Tells an agent how a task joins its application's private networks. */
 
-import { toShortName } from '#protocol/services/application/names.ts';
+import { listForwardedIndexes } from '#protocol/services/ports.ts';
+import { toShortName } from '#protocol/services/spec/names.ts';
 import {
   type AttachedNetwork,
   joinsNetworks,
   type NetworkAttachment,
-} from '#protocol/services/application/networks.ts';
-import { listForwardedIndexes } from '#protocol/services/ports.ts';
+} from '#protocol/services/spec/networks.ts';
 import { type Definition, getTargetVersion, type Service } from '../model/records.ts';
 import type { ServiceStore } from '../store/service-store.ts';
 import { listMembers } from './membership.ts';

@@ -5,16 +5,16 @@ import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
-import { describeApplication } from '#protocol/services/application/names.ts';
+import { PER_AGENT } from '#protocol/services/service-spec.ts';
+import { withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
+import { describeApplication } from '#protocol/services/spec/names.ts';
 import {
   findMounts,
   getScope,
   listVolumes,
   parseVolumeIndex,
   type VolumeScope,
-} from '#protocol/services/application/volumes.ts';
-import { PER_AGENT } from '#protocol/services/service-spec.ts';
+} from '#protocol/services/spec/volumes.ts';
 import {
   type Definition,
   getTargetVersion,

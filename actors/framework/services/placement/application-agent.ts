@@ -5,7 +5,7 @@
 
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
 import { AUTO } from '#protocol/core/auto.ts';
-import { listMounts } from '#protocol/services/application/mounts.ts';
+import { listMounts } from '#protocol/services/spec/mounts.ts';
 import {
   type AgentBinding,
   awaitsImage,

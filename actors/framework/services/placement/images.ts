@@ -1,7 +1,7 @@
 /** Has the agents of new instances fetch their image, and follows which agents have a local one. */
 
 import { formatImageDenial } from '#protocol/auth/image-permission.ts';
-import { getImageReference } from '#protocol/services/application/images.ts';
+import { getImageReference } from '#protocol/services/spec/images.ts';
 import {
   type Definition,
   getDeployment,

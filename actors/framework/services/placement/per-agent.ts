@@ -1,7 +1,7 @@
 /** Chooses the agents of a `per-agent` service. The allocator still decides whether and when they run. */
 
 import { limits } from '#protocol/core/limits.ts';
-import { hasVolumes } from '#protocol/services/application/image-volumes.ts';
+import { hasVolumes } from '#protocol/services/spec/image-volumes.ts';
 import {
   type Definition,
   getVersion,

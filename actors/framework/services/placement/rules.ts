@@ -5,10 +5,10 @@
 
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
-import { hasVolumes, withImageVolumes } from '#protocol/services/application/image-volumes.ts';
-import { listVolumes, listVolumesIn } from '#protocol/services/application/volumes.ts';
 import { PROXY_ATTRIBUTE } from '#protocol/services/catalog.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
+import { hasVolumes, withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
+import { listVolumes, listVolumesIn } from '#protocol/services/spec/volumes.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { type Definition, getVersion, type Instance, type Service } from '../model/records.ts';
 import { getImageHolders, pinImage } from '../needs/image.ts';

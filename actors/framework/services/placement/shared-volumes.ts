@@ -6,7 +6,7 @@ import type { CandidateAgent } from '#actors/client/system/service-host.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
-import { listVolumesIn } from '#protocol/services/application/volumes.ts';
+import { listVolumesIn } from '#protocol/services/spec/volumes.ts';
 import { awaitsImage } from '../model/records.ts';
 import { listMembers } from '../needs/membership.ts';
 import { listInstanceVolumes, provideVolumes, sumNewVolumesMiB } from '../needs/volumes.ts';

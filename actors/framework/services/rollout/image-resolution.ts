@@ -1,6 +1,6 @@
 /** Finds the image that a version's tag names now (decision 125). */
 
-import type { ImageRequest } from '#protocol/services/application/images.ts';
+import type { ImageRequest } from '#protocol/services/spec/images.ts';
 import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';
 import { explainMissingImage } from '../needs/image.ts';
 import { fetchImage } from '../needs/image-fetches.ts';

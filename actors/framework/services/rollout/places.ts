@@ -4,10 +4,10 @@
  */
 
 import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
-import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
-import { listVolumes } from '#protocol/services/application/volumes.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { collectDependencies } from '#protocol/services/dependency-order.ts';
+import { withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
+import { listVolumes } from '#protocol/services/spec/volumes.ts';
 import { mayBeRolledBack } from '../instances/health.ts';
 import {
   getDeployment,

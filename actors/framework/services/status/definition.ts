@@ -1,7 +1,8 @@
 /** Turns a stored version back into the fields of its file, for the service's managers to read. */
-import { PRIVATE_NETWORK } from '#protocol/services/application/networks.ts';
+
 import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
 import type { ServiceDefinition } from '#protocol/services/service-views.ts';
+import { PRIVATE_NETWORK } from '#protocol/services/spec/networks.ts';
 import { getTargetVersion, type Service } from '../model/records.ts';
 
 export function toDefinitionView(service: Service): ServiceDefinition {

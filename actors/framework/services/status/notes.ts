@@ -2,21 +2,21 @@
 
 import { isLoopback } from '#actors/shared/http/server.ts';
 import {
+  DEFAULT_PROXY_HOST,
+  formatHostPort,
+  PROXY_HOST_ATTRIBUTE,
+} from '#protocol/services/catalog.ts';
+import { listProxiedPorts } from '#protocol/services/ports.ts';
+import { findImageHealthCheck } from '#protocol/services/spec/image-health-check.ts';
+import {
   findOverlapField,
   listImageVolumes,
   listMountTargets,
   listUnmountedPaths,
   withImageVolumes,
-} from '#protocol/services/application/image-volumes.ts';
-import { isWithin } from '#protocol/services/application/mounts.ts';
-import { joinsNetworks } from '#protocol/services/application/networks.ts';
-import {
-  DEFAULT_PROXY_HOST,
-  formatHostPort,
-  PROXY_HOST_ATTRIBUTE,
-} from '#protocol/services/catalog.ts';
-import { findImageHealthCheck } from '#protocol/services/lifecycle/image-health-check.ts';
-import { listProxiedPorts } from '#protocol/services/ports.ts';
+} from '#protocol/services/spec/image-volumes.ts';
+import { isWithin } from '#protocol/services/spec/mounts.ts';
+import { joinsNetworks } from '#protocol/services/spec/networks.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import { explainEntrypoint } from '../instances/ends.ts';
 import { explainUser } from '../instances/user.ts';

@@ -3,8 +3,6 @@
 import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
 import { warnIfFilling } from '#protocol/cluster/volume-usage.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { withImageVolumes } from '#protocol/services/application/image-volumes.ts';
-import { getImageReference } from '#protocol/services/application/images.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
@@ -15,6 +13,8 @@ import type {
   ServiceStatus,
   ServiceSummary,
 } from '#protocol/services/service-views.ts';
+import { withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
+import { getImageReference } from '#protocol/services/spec/images.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { listPortWarnings } from '../discovery/stable-ports.ts';
 import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../instances/draining.ts';

@@ -1,8 +1,8 @@
 /** The structure that a stored record must have to be recovered. Other fields are not checked. */
 
 import { z } from 'zod';
-import { resolvedImage } from '#protocol/services/application/images.ts';
 import { instanceCount } from '#protocol/services/service-spec.ts';
+import { resolvedImage } from '#protocol/services/spec/images.ts';
 import { portNumber } from '#protocol/tasks/spec/container-info.ts';
 import { storedCheck, storedKept, storedRequest } from '#protocol/znodes/stored-records.ts';
 import { deploymentChart, instanceChart, serviceChart } from '../model/charts.ts';

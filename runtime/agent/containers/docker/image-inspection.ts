@@ -17,7 +17,7 @@ import {
   type ImageRequest,
   type ImageResult,
   resolvedImage,
-} from '#protocol/services/application/images.ts';
+} from '#protocol/services/spec/images.ts';
 import type { Engine } from './engine.ts';
 import { ensureImage, isInRegistry } from './images.ts';
 import type { KeptImages } from './kept-images.ts';

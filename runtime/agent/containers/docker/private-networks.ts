@@ -8,10 +8,7 @@ import type { Logger } from '#actors/ports/actor.ts';
 import type { ImageSpec } from '#actors/ports/containers.ts';
 import { anyText, type Checked, list, nullish, record, table } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type {
-  AttachedNetwork,
-  NetworkAttachment,
-} from '#protocol/services/application/networks.ts';
+import type { AttachedNetwork, NetworkAttachment } from '#protocol/services/spec/networks.ts';
 import { type Engine, EngineError, encodeFilters, objectId } from './engine.ts';
 import { AGENT_LABEL, type ContainerInventory } from './inventory.ts';
 import { BUILT_IN_NETWORKS } from './parameters.ts';

@@ -3,9 +3,9 @@
 import type { HttpResponse } from '#actors/ports/actor.ts';
 import { jsonResponse, methodNotAllowed, textResponse } from '#actors/shared/http/responses.ts';
 import type { RoutedRequest } from '#actors/shared/http/routes.ts';
-import { serviceNamePattern } from '#protocol/services/application/names.ts';
 import { type CatalogEntry, formatHostPort, getNamedPort } from '#protocol/services/catalog.ts';
 import { portNamePattern } from '#protocol/services/ports.ts';
+import { serviceNamePattern } from '#protocol/services/spec/names.ts';
 import type { LeaderRoutes } from '../core/context.ts';
 
 export const prometheusDiscovery: LeaderRoutes = {

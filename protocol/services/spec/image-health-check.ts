@@ -1,9 +1,9 @@
 /** Turns the `HEALTHCHECK` of a version's image into its readiness check. */
 import type { TaskRequest } from '../../tasks/task-request.ts';
-import type { ContainerUser } from '../application/container-user.ts';
-import type { ResolvedImage } from '../application/images.ts';
 import { formatParts, OPENING } from '../interpolation/syntax.ts';
-import type { LifecycleSettings } from './fields.ts';
+import type { ContainerUser } from './container-user.ts';
+import type { ResolvedImage } from './images.ts';
+import type { LifecycleSettings } from './lifecycle.ts';
 
 /** Docker's defaults. */
 const INTERVAL_SECONDS = 30;

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';
 import { serviceReadinessRequest } from '../../tasks/spec/health.ts';
-import { serviceName } from '../application/names.ts';
+import { serviceName } from './names.ts';
 
 const condition = z.enum(['started', 'ready', 'completed']);
 export type DependencyCondition = z.output<typeof condition>;
