@@ -82,6 +82,7 @@ describe('the rules reject', () => {
     ['actors/master/x.ts', "import {\n  a,\n} from 'nats';", 'actors import only'],
     ['actors/master/x.ts', "const a = await import('node:net');", 'actors import only'],
     ['actors/master/x.ts', "import { a } from '../coord/paxos/core.ts';", 'imports no other actor'],
+    ['actors/framework/services/needs/x.ts', "import '../status/a.ts';", 'only downward'],
     ['actors/agent/x.ts', "export * from '../master/master.ts';", 'imports no other actor'],
     ['actors/client/x.ts', "import { a } from '../coord/znodes/acl.ts';", 'imports no other actor'],
     [

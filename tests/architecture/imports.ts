@@ -3,6 +3,24 @@ import { isMain, isTestOrTool, isWebModel, listImports, type Rule, topLevel } fr
 
 const isWebServer = (path: string) => path.startsWith('web/server/');
 
+const SERVICES = 'actors/framework/services/';
+/** From the top down. */
+const SERVICE_LAYERS = [
+  'services-framework.ts',
+  'api',
+  'admission',
+  'status',
+  'rollout',
+  'instances',
+  'placement',
+  'discovery',
+  'needs',
+  'store',
+  'model',
+];
+const getServiceLayer = (path: string) =>
+  SERVICE_LAYERS.indexOf(topLevel(path.slice(SERVICES.length))!);
+
 const importRules: readonly {
   readonly message: string;
   readonly allows: (from: string, to: string) => boolean;
@@ -34,6 +52,13 @@ const importRules: readonly {
       const target = /^actors\/(coord|master|agent|framework)\//.exec(to)?.[1];
       return isMain(from) || source === undefined || target === undefined || source === target;
     },
+  },
+  {
+    message: `services import only downward: ${SERVICE_LAYERS.join(', ')}`,
+    allows: (from, to) =>
+      !from.startsWith(SERVICES) ||
+      !to.startsWith(SERVICES) ||
+      getServiceLayer(from) <= getServiceLayer(to),
   },
   {
     message: 'the supervisor does not import the command line',
