@@ -45,7 +45,7 @@ export default defineConfig({
           name: 'slow',
           include: [slow],
           exclude,
-          // `test:system` gives this tier only idle cpu time, so a test may wait for all other tiers.
+          // `npm test -- system` gives this tier only idle cpu time, so a test may wait for all other tiers.
           testTimeout: 3_600_000,
           experimental: nativeImports,
         },

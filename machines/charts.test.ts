@@ -52,7 +52,7 @@ test('every chart of this directory is in the catalogue', () => {
   );
 });
 
-test('README.md is up to date (if not: npm run charts)', () => {
+test('README.md is up to date (if not: npm run generate -- charts)', () => {
   expect(readFileSync(readmeUrl, 'utf8')).toBe(readme());
 });
 
@@ -121,7 +121,7 @@ describe.each(charts)('the chart $name', (chart) => {
   });
 
   test('matches its transition table', () => {
-    // On a difference, decide which side is wrong. If the chart is right: npm run charts --
+    // On a difference, decide which side is wrong. If the chart is right: npm run generate -- charts --
     // --tables.
     expect(renderTable(chart)).toBe(readFileSync(tableUrl(chart), 'utf8'));
   });

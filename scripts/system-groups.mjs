@@ -1,5 +1,5 @@
 /**
- * The groups of `npm run test:system`, which .github/workflows/test.yml runs side by side. Every test
+ * The groups of `npm test -- system`, which .github/workflows/test.yml runs side by side. Every test
  * is in exactly one group.
  */
 

@@ -28,9 +28,11 @@ export class TestRun {
   /** Says which tests were skipped, and how to run them. */
   #skips = [];
   #maySkip;
+  #environment;
 
-  /** Without `maySkip`, a skipped test fails the run. */
-  constructor({ maySkip }) {
+  /** Without `maySkip`, a skipped test fails the run. `isLong` selects the long form of each test. */
+  constructor({ maySkip, isLong }) {
+    this.#environment = { ...environment, ...(isLong && { MESOZOO_TEST_LONG: '1' }) };
     this.#maySkip = maySkip;
   }
 
@@ -56,7 +58,7 @@ export class TestRun {
       this.#skips.push(...affected.map(({ file }) => `  ${file}`));
     }
     if (skipped.length > 0 && process.getuid() !== 0)
-      this.#skips.push(`To install the Debian packages with sudo: ${command} -- --install`);
+      this.#skips.push(`To install the Debian packages with sudo: ${command} --install`);
     this.#totals.skipped += skipped.length;
     return files.filter((file) => !skipped.some((each) => each.file === file));
   }
@@ -128,7 +130,7 @@ export class TestRun {
     const stage = { title, startedMs: Date.now() };
     this.#stages.push(stage);
     const cpuBefore = readCpuTimes();
-    const options = { cwd: root, stdio: 'inherit', env: environment, detached: isBackground };
+    const options = { cwd: root, stdio: 'inherit', env: this.#environment, detached: isBackground };
     const child = spawn(program, args, options);
     if (isBackground) child.once('spawn', () => moveToBackground(child));
     const status = await new Promise((resolve) => {

@@ -2,10 +2,12 @@
  * Runs one of the commands below, and ends with the line "N passed, N failed". CONTRIBUTING.md
  * describes them. Plain JavaScript, because it starts on the host's Node.
  */
+
 import { readdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { ensureInstalled, root } from '../cli/launcher/install.mjs';
+import { programs, runProgram } from './programs.mjs';
 import { getGroup, groupNames, SLOW_GROUP } from './system-groups.mjs';
 import { TestRun } from './test-run.mjs';
 
@@ -15,9 +17,10 @@ const ALL_CORES = '--maxWorkers=100%';
 const ALL_CORES_AND_ONE = `--maxWorkers=${availableParallelism() + 1}`;
 const SERIAL = '--no-file-parallelism';
 const GROUP_OPTION = '--group=';
-const USAGE = `usage: npm test | npm run test:quick | test:integration | test:slow
-       npm run test:system | test:workloads | test:guest [-- [--install] [PATH…]]
-       npm run test:system -- [--install] --group=NAME…
+const USAGE = `usage: npm test [-- static | quick | integration | slow]
+       npm test -- system | long | workloads | guest [--install] [PATH…]
+       npm test -- system [--install] --group=NAME…
+       npm test -- ${Object.keys(programs.test).join(' | ')} [ARGUMENT…]
 
 --install  uses sudo to install the system packages that are missing
 PATH       selects the test files that begin with it
@@ -32,6 +35,7 @@ const selfContained = {
     await runQuickTests();
     await runIntegrationTests();
   },
+  static: () => runStaticChecks(),
   quick: async () => {
     await runStaticChecks();
     await runQuickTests();
@@ -53,11 +57,16 @@ const withPrerequisites = {
       hasSystemTests && runSystemTests(),
     ]);
   },
+  long: async () => {
+    if (paths.length === 0) await selfContained.default();
+    await withPrerequisites.system();
+  },
   workloads: async () => runFiles('workloads', 'workloads', await selectRunnableFiles('workload')),
   guest: async () => runFiles('the systemd guest', 'guest', await selectRunnableFiles('guest')),
 };
 
 const [name = 'default', ...args] = process.argv.slice(2);
+if (Object.hasOwn(programs.test, name)) runProgram(programs.test[name], args);
 const isGroupOption = (each) => name === 'system' && each.startsWith(GROUP_OPTION);
 const namedGroups = args.filter(isGroupOption).map((each) => each.slice(GROUP_OPTION.length));
 const groups = namedGroups.length > 0 ? namedGroups : groupNames;
@@ -75,7 +84,7 @@ if (!isValid) {
   process.exit(2);
 }
 await ensureInstalled({ dev: true });
-const run = new TestRun({ maySkip: maySkip && !process.env.CI });
+const run = new TestRun({ maySkip: maySkip && !process.env.CI, isLong: name === 'long' });
 await { ...selfContained, ...withPrerequisites }[name]();
 process.exit(await run.finish());
 
@@ -140,7 +149,7 @@ async function selectRunnableFiles(suffix) {
   await prepareServers();
   return run.installPrerequisites(files, {
     maySudo: args.includes('--install'),
-    command: `npm run test:${name}`,
+    command: `npm test -- ${name}`,
   });
 }
 

@@ -3,7 +3,7 @@
 # on a minimal Debian that has only what the README asks for. There is no sudo, git, curl, openssl or Python, and of
 # Perl only perl-base. Needs root, and this host's Node and npm. It has its own mounts and processes, and shares the network.
 #
-#   npm run test:minimal-host [-- [--no-account] [COMMAND…]]
+#   npm test -- minimal-host [--no-account] [COMMAND…]
 #
 # With --no-account, the uid has neither an account nor a home directory, as in `docker run --user`.
 set -euo pipefail

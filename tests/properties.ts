@@ -1,5 +1,5 @@
 /**
- * `npm run properties [-- ROUNDS]`: runs all property tests repeatedly, with a new seed in each
+ * `npm test -- properties [ROUNDS]`: runs all property tests repeatedly, with a new seed in each
  * round.
  */
 import { spawnSync } from 'node:child_process';
@@ -8,7 +8,7 @@ import { globSync, readFileSync } from 'node:fs';
 
 const rounds = Number(process.argv[2] ?? 10);
 if (!Number.isInteger(rounds) || rounds < 1) {
-  console.error('usage: npm run properties [-- ROUNDS]');
+  console.error('usage: npm test -- properties [ROUNDS]');
   process.exit(2);
 }
 const files = globSync('**/*.test.ts', { exclude: ['node_modules'] }).filter(

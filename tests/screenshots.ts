@@ -1,4 +1,4 @@
-/** `npm run screenshots`: starts a cluster, runs a sample workload, and writes the documentation's images to docs/images/. */
+/** `npm run generate -- screenshots`: starts a cluster, runs a sample workload, and writes the documentation's images to docs/images/. */
 import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

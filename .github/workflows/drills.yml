@@ -10,10 +10,10 @@ jobs:
       fail-fast: false
       matrix:
         command:
-          - npm run test:workloads
-          - npm run test:guest
-          - npm run test:long
-          - npm run test:newest
+          - npm test -- workloads
+          - npm test -- guest
+          - npm test -- long
+          - npm test -- newest
           - npm run fuzz -- --minutes 30
           - npm run soak -- --minutes 60
     uses: ./.github/workflows/debian.yml

@@ -36,7 +36,7 @@ jobs:
         options: ['', --no-account]
     uses: ./.github/workflows/debian.yml
     with:
-      command: npm run test:minimal-host -- ${{ matrix.options }}
+      command: npm test -- minimal-host ${{ matrix.options }}
 
   system:
     strategy:
@@ -45,4 +45,4 @@ jobs:
         group: [chaos, isolation, workloads, cluster, operations, services, zookeeper, components, slow]
     uses: ./.github/workflows/debian.yml
     with:
-      command: npm run test:system -- --group=${{ matrix.group }}
+      command: npm test -- system --group=${{ matrix.group }}

@@ -5,7 +5,7 @@ import { formatStandaloneNatsConfig } from '../nats/nats-config.ts';
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 
-it('infra/nats.conf is what "npm run docs" writes', () => {
+it('infra/nats.conf is what "npm run generate -- docs" writes', () => {
   expect(read('infra/nats.conf')).toBe(formatStandaloneNatsConfig('mz'));
 });
 

@@ -1,5 +1,5 @@
 /**
- * Generates `docs/reference/*.md` from the protocol definitions (`npm run docs`). A test compares
+ * Generates `docs/reference/*.md` from the protocol definitions (`npm run generate -- docs`). A test compares
  * the result with the files, so they cannot become outdated.
  */
 
@@ -44,7 +44,7 @@ export function referencePages(): Readonly<Record<string, string>> {
   };
 }
 
-const generated = '<!-- Generated from protocol/ by `npm run docs`. -->';
+const generated = '<!-- Generated from protocol/ by `npm run generate -- docs`. -->';
 
 function subjectsPage(): string {
   const rows = subjectTable.map(

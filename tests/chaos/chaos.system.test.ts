@@ -12,7 +12,7 @@ import { TimeSeries } from './load/series.ts';
 import { formatRound } from './report/summary.ts';
 import { runRound } from './runner/round.ts';
 
-/** Only the long form injects these, because `test:system` has a similar fault in the place named. */
+/** Only the long form injects these, because the system tier has a similar fault in the place named. */
 const LONG_FORM_FAULTS = new Set([
   'coord-stopped', // tests/cluster/rolling-restart.system.test.ts
   'coord-killed', // tests/chaos/ordinary-account.system.test.ts

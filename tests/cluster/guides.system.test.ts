@@ -32,7 +32,7 @@ beforeAll(async () => {
   symlinkSync(cluster.directory, join(directory, '.mesozoo'));
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(root, join(directory, 'node_modules', 'mesozoo'));
-  // The packages as the tests see them, because `npm run test:newest` replaces one.
+  // The packages as the tests see them, because `npm test -- newest` replaces one.
   for (const name of ['nats', 'msgpackr'])
     symlinkSync(
       dirname(findPackageJSON(name, import.meta.url)!),

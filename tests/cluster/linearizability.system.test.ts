@@ -1,7 +1,7 @@
 /**
  * Linearizability: TCP and NATS clients operate on a few registers while coords are killed, paused
  * and partitioned. The history must be linearizable, and all coords must end with the same tree.
- * `npm run histories` runs the long form.
+ * `npm test -- histories` runs the long form.
  */
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, it } from 'vitest';

@@ -1,5 +1,5 @@
 /**
- * `npm run record:cron`: records in recording.json when Debian's cron runs the expressions of
+ * `npm run record -- cron`: records in recording.json when Debian's cron runs the expressions of
  * cases.ts. Needs apt-get, cc and unshare. The package is only unpacked, and the daemon runs in a
  * private mount namespace.
  */

@@ -2,8 +2,8 @@
  * Installs a cluster on several hosts with 30 ms between them: the first from the npm package, the
  * others with the join command. The tests build on each other and must run in order.
  *
- * `test:system` runs them once, with Debian's nats-server and the latest one in the same cluster. `npm
- * run test:hosts` also runs them with each version alone, and adds the slow faults.
+ * The short form runs them once, with Debian's nats-server and the latest one in the same cluster.
+ * The long form also runs them with each version alone, and adds the slow faults.
  */
 import { execFile } from 'node:child_process';
 import {

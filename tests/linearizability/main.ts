@@ -1,5 +1,5 @@
 /**
- * `npm run histories`: the long form of tests/cluster/linearizability.system.test.ts. Exits with 1
+ * `npm test -- histories`: the long form of tests/cluster/linearizability.system.test.ts. Exits with 1
  * on a violation.
  */
 import { parseArgs } from 'node:util';
@@ -15,7 +15,7 @@ const { values } = parseArgs({
   },
 });
 if (values.help) {
-  console.log('usage: npm run histories -- [--seconds N] [--seed S]');
+  console.log('usage: npm test -- histories [--seconds N] [--seed S]');
   process.exit(0);
 }
 const seconds = Number(values.seconds);

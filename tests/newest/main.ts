@@ -1,5 +1,5 @@
 /**
- * `npm run test:newest [-- VITEST ARGUMENTS]`: runs the client suites with the newest supported
+ * `npm test -- newest [VITEST ARGUMENTS]`: runs the client suites with the newest supported
  * releases. The launchers always start the Node in their own `node_modules`, so the tests run in a
  * copy of the working tree, in which that Node is replaced.
  */

@@ -1,4 +1,4 @@
-/** The releases of `npm run test:newest`. docs/reference/supported-versions.md lists them. */
+/** The releases of `npm test -- newest`. docs/reference/supported-versions.md lists them. */
 import { latestNats } from '../hosts/latest-nats.ts';
 
 export const NEWEST = {

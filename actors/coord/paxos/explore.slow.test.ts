@@ -1,5 +1,5 @@
 /**
- * Exhaustive model checking of small clusters; prints the number of states. Only `test:long` searches
+ * Exhaustive model checking of small clusters; prints the number of states. Only the long form searches
  * `largeWorlds` to their end. `EXPLORE=long` adds still larger ones (minutes, and more than a
  * gigabyte of memory).
  */

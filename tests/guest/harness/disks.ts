@@ -109,6 +109,6 @@ function readManifest(path: string): Manifest {
 
 function findProgram(name: string): string {
   const path = which(name);
-  if (path === undefined) throw new Error(`The guest needs ${name}: run "npm run test:guest".`);
+  if (path === undefined) throw new Error(`The guest needs ${name}: run "npm test -- guest".`);
   return realpathSync(path);
 }

@@ -1,5 +1,5 @@
 /**
- * Entry point of `npm run play:mesos`. Exits with 1 on an unexpected difference, and with 2 if a
+ * Entry point of `npm test -- mesos`. Exits with 1 on an unexpected difference, and with 2 if a
  * file cannot be replayed.
  */
 import { resolve } from 'node:path';
@@ -8,7 +8,7 @@ import { getRecordingPath, play, recordingNames } from './play.ts';
 import { startRealTarget } from './real-target.ts';
 import { startVirtualTarget } from './target.ts';
 
-const command = new Command('npm run play:mesos --')
+const command = new Command('npm test -- mesos')
   .description(
     'Replays exchanges recorded from Apache Mesos against mesozoo; see tests/mesos/exchanges/README.md',
   )

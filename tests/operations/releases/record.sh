@@ -1,5 +1,5 @@
 #!/bin/bash
-# `npm run record:release`, as root: writes VERSION.tgz beside this script, with the data directory
+# `npm run record -- release`, as root: writes VERSION.tgz beside this script, with the data directory
 # and a backup of a throwaway cluster. Run it once for each minor release. Never record a released
 # version again.
 set -euo pipefail

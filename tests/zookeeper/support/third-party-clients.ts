@@ -1,6 +1,6 @@
 /** Locates ZooKeeper's Java and C clients, and the libraries built on them. */
 
-/** The jars of another Java client than Debian's. `npm run test:newest` sets it. */
+/** The jars of another Java client than Debian's. `npm test -- newest` sets it. */
 export const otherClientClassPath = process.env.MESOZOO_ZOOKEEPER_CLIENT;
 /** The jar's manifest lists its dependencies. slf4j-nop turns logging off. */
 export const classPath =

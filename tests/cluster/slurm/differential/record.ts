@@ -1,5 +1,5 @@
 /**
- * `npm run record:slurm [-- PATTERN]`: runs the cases whose name matches with Debian's Slurm, and
+ * `npm run record -- slurm [PATTERN]`: runs the cases whose name matches with Debian's Slurm, and
  * writes its output into cases/. Needs root and apt; nothing is installed.
  */
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';

@@ -14,7 +14,7 @@ export interface ComposeCase {
   readonly onHost: string;
   /** Part of the observation after the update, so that two failures cannot pass as equal. */
   readonly shows: string;
-  /** Whether `test:system` runs it. */
+  /** Whether `npm test -- system` runs it. */
   readonly isShort?: true;
 }
 
