@@ -1,0 +1,19 @@
+/** The ceiling on the product's size. A commit that raises it says why. */
+import { globSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { expect, test } from 'vitest';
+
+/** The size of release 1.2.0 by this count. */
+const PRODUCT_LINES_MAX = 221_999;
+const PRODUCT_FILES =
+  '{actors,cli,machines,protocol,runtime,supervisor,web}/**/*.{ts,js,cjs,mjs,pl,py,sh,css}';
+
+const root = resolve(import.meta.dirname, '../..');
+
+test('the product, with comments and without tests, is no larger than release 1.2.0', () => {
+  const lines = globSync(PRODUCT_FILES, { cwd: root })
+    .filter((path) => !path.endsWith('.test.ts') && !path.includes('/testing/'))
+    .map((path) => readFileSync(join(root, path), 'utf8').split('\n').length - 1)
+    .reduce((sum, count) => sum + count);
+  expect(lines, 'replace a mechanism before you add one').toBeLessThanOrEqual(PRODUCT_LINES_MAX);
+});
