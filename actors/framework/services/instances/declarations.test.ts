@@ -182,3 +182,22 @@ test('the grant is stored as release 1.2 can read it, whose image-user allows no
   const { data } = world.cluster.coord.nodes.get(treePaths.grants)!;
   expect(JSON.parse(Buffer.from(data).toString())).toMatchObject(stored);
 });
+
+test.each(['app', undefined])(
+  "a per-agent service with the image %s outlasts its owner's grant and account",
+  (image) => {
+    for (const agent of world.agents) {
+      agent.account = { name: 'ada', uid: 1001 };
+      agent.register();
+    }
+    world.call('user.grant', grant);
+    world.run(1_000);
+    applyAsAda({ image, count: 'per-agent' });
+    expect(world.finish().state).toBe('succeeded');
+    world.call('user.revoke', grant);
+    world.call('user.add', { name: 'ada', account: 'other' });
+    world.failOver();
+    world.run(30_000);
+    expect([world.running.length, world.started.length]).toEqual([2, 2]);
+  },
+);

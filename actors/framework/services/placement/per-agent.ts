@@ -1,5 +1,6 @@
 /** Chooses the agents of a `per-agent` service. The allocator still decides whether and when they run. */
 
+import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { hasVolumes } from '#protocol/services/spec/image-volumes.ts';
 import {
@@ -46,13 +47,20 @@ export function assignAgentIndexes(
   for (const [agentId] of service?.agentIndexes ?? [])
     if (isRevoked && allowed.has(agentId)) wanted.add(agentId);
   const running = new Map<string, number>();
+  let withAccount: ReadonlySet<string> | undefined;
   for (const { location, kept, index, version } of instances.filter((one) => !isRetired(one))) {
     if (location !== undefined) running.set(location.agentId, index);
-    const isContainer = getVersion(service!, version).request.image !== undefined;
+    const own = getVersion(service!, version);
+    const isContainer = own.request.image !== undefined;
     if (isContainer && location && allowed.has(location.agentId)) wanted.add(location.agentId);
     const { agentId } = location ?? kept?.[0] ?? {};
     const state = agentId && serviceHost.getAgent(agentId)?.state;
     if (state === 'away' || state === 'unhealthy') wanted.add(agentId!);
+    if (state !== 'open' || location === undefined || allowed.has(location.agentId)) continue;
+    // The account of the owner or of the agent has changed. That concerns only new tasks.
+    withAccount ??= collectAllowedIds(deps, task, [...IMPLIED_RULES, 'written']);
+    if (!withAccount.has(location.agentId) && selectsSameAgents(own, definition))
+      wanted.add(location.agentId);
   }
   // An ended instance outlasts the absence of its agent, on whose return it would otherwise run again.
   const ended = instances.filter(
@@ -93,4 +101,8 @@ export function assignAgentIndexes(
   }
   const indexes = Array.from(wanted, (agentId) => assigned.get(agentId)!);
   return { assigned: [...assigned], indexes: indexes.sort((a, b) => a - b) };
+}
+
+function selectsSameAgents({ request: a }: Definition, { request: b }: Definition): boolean {
+  return a.user === b.user && toCanonicalJson(a.constraints) === toCanonicalJson(b.constraints);
 }
