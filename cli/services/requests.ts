@@ -1,3 +1,5 @@
+/** The requests of `mesozoo service` and `mesozoo config`, which continue after a change of leader. */
+
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { CallName, CallReply, CallRequest, ExactRequest } from '#protocol/nats/calls.ts';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';

@@ -1,3 +1,5 @@
+/** Reads one sample of the cluster: all data that a frame of `mesozoo top` shows. */
+
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';

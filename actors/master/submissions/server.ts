@@ -1,3 +1,8 @@
+/**
+ * The leader's side of `mz.task.submit`: passes the retained requests to the dispatcher in the
+ * order of their arrival, commits a receipt with each outcome, and then sends the answer.
+ */
+
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';

@@ -1,3 +1,12 @@
+/**
+ * Session leases in the model checker (explore.ts). Each member runs the real fence, lease authority
+ * and state machine on top of its Paxos core. There is one session. At any moment, one leader may
+ * receive a report of it, one may propose its expiry, and each may apply the slots that it has decided.
+ *
+ * Only the timers are abstract. A leader that has received the report, or whose timers started after
+ * it, expires the session when the lease is over, which is harmless and not explored.
+ */
+
 import { type Ballot, type MemberId, makeBallot, type Slot } from '#protocol/core/ids.ts';
 import { LeaseAuthority } from '../../sessions/lease-authority.ts';
 import { encodeEntry } from '../../znodes/codec/entry-codec.ts';
