@@ -6,6 +6,16 @@ import { MesozooError } from './errors.ts';
 
 const QUOTED_LENGTH_MAX = 100;
 
+/** Parses the input with one of our own schemas. Throws BAD_REQUEST or UNKNOWN_FIELD. */
+export function parseRequest<Schema extends z.ZodType>(
+  schema: Schema,
+  input: unknown,
+): z.output<Schema> {
+  const result = schema.safeParse(input);
+  if (!result.success) throw toValidationError(result.error, input);
+  return result.data;
+}
+
 /**
  * UNKNOWN_FIELD takes precedence, because a misspelled field also makes the correct one missing.
  */
@@ -48,7 +58,7 @@ function formatPath(path: readonly PropertyKey[]): string {
   return path.map(String).join('.');
 }
 
-function getValueAt(input: unknown, path: readonly PropertyKey[]): unknown {
+export function getValueAt(input: unknown, path: readonly PropertyKey[]): unknown {
   let value = input;
   for (const key of path) {
     if (typeof value !== 'object' || value === null) return undefined;

@@ -8,13 +8,13 @@ import type { SessionId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { isInbox } from '#protocol/nats/subjects.ts';
 import type { OperationResult } from '#protocol/znodes/operations.ts';
-import type { SessionReplies } from '#protocol/znodes/znode-api.ts';
+import { ownerPing, type SessionReplies, sessionRequests } from '#protocol/znodes/znode-api.ts';
 import { ANONYMOUS, toIdentities } from '../identities.ts';
 import type { Quorum } from '../quorum.ts';
 import { OwnedSession } from './owned-session.ts';
 import type { PendingRequest } from './pending-request.ts';
 import type { SessionTable } from './session-table.ts';
-import { parseOwnerPing, parseSessionRequest, type SessionBody } from './validation.ts';
+import { parseBody, type SessionBody } from './validation.ts';
 
 const SESSION_ID_BYTES = 8;
 const PASSWORD_BYTES = 16;
@@ -51,7 +51,7 @@ export class SessionRequestHandler {
   }
 
   open(request: PendingRequest, value: Record<string, unknown>, format: PayloadFormat): void {
-    const body = parseSessionRequest('open', value);
+    const body = parseBody(sessionRequests.open, value);
     if (
       body.eventsTo !== undefined &&
       !isInbox(body.eventsTo, this.ports.transport.replyPrefixes)
@@ -127,7 +127,7 @@ export class SessionRequestHandler {
 
   /** A ping through the queue group. Any coord can report the session as alive to the leader. */
   ping(request: PendingRequest, value: Record<string, unknown>): void {
-    const { sessionId, password } = parseSessionRequest('ping', value);
+    const { sessionId, password } = parseBody(sessionRequests.ping, value);
     this.checkContact();
     const id = sessionId as SessionId;
     this.ifSessionExists(id, request, () => {
@@ -140,7 +140,7 @@ export class SessionRequestHandler {
   }
 
   pingOwner(request: PendingRequest, value: Record<string, unknown>, token: string): void {
-    const { sessionId } = parseOwnerPing(value);
+    const { sessionId } = parseBody(ownerPing, value);
     this.checkContact();
     const id = sessionId as SessionId;
     if (this.sessions.findWithToken(id, token) === undefined) {
@@ -167,7 +167,7 @@ export class SessionRequestHandler {
   }
 
   close(request: PendingRequest, value: Record<string, unknown>): void {
-    const { sessionId, password } = parseSessionRequest('close', value);
+    const { sessionId, password } = parseBody(sessionRequests.close, value);
     const id = sessionId as SessionId;
     const owned = this.sessions.find(id);
     if (owned === undefined) {

@@ -1,11 +1,12 @@
 /** Validates client requests, once, at the API boundary. Each error names the offending field. */
+
 import type { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { getValueAt } from '#protocol/core/validation.ts';
 import { validatePath } from '#protocol/znodes/paths.ts';
 import {
-  ownerPing,
-  sessionRequests,
+  type sessionRequests,
   type ZnodeRequestName,
   znodeRequests,
 } from '#protocol/znodes/znode-api.ts';
@@ -33,9 +34,7 @@ export function parseZnodeRequest<Name extends ZnodeRequestName>(
   name: Name,
   value: Record<string, unknown>,
 ): ZnodeBody<Name> {
-  const parsed = znodeRequests[name].safeParse(value);
-  if (!parsed.success) throw toValidationError(parsed.error.issues, value);
-  const body = parsed.data as AnyZnodeBody;
+  const body = parseBody(znodeRequests[name], value) as AnyZnodeBody;
   if ('path' in body) checkPath(body.path, 'sequential' in body && body.sequential, '');
   if ('paths' in body)
     body.paths.forEach((path, index) => void checkPath(path, false, `paths[${index}]: `));
@@ -51,20 +50,13 @@ export function parseZnodeRequest<Name extends ZnodeRequestName>(
   return body as ZnodeBody<Name>;
 }
 
-/** Throws BAD_REQUEST, UNKNOWN_FIELD. */
-export function parseSessionRequest<Name extends SessionRequestName>(
-  name: Name,
-  value: Record<string, unknown>,
-): SessionBody<Name> {
-  const parsed = sessionRequests[name].safeParse(value);
-  if (!parsed.success) throw toValidationError(parsed.error.issues, value);
-  return parsed.data as SessionBody<Name>;
-}
-
-/** Throws BAD_REQUEST, UNKNOWN_FIELD. */
-export function parseOwnerPing(value: Record<string, unknown>): z.output<typeof ownerPing> {
-  const parsed = ownerPing.safeParse(value);
-  if (!parsed.success) throw toValidationError(parsed.error.issues, value);
+/** Throws BAD_REQUEST, UNKNOWN_FIELD, BAD_PATH. */
+export function parseBody<Schema extends z.ZodType>(
+  schema: Schema,
+  value: unknown,
+): z.output<Schema> {
+  const parsed = schema.safeParse(value);
+  if (!parsed.success) throw toValidationError(parsed.error, value);
   return parsed.data;
 }
 
@@ -90,41 +82,19 @@ function checkData(body: object, prefix: string): void {
   }
 }
 
-interface Issue {
-  readonly code: string;
-  readonly message: string;
-  readonly path: readonly PropertyKey[];
-  readonly keys?: readonly string[];
-  readonly errors?: readonly (readonly Issue[])[];
-}
-
-function toValidationError(
-  issues: readonly unknown[],
-  value: Record<string, unknown>,
-): MesozooError {
-  const all = issues as readonly Issue[];
-  const unknown = all.find(({ code }) => code === 'unrecognized_keys');
+function toValidationError({ issues }: z.ZodError, value: unknown): MesozooError {
+  const unknown = issues.find((issue) => issue.code === 'unrecognized_keys');
   if (unknown !== undefined) {
-    const names = (unknown.keys ?? []).map((key) => `"${fieldName([...unknown.path, key])}"`);
+    const names = unknown.keys.map((key) => `"${fieldName([...unknown.path, key])}"`);
     return new MesozooError('UNKNOWN_FIELD', `unknown field ${names.join(', ')}`);
   }
-  const [first] = all;
+  const [first] = issues;
   if (first === undefined) return new MesozooError('BAD_REQUEST');
   const field = fieldName(first.path);
-  if (
-    first.path[first.path.length - 1] === 'path' &&
-    typeof valueAt(value, first.path) === 'string'
-  ) {
-    const path = valueAt(value, first.path) as string;
-    return new MesozooError('BAD_PATH', `${field}: ${validatePath(path) ?? first.message}`);
-  }
+  const given = getValueAt(value, first.path);
+  if (first.path.at(-1) === 'path' && typeof given === 'string')
+    return new MesozooError('BAD_PATH', `${field}: ${validatePath(given) ?? first.message}`);
   return new MesozooError('BAD_REQUEST', `invalid field "${field}": ${first.message}`);
-}
-
-function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
-  let at = value;
-  for (const key of path) at = (at as Record<PropertyKey, unknown> | undefined)?.[key];
-  return at;
 }
 
 function fieldName(path: readonly PropertyKey[]): string {

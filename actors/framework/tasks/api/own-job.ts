@@ -16,7 +16,7 @@ import { OWN_JOB_ONLY, type RelayedRequestName } from '#protocol/agents/task-rel
 import { decode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
-import { toValidationError } from '#protocol/core/validation.ts';
+import { parseRequest } from '#protocol/core/validation.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
 import { type TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
 import { listLaunched } from '../lifecycle/launches.ts';
@@ -92,9 +92,7 @@ function findCallingTask({ taskStore, deps }: TaskComponents, relayed: Relayed):
 /** Throws as the endpoint itself does for an invalid request. */
 function parseBody({ name, body }: Relayed) {
   const { value } = decode(Buffer.from(body));
-  const result = taskRequests[name].safeParse(value);
-  if (!result.success) throw toValidationError(result.error, value);
-  return result.data;
+  return parseRequest(taskRequests[name], value);
 }
 
 /**

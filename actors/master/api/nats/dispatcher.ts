@@ -24,6 +24,7 @@ import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import type { Epoch } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { rejectReservedKeys } from '#protocol/core/reserved-keys.ts';
+import { parseRequest } from '#protocol/core/validation.ts';
 import { type MasterEndpoint, masterEndpointList } from '#protocol/nats/endpoints.ts';
 import {
   createSubjects,
@@ -35,13 +36,7 @@ import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
 import { HeldRequests } from './held-requests.ts';
-import {
-  addMessageId,
-  authorize,
-  decodeIfValid,
-  enforceSizeLimit,
-  validateRequest,
-} from './request-checks.ts';
+import { addMessageId, authorize, decodeIfValid, enforceSizeLimit } from './request-checks.ts';
 
 /** The destination and format of a reply. */
 interface Waiter {
@@ -280,7 +275,7 @@ export class NatsDispatcher {
       if (route.maxBytesFor !== undefined) enforceSizeLimit(route.maxBytesFor(input), delivery);
       route.admit?.(input, reply);
       rejectReservedKeys(decoded, delivery.payload);
-      request = validateRequest(route, record ? addMessageId(input, delivery) : input);
+      request = parseRequest(route.request, record ? addMessageId(input, delivery) : input);
       if (this.pending.size >= limits.operationsWaiting)
         throw new MesozooError('TOO_MANY_REQUESTS');
     } catch (error) {

@@ -5,7 +5,6 @@ import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { toValidationError } from '#protocol/core/validation.ts';
 import type { MasterEndpoint } from '#protocol/nats/endpoints.ts';
 
 /** `Nats-Msg-Id` is the idempotency key of a task request that has none in its body. */
@@ -39,10 +38,4 @@ export function enforceSizeLimit(bytesMax: number, { payload }: Delivery): void 
       'PAYLOAD_TOO_LARGE',
       `the request has ${payload.length} bytes; the limit is ${bytesMax}`,
     );
-}
-
-export function validateRequest(route: MasterEndpoint, input: Record<string, unknown>): unknown {
-  const result = route.request.safeParse(input);
-  if (!result.success) throw toValidationError(result.error, input);
-  return result.data;
 }

@@ -1,7 +1,5 @@
 /** Helpers that reject an operator call with status 400. */
-import type { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { toValidationError } from '#protocol/core/validation.ts';
 
 export function reject(text: string): never {
   throw new MesozooError('BAD_REQUEST', text);
@@ -15,14 +13,4 @@ export function withErrorPrefix<Result>(prefix: string, work: () => Result): Res
     if (error instanceof MesozooError) reject(`${prefix}: ${error.message}`);
     throw error;
   }
-}
-
-/** Parses the input with one of our own schemas. Throws BAD_REQUEST. */
-export function parseOrReject<Schema extends z.ZodType>(
-  schema: Schema,
-  input: unknown,
-): z.output<Schema> {
-  const result = schema.safeParse(input);
-  if (!result.success) throw toValidationError(result.error, input);
-  return result.data;
 }

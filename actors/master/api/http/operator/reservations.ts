@@ -15,6 +15,7 @@ import { getPoolKey } from '#actors/master/scheduling/ledger/by-reservation.ts';
 import type { HttpResponse } from '#actors/ports/actor.ts';
 import { emptyResponse, textResponse } from '#actors/shared/http/responses.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
+import { parseRequest } from '#protocol/core/validation.ts';
 import type { Mesos } from '#protocol/mesos/messages.ts';
 import { formatMesosResources } from '#protocol/mesos/resource-format.ts';
 import { fromMesos, getReservation, mesosResources } from '#protocol/resources/mesos-resources.ts';
@@ -30,7 +31,7 @@ import { validateReservationOperation } from '../validation/reservations.ts';
 import { validateResources, validateResourceUsage } from '../validation/resources.ts';
 import { formatAgentPid } from '../views/agents.ts';
 import { isRegistered, type RegisteredAgent } from '../views/snapshot.ts';
-import { parseOrReject, reject, withErrorPrefix } from './errors.ts';
+import { reject, withErrorPrefix } from './errors.ts';
 
 type Entries = readonly Mesos<'Resource'>[];
 
@@ -153,7 +154,7 @@ function read(
 ): readonly ResourcePart[] {
   const error = validateResources(resources) ?? validateResourceUsage(resources);
   if (error !== undefined) reject(`Invalid resources: ${error}`);
-  const entries = parseOrReject(mesosResources, resources);
+  const entries = parseRequest(mesosResources, resources);
   const ruleError = type && validateReservationOperation(type, entries, { principal });
   if (ruleError !== undefined) reject(ruleError);
   return entries

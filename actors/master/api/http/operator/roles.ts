@@ -11,12 +11,13 @@ import { emptyResponse, textResponse } from '#actors/shared/http/responses.ts';
 import { roleRequests } from '#protocol/cluster/role-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { parseRequest } from '#protocol/core/validation.ts';
 import type { Mesos } from '#protocol/mesos/messages.ts';
 import { validateMesosRoleName } from '#protocol/mesos/name-validation.ts';
 import { add, fromAmounts, toAmounts } from '#protocol/resources/quantities.ts';
 import { validateResources } from '../validation/resources.ts';
 import { type Amounts, getQuota, hasQuota, sortAmounts } from '../views/roles.ts';
-import { parseOrReject, reject, withErrorPrefix } from './errors.ts';
+import { reject, withErrorPrefix } from './errors.ts';
 
 interface Quota {
   readonly role: string;
@@ -37,7 +38,7 @@ export function updateWeights(
     checkRole(role, `${failed}: Invalid role '${role}'`);
     return withErrorPrefix(`${failed} for role '${role}'`, () => {
       if (weight <= 0) reject(`Invalid weight '${weight}': Weights must be positive`);
-      return parseOrReject(roleRequests.set, { role, weight });
+      return parseRequest(roleRequests.set, { role, weight });
     });
   });
   setWeights(kernel, requests);
@@ -142,7 +143,7 @@ function apply(kernel: Kernel, quotas: readonly Quota[], force: boolean): string
     // A role's settings are stored in one znode, as text of limited length.
     if (formatAmounts(guarantee).length + formatAmounts(limit).length > 2048)
       reject('too many kinds of resources');
-    return parseOrReject(roleRequests.set, {
+    return parseRequest(roleRequests.set, {
       role,
       force,
       guarantee: toQuota(guarantee),
