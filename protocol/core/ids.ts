@@ -39,6 +39,11 @@ export type AttemptId = Brand<string, 'AttemptId'>;
  */
 export type Epoch = Brand<number, 'Epoch'>;
 
+/** Returns the first part of an attempt id, which for the bundled framework is the task id. */
+export function getTaskId(attemptId: AttemptId): TaskId {
+  return attemptId.slice(0, attemptId.indexOf('.')) as TaskId;
+}
+
 const BALLOT_MEMBERS = 256;
 
 export function makeBallot(counter: number, member: MemberId): Ballot {

@@ -10,7 +10,7 @@ import {
   type Launch,
   OWN_COMMAND_FIELDS,
 } from '#protocol/agents/batches.ts';
-import type { AttemptId } from '#protocol/core/ids.ts';
+import { getTaskId } from '#protocol/core/ids.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import { pickProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
@@ -177,7 +177,7 @@ function buildEnvironment(
     HOSTNAME: container?.hostname ?? hostname,
     // To Mesos each attempt of a submitted task is a separate task. Users know it by the prefix of
     // the attempt id.
-    MESOZOO_TASK_ID: task_id.value === attemptId ? parseTaskId(attemptId) : task_id.value,
+    MESOZOO_TASK_ID: task_id.value === attemptId ? getTaskId(attemptId) : task_id.value,
     MESOZOO_ATTEMPT_ID: attemptId,
     ...(ports.length > 0 && { MESOZOO_PORTS: ports.join(',') }),
     ...Object.fromEntries(ports.map((port, index) => [`PORT${index}`, String(port)])),
@@ -199,8 +199,4 @@ function filterInheritable(variables: Variables): Variables {
     Object.fromEntries(Object.entries(variables).filter(([name]) => !NOT_INHERITABLE.test(name)));
   inherited.set(variables, kept);
   return kept;
-}
-
-function parseTaskId(attemptId: AttemptId): string {
-  return attemptId.slice(0, attemptId.indexOf('.'));
 }

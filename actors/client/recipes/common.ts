@@ -135,3 +135,7 @@ export function toText(data: Uint8Array): string {
 export function sessionClosedError(): MesozooError {
   return new MesozooError('UNAVAILABLE', 'the session is closed');
 }
+
+export function badRequest(text: string): Result<never> {
+  return { ok: false, error: new MesozooError('BAD_REQUEST', text) };
+}

@@ -3,10 +3,16 @@
  * on its version. Each update is applied exactly once, unless its reply is lost together with the
  * session; that case is reported as an indefinite error.
  */
-import { MesozooError } from '#protocol/core/errors.ts';
 import { parentPath } from '#protocol/znodes/paths.ts';
 import type { Result } from '../contract.ts';
-import { ensurePath, type RecipeDeps, requestWithRetry, toBytes, toText } from './common.ts';
+import {
+  badRequest,
+  ensurePath,
+  type RecipeDeps,
+  requestWithRetry,
+  toBytes,
+  toText,
+} from './common.ts';
 
 const RETRY_MAX_MS = 100;
 
@@ -85,8 +91,4 @@ function parseInteger(data: Uint8Array, path: string): Result<number> {
   return Number.isSafeInteger(value)
     ? { ok: true, value }
     : badRequest(`${path} does not contain an integer`);
-}
-
-function badRequest(text: string): Result<never> {
-  return { ok: false, error: new MesozooError('BAD_REQUEST', text) };
 }

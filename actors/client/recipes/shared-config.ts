@@ -4,10 +4,9 @@
  * last valid value stays in effect.
  */
 import { z } from 'zod';
-import { MesozooError } from '#protocol/core/errors.ts';
 import { parentPath } from '#protocol/znodes/paths.ts';
 import type { Result } from '../contract.ts';
-import { ensurePath, type RecipeDeps, toBytes, toText } from './common.ts';
+import { badRequest, ensurePath, type RecipeDeps, toBytes, toText } from './common.ts';
 
 /** What the recipe needs of a zod schema, which may come from any version of zod. */
 export interface ConfigSchema {
@@ -63,8 +62,7 @@ export class SharedConfig<Schema extends ConfigSchema> {
   ): void {
     const parsed = this.schema.safeParse(value);
     if (!parsed.success) {
-      const error = new MesozooError('BAD_REQUEST', z.prettifyError(parsed.error));
-      this.deps.clock.after(0, () => done({ ok: false, error: error }));
+      this.deps.clock.after(0, () => done(badRequest(z.prettifyError(parsed.error))));
       return;
     }
     const data = toBytes(JSON.stringify(value));
@@ -98,14 +96,11 @@ export class SharedConfig<Schema extends ConfigSchema> {
     try {
       const parsed = this.schema.safeParse(JSON.parse(toText(data)));
       if (parsed.success) return { ok: true, value: parsed.data };
-      return invalid(`${this.path} is not valid: ${z.prettifyError(parsed.error)}`);
+      return badRequest(`${this.path} is not valid: ${z.prettifyError(parsed.error)}`);
     } catch (error) {
-      if (error instanceof SyntaxError) return invalid(`${this.path} does not contain valid JSON`);
+      if (error instanceof SyntaxError)
+        return badRequest(`${this.path} does not contain valid JSON`);
       throw error;
     }
   }
-}
-
-function invalid(text: string): Result<never> {
-  return { ok: false, error: new MesozooError('BAD_REQUEST', text) };
 }

@@ -20,6 +20,7 @@ import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import type { Recovered } from '../paxos/model/contract.ts';
 import { decodeEntry } from '../znodes/codec/entry-codec.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
+import { runAtOnce } from '../znodes/model/steps.ts';
 import { toImage } from '../znodes/state-machine.ts';
 import {
   BOOTSTRAP_FILE,
@@ -38,7 +39,7 @@ import {
 import { stopOnFailure } from './log.ts';
 import type { RecordLocation } from './log-index.ts';
 import { type AcceptedValue, type LogContent, readLog, type SegmentSummary } from './recovery.ts';
-import { restoreAtOnce } from './restore.ts';
+import { restoreInSteps } from './restore.ts';
 import { segmentNumber } from './segments.ts';
 import { listSnapshots, removePartialSnapshot, snapshotName } from './snapshots.ts';
 
@@ -222,7 +223,7 @@ function restoreNewest(options: OpenOptions, configuration: Configuration): Rest
   for (const { slot, bytes } of listSnapshots(storage).reverse()) {
     const name = snapshotName(slot);
     try {
-      const { head, state } = restoreAtOnce(options, name, slot);
+      const { head, state } = runAtOnce(restoreInSteps(options, name, slot));
       return { state, slot, promised: head.promised, bytes, damaged };
     } catch (error) {
       if (!(error instanceof MesozooError && error.code === 'LOG_DAMAGED')) throw error;

@@ -37,12 +37,3 @@ export function* restoreInSteps(
   if (state.slot !== slot) throw snapshotDamaged(name, `its state is at slot ${state.slot}`);
   return { head: next.value, state };
 }
-
-/** Restores without yielding; used at startup. */
-export function restoreAtOnce(deps: RestoreDeps, name: string, slot: Slot): RestoredState {
-  const steps = restoreInSteps(deps, name, slot);
-  for (;;) {
-    const step = steps.next();
-    if (step.done === true) return step.value;
-  }
-}

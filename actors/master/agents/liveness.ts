@@ -6,7 +6,7 @@
 
 import { CUT_SUSPECTED_MS } from '#protocol/agents/attachment.ts';
 import type { AgentMessages, Withdrawal } from '#protocol/agents/messages.ts';
-import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
+import { type AgentId, type AttemptId, getTaskId, type TaskId } from '#protocol/core/ids.ts';
 import { contains, NOTHING } from '#protocol/resources/resources.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
@@ -18,7 +18,7 @@ import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { Agent } from '../model/agent.ts';
 import { isConnected, isOverdue, isUnhealthy } from '../model/agent.ts';
-import { getTaskId, type Launch, type TransitionDetails } from '../model/launch.ts';
+import type { Launch, TransitionDetails } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';

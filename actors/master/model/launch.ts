@@ -14,7 +14,7 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { decodeStored } from '#protocol/core/checks.ts';
 import { encodeRecord } from '#protocol/core/codec.ts';
 import { assert } from '#protocol/core/errors.ts';
-import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
+import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import type { ExecutorInfo } from '#protocol/frameworks/executor-api.ts';
 import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
@@ -308,11 +308,6 @@ export function attachFramework(found: DecodedLaunch, framework: Framework): Lau
 /** Returns the user for whom the task runs. */
 export function getLaunchOwner({ framework, user }: Pick<Launch, 'framework' | 'user'>): string {
   return framework.isBundled ? user : framework.owner;
-}
-
-/** Returns the first part of an attempt id, which for the bundled framework is the task id. */
-export function getTaskId(attemptId: AttemptId): TaskId {
-  return attemptId.slice(0, attemptId.indexOf('.')) as TaskId;
 }
 
 /** For an external framework. The bundled one uses attempt ids as task ids. */

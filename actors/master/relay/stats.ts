@@ -1,9 +1,10 @@
 /** Reports the resource usage of running tasks from the agents' last reports, without a query. */
+import { getTaskId } from '#protocol/core/ids.ts';
 import { hasPassed } from '#protocol/tasks/check-results.ts';
 import type { StatsRequest, TaskStats } from '#protocol/tasks/exec-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { Agent } from '../model/agent.ts';
-import { getTaskId, type Launch } from '../model/launch.ts';
+import type { Launch } from '../model/launch.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
 /** `submittedId` is the id of the submitted task that `taskId` names, perhaps by its number. */

@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
+import { isMap } from '#protocol/core/checks.ts';
 import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import type { FieldChange } from '#protocol/services/service-views.ts';
@@ -119,10 +120,6 @@ function* compareFields(from: unknown, to: unknown, path: string[] = []): Genera
   // Escaped before it is cut, because a control character takes six bytes in the record.
   const field = abbreviate(JSON.stringify(path.join('.')).slice(1, -1));
   yield { field, from: before && abbreviate(before), to: after && abbreviate(after) };
-}
-
-function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function abbreviate(text: string): string {
