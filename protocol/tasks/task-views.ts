@@ -34,19 +34,23 @@ export interface TaskResult extends Report {
   /** The fields that the task has, but this message lacks. `mz.task.get` returns them. */
   readonly omitted?: readonly ('report' | 'labels')[] | undefined;
 }
-export interface AttemptView extends HealthView, Report {
+/** What an attempt and each rank of a gang have in common. */
+interface ExecutionView extends HealthView {
   readonly attemptId: string;
   readonly agentId: string;
   readonly hostname: string;
   /** The agent's `nodeName` attribute: its name in parallel jobs, if that is not the hostname. */
   readonly nodeName?: string;
   readonly resources: Resources;
-  readonly stagedAtMs: number;
   readonly startedAtMs?: number;
   readonly endedAtMs?: number;
   readonly exitCode?: number;
   readonly signal?: string;
   readonly used?: Used | undefined;
+}
+
+export interface AttemptView extends ExecutionView, Report {
+  readonly stagedAtMs: number;
   /** The attempt runs, or ran until its end, at idle priority on lent cpus. */
   readonly revocable?: true | undefined;
   /** When a revocable attempt became an ordinary one. */
@@ -60,18 +64,8 @@ export interface AttemptView extends HealthView, Report {
   /** For a gang, by rank. The fields above then cover all ranks, and name the agent of rank 0. */
   readonly ranks?: readonly RankView[];
 }
-export interface RankView extends HealthView {
-  readonly attemptId: string;
-  readonly agentId: string;
-  readonly hostname: string;
-  readonly nodeName?: string;
+export interface RankView extends ExecutionView {
   readonly state: TaskState;
-  readonly resources: Resources;
-  readonly startedAtMs?: number;
-  readonly endedAtMs?: number;
-  readonly exitCode?: number;
-  readonly signal?: string;
-  readonly used?: Used | undefined;
 }
 export interface HistoryEntry {
   readonly state: TaskState;

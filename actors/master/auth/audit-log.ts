@@ -3,9 +3,11 @@
  * to the master's log. A new entry is committed before the reply to its request; an increment of an
  * aggregated entry follows within a second.
  */
+
 import type { z } from 'zod';
 import type { AuditEntry, UserReplies, userRequests } from '#protocol/auth/user-api.ts';
 import { anyText, integer, list, record, requireValid } from '#protocol/core/checks.ts';
+import type { AuditDetails } from '#protocol/core/endpoint.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
@@ -15,16 +17,9 @@ import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 
-export interface AuditEvent {
+export interface AuditEvent extends AuditDetails {
   /** The subject without the cluster name, or the HTTP call. */
   readonly action: string;
-  /** Ids, names and settings; never a command or a secret. */
-  readonly target: string;
-  /**
-   * Frequent events, like denials, are aggregated per minute, so that a busy user cannot push other
-   * entries out of the log.
-   */
-  readonly isFrequent?: boolean;
   /** The reason, if the request was denied. */
   readonly denied?: string;
 }

@@ -61,10 +61,8 @@ export interface TransitionDetails extends Report {
   readonly signal?: string;
 }
 
-export interface Launch {
-  readonly framework: Framework;
-  /** The id that agents use. Unlike a task id, it is never reused. */
-  readonly attemptId: AttemptId;
+/** The fields that have the same form in memory and in the znode. */
+interface StoredLaunchFields {
   /** Replaced when the time limit changes. */
   info: TaskInfo;
   readonly agentId: AgentId;
@@ -83,7 +81,6 @@ export interface Launch {
   /** The request's priority. Lower priorities are preempted first. */
   readonly priority?: number | undefined;
   readonly stagedAtMs: number;
-  chart: LaunchChart;
   /** The number of the last status update that was applied. */
   updateNumber: number;
   /** Health and readiness, from that update. */
@@ -103,6 +100,13 @@ export interface Launch {
   readonly requestOrder?: number | undefined;
   /** Set once the task was amended after its launch. */
   amendment?: Amendment | undefined;
+}
+
+export interface Launch extends StoredLaunchFields {
+  readonly framework: Framework;
+  /** The id that agents use. Unlike a task id, it is never reused. */
+  readonly attemptId: AttemptId;
+  chart: LaunchChart;
   /** Number of statuses so far, from which the next uuid is derived. */
   statusCount: number;
   /** Unacknowledged statuses, oldest first. */
@@ -144,29 +148,8 @@ export interface Launch {
 }
 
 /** Data of `/mesozoo/frameworks/<framework>/tasks/<attempt>`. */
-export interface LaunchNode {
-  readonly info: TaskInfo;
-  readonly agentId: AgentId;
-  readonly resources: Resources;
-  readonly executor?: ExecutorInfo | undefined;
-  readonly membership?: Membership | undefined;
-  readonly role: string;
-  readonly user: string;
-  readonly kind?: string | undefined;
-  readonly priority?: number | undefined;
-  readonly stagedAtMs: number;
+export interface LaunchNode extends Readonly<StoredLaunchFields> {
   readonly chart: { readonly value: LaunchPhase; readonly killRequested: boolean };
-  readonly updateNumber: number;
-  readonly checks?: CheckResults | undefined;
-  readonly container?: StatusUpdate['container'];
-  readonly pid?: number | undefined;
-  readonly agentIp?: string | undefined;
-  readonly killGraceMs?: number;
-  readonly evictionReason?: EvictionReason | undefined;
-  readonly evictedWith?: AgentId | undefined;
-  readonly revocable?: Launch['revocable'];
-  readonly requestOrder?: number | undefined;
-  readonly amendment?: Amendment | undefined;
   readonly statuses: number;
   readonly pending: readonly TaskStatus[];
   readonly history?: readonly (readonly [PastStatus['state'], seconds: number])[] | undefined;

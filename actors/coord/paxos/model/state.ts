@@ -84,12 +84,9 @@ export interface Leadership {
   commitIndexSent: Slot;
 }
 
-export interface DeferredMessage {
+export interface DeferredMessage extends Outgoing {
   /** The message is sent when this token is saved. */
   readonly token: number;
-  readonly to: MemberId | 'all';
-  readonly message: QuorumMessage;
-  readonly bulk: boolean;
 }
 
 export interface PaxosState {

@@ -9,7 +9,6 @@ import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
 import type { Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
-import type { TaskStore } from '../store/task-store.ts';
 import type { ChangeDeps } from './change.ts';
 import { holdTask, releaseTask } from './hold.ts';
 import { killTask } from './kill.ts';
@@ -29,8 +28,6 @@ export interface Target {
 }
 
 export interface BulkDeps extends ChangeDeps {
-  readonly taskStore: TaskStore;
-  readonly caller: Caller;
   readonly slicer: CommitSlicer;
 }
 

@@ -9,9 +9,8 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { decodeStored } from '#protocol/core/checks.ts';
 import { encodeRecord } from '#protocol/core/codec.ts';
 import type { AgentId, TaskId } from '#protocol/core/ids.ts';
-import type { NotificationView } from '#protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
-import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
+import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { HistoryEntry } from '#protocol/tasks/task-views.ts';
 import { parseTraceContext, type TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
@@ -21,7 +20,7 @@ import { type ArrayNode, ArrayProgress } from './array-progress.ts';
 import { type TaskPhase, taskChart } from './chart.ts';
 import { applyChanges, buildElementRequest } from './request.ts';
 import type { SealedPayload } from './submission.ts';
-import type { ArrayElement, Attempt, EarlierAttempts, StoredEnd, Task } from './task.ts';
+import type { ArrayElement, StoredTaskFields, Task } from './task.ts';
 
 /** The data of `/mesozoo/tasks/<bucket>/<id>`, written once. */
 export interface TaskNode {
@@ -42,7 +41,7 @@ export interface TaskNode {
 }
 
 /** The data of `/mesozoo/tasks/<bucket>/<id>/state`, rewritten at each change. */
-export interface TaskStateNode {
+export interface TaskStateNode extends Readonly<StoredTaskFields> {
   readonly state: TaskState;
   readonly chart: {
     readonly value: TaskPhase;
@@ -50,31 +49,11 @@ export interface TaskStateNode {
     readonly killRequested?: boolean | undefined;
     readonly held?: boolean | undefined;
   };
-  readonly attempts: number;
-  readonly losses?: number;
-  readonly needsOwnCpus?: true | undefined;
-  readonly restarts?: number;
-  readonly holderRestarts?: number;
-  readonly leaseEnd?: string;
   readonly changes?: TaskChanges;
-  readonly heldBy?: string | undefined;
-  readonly priorityMax?: number | undefined;
-  readonly attempt?: Attempt;
   /** While the attempt is active: the master's state of each rank; null for one that has ended. */
   readonly launches?: readonly (LaunchRecord | null)[] | undefined;
-  readonly earlier?: EarlierAttempts;
   readonly history: readonly HistoryEntry[];
-  readonly ends?: readonly StoredEnd[] | undefined;
-  readonly retryAtMs?: number;
-  readonly endedAtMs?: number;
-  readonly reason?: TaskReason;
-  readonly message?: string;
-  readonly exitCode?: number;
-  readonly signal?: string;
-  readonly killedAfterSeconds?: number;
-  readonly memoryKill?: string;
   readonly array?: ArrayNode;
-  readonly notification?: NotificationView;
   /** A copy of the TaskNode, for the history. */
   readonly task?: TaskNode | undefined;
 }

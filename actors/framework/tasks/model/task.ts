@@ -37,29 +37,12 @@ export interface Attempt extends AttemptView {
   readonly series?: AttemptId;
 }
 
-export interface Task {
-  readonly id: TaskId;
-  /** The authenticated submitter; never taken from the request body. */
-  readonly owner: string;
-  /** The task number. It increases with each submission, across leaders. */
-  readonly order: number;
-  readonly submittedAtMs: number;
-  request: TaskRequest;
-  /**
-   * Set if the task was changed after submission. A repeated submission is compared with the
-   * original request.
-   */
-  changed?: { readonly from: TaskRequest; readonly changes: TaskChanges };
+/** The fields that have the same form in memory and in the state znode. */
+export interface StoredTaskFields {
   /** The operator or role manager who holds the task. Unset for a hold that the owner may release. */
   heldBy?: string | undefined;
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
-  payload?: SealedPayload;
-  /** From the headers of the submission. An element has its array's: see `getSubmittedTask`. */
-  readonly trace?: TraceContext | undefined;
-  /** The agents known to have the working directory; undefined if the task can run on any agent. */
-  directoryAgents?: readonly AgentId[];
-  chart: TaskChart;
   attempts: number;
   /** The number of attempts that were lost with their host and therefore not counted. */
   losses?: number;
@@ -73,11 +56,6 @@ export interface Task {
   leaseEnd?: string;
   attempt?: Attempt;
   earlier?: EarlierAttempts;
-  /** Set if this task is an array. */
-  readonly array?: ArrayProgress | undefined;
-  /** Set if this task is an element of an array. */
-  readonly element?: ArrayElement | undefined;
-  readonly history: HistoryEntry[];
   /** Oldest first. An end from before the cluster version 1.2 has no entry. */
   ends?: readonly StoredEnd[] | undefined;
   /** Set when a task with `notify` has ended. */
@@ -91,6 +69,32 @@ export interface Task {
   signal?: string;
   killedAfterSeconds?: number;
   memoryKill?: string;
+}
+
+export interface Task extends StoredTaskFields {
+  readonly id: TaskId;
+  /** The authenticated submitter; never taken from the request body. */
+  readonly owner: string;
+  /** The task number. It increases with each submission, across leaders. */
+  readonly order: number;
+  readonly submittedAtMs: number;
+  request: TaskRequest;
+  /**
+   * Set if the task was changed after submission. A repeated submission is compared with the
+   * original request.
+   */
+  changed?: { readonly from: TaskRequest; readonly changes: TaskChanges };
+  payload?: SealedPayload;
+  /** From the headers of the submission. An element has its array's: see `getSubmittedTask`. */
+  readonly trace?: TraceContext | undefined;
+  /** The agents known to have the working directory; undefined if the task can run on any agent. */
+  directoryAgents?: readonly AgentId[];
+  chart: TaskChart;
+  /** Set if this task is an array. */
+  readonly array?: ArrayProgress | undefined;
+  /** Set if this task is an element of an array. */
+  readonly element?: ArrayElement | undefined;
+  readonly history: HistoryEntry[];
 
   // The remaining fields are not persisted.
   /** Unset until the task's state znode is written. */

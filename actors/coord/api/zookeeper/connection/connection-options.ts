@@ -1,26 +1,19 @@
 /** The dependencies and callbacks of a client connection. */
 
 import type { WatchTable } from '#actors/coord/znodes/model/contract.ts';
-import type { Clock, Logger, Random, TcpConnection } from '#actors/ports/actor.ts';
-import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { Clock, Random } from '#actors/ports/actor.ts';
 import type { Quorum } from '../../quorum.ts';
-import type { GatewaySettings } from '../config/settings.ts';
-import type { SaslExchange } from '../sasl/exchange.ts';
 import type { TextPieces } from '../stats/text-output.ts';
 import type { ClientConnection } from './connection.ts';
+import type { CredentialsOptions } from './credentials.ts';
 
-export interface ConnectionOptions {
-  readonly tcp: TcpConnection;
+export interface ConnectionOptions extends CredentialsOptions {
   readonly quorum: Quorum;
-  readonly settings: GatewaySettings;
   readonly random: Random;
   readonly clock: Clock;
-  readonly log: Logger;
   readonly watches: WatchTable;
   /** Returns the response to a four-letter word, or undefined if the text is not one. */
   readonly handleFourLetterWord: (word: string) => TextPieces | undefined;
-  readonly systemDigest: SecretSource;
-  readonly beginSasl: () => SaslExchange;
   /** The connection has output to flush, or is paused and must be checked again. */
   readonly onDirty: (connection: ClientConnection) => void;
   /** The connection has established its session. */

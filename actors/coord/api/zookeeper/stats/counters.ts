@@ -1,7 +1,8 @@
 /** Cumulative counters since the coord started, for monitoring. No command resets them. */
 
+import type { SingleMetric } from '#actors/shared/prometheus.ts';
 import { LatencySummary } from './latency-summary.ts';
-import type { MetricReport, SummaryReport } from './report.ts';
+import type { SummaryReport } from './report.ts';
 
 export class GatewayCounters {
   connectionsRejected = 0;
@@ -16,7 +17,7 @@ export class GatewayCounters {
   }
 
   /** Uses ZooKeeper's metric names. */
-  report(): readonly MetricReport[] {
+  report(): readonly SingleMetric[] {
     const counter = (name: string, value: number) => ({ name, value, kind: 'counter' }) as const;
     return [
       counter('connection_request_count', this.sessionsRequested),

@@ -2,6 +2,7 @@
  * A coord's status: the input of the four-letter words, the admin commands and the metrics. The
  * gateway builds it on demand, and the formatters only read it.
  */
+import type { SingleMetric } from '#actors/shared/prometheus.ts';
 
 export interface ServerReport {
   /**
@@ -62,10 +63,10 @@ export interface ServerReport {
   /** The text of zoo.cfg, or empty without one. */
   readonly initialConfiguration: string;
   /** Further metrics, under ZooKeeper's names where they exist, such as `commit_count`. */
-  readonly metrics: readonly MetricReport[];
+  readonly metrics: readonly SingleMetric[];
   readonly summaries: readonly SummaryReport[];
   /** Metrics that only Prometheus gets. */
-  readonly series: readonly MetricReport[];
+  readonly series: readonly SingleMetric[];
 }
 
 export type ServerMode = 'leader' | 'follower' | 'observer' | 'standalone' | 'read-only';
@@ -148,12 +149,6 @@ export interface SummaryReport {
   readonly max: number;
   /** Ascending. */
   readonly quantiles: readonly { readonly quantile: number; readonly value: number }[];
-}
-
-export interface MetricReport {
-  readonly name: string;
-  readonly value: number;
-  readonly kind: 'counter' | 'gauge';
 }
 
 /** ZooKeeper's response while it is not serving. */

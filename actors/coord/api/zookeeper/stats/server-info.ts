@@ -1,6 +1,7 @@
 /** The parts of a `ServerReport` that the gateway gets from the process and from the coord. */
+import type { SingleMetric } from '#actors/shared/prometheus.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
-import type { MemberReport, MetricReport, ServerReport } from './report.ts';
+import type { MemberReport, ServerReport } from './report.ts';
 
 /** Information about the operating-system process. */
 export interface ProcessInfo {
@@ -12,7 +13,7 @@ export interface ProcessInfo {
   readonly initialConfiguration: string;
   openFiles(): number;
   /** Resource usage of the process, under Prometheus' standard names. */
-  series(): readonly MetricReport[];
+  series(): readonly SingleMetric[];
   readonly openFilesMax: number;
 }
 
