@@ -14,7 +14,7 @@ import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { parseLoopbackPort } from '#runtime/nats/user-connection.ts';
 import { abbreviateTaskIds } from './abbreviate.ts';
 import { type Context, createContext, type Platform } from './context.ts';
-import { getOption, resolveClusterOptions } from './options.ts';
+import { addClusterOptions, getOption, resolveClusterOptions } from './options.ts';
 
 const OWN_JOB_COMMANDS = ['ps', 'explain', 'kill', 'scontrol', 'squeue', 'sacct', 'scancel'];
 /** For a login that will hardly succeed. A job that requeues itself has only the time of its warning. */
@@ -28,6 +28,20 @@ export interface CommandDeps {
   readonly platform: Platform;
   /** Records the command's exit code. */
   setExitCode(exitCode: number): void;
+}
+
+/**
+ * Adds the cluster options, and an action that runs with a connection. `run` receives the command's
+ * arguments and then its options, and returns the exit code.
+ */
+export function setAction<Values extends unknown[]>(
+  deps: CommandDeps,
+  command: Command,
+  run: (context: Context, ...values: Values) => Promise<number>,
+): void {
+  addClusterOptions(command).action((...values) =>
+    runWithCluster(deps, command, (context) => run(context, ...(values as Values))),
+  );
 }
 
 /**

@@ -6,8 +6,7 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
 import { pages } from '#runtime/nats/pages.ts';
 import { parseCount } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 import { createTimeParser, formatLocalTime } from '../../format/times.ts';
 
@@ -43,15 +42,13 @@ Examples:
   mesozoo audit --user ada --since yesterday
   mesozoo audit --action user --json`,
     );
-  addClusterOptions(command).action(async (options: Options) =>
-    runWithCluster(deps, command, async (context) => {
-      const entries = (await readNewestEntries(context.connection, options)).reverse();
-      if (context.json) context.printJson(entries);
-      else
-        context.print(entries.length > 0 ? formatAuditTable(entries) : 'No audit entries match.\n');
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, options: Options) => {
+    const entries = (await readNewestEntries(context.connection, options)).reverse();
+    if (context.json) context.printJson(entries);
+    else
+      context.print(entries.length > 0 ? formatAuditTable(entries) : 'No audit entries match.\n');
+    return exitCodes.ok;
+  });
 }
 
 async function readNewestEntries(connection: Connection, options: Options): Promise<AuditEntry[]> {

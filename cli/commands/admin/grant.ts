@@ -6,7 +6,7 @@ import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 
@@ -67,11 +67,11 @@ export function addRevoke(program: Command, deps: CommandDeps): void {
     .argument('<permission>', PERMISSION_HELP)
     .option(...ROLE_OPTION)
     .addHelpText('after', '\nExamples:\n  mesozoo revoke bob manage --role lab/teaching');
-  addClusterOptions(command).action(
-    async (to: string, right: Grant['right'], { role }: { role?: string }) =>
-      runWithCluster(deps, command, (context) =>
-        changeGrant(context, 'revoke', { to, right, role }),
-      ),
+  setAction(
+    deps,
+    command,
+    (context, to: string, right: Grant['right'], { role }: { role?: string }) =>
+      changeGrant(context, 'revoke', { to, right, role }),
   );
 }
 

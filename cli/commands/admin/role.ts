@@ -10,9 +10,8 @@ import {
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
 import { listRoles } from '../../core/role-lookup.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatTable } from '../../format/table.ts';
 
@@ -59,14 +58,12 @@ Examples:
   mesozoo role ls
   mesozoo role ls --json | jq '.[] | select(.waiting > 0)'`,
     );
-  addClusterOptions(command).action(async () =>
-    runWithCluster(deps, command, async (context) => {
-      const roles = await listRoles(context.connection);
-      if (context.json) context.printJson(roles);
-      else context.print(formatRolesTable(roles));
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context) => {
+    const roles = await listRoles(context.connection);
+    if (context.json) context.printJson(roles);
+    else context.print(formatRolesTable(roles));
+    return exitCodes.ok;
+  });
 }
 
 function addSet(role: Command, deps: CommandDeps): void {
@@ -129,24 +126,22 @@ Examples:
   mesozoo role set default --timeout-default 4h --timeout-max 7d --maximum-per-user gpus=4
   mesozoo role set team/a --maximum none`,
     );
-  addClusterOptions(command).action(async (name: string, options: SetOptions) =>
-    runWithCluster(deps, command, async (context) => {
-      const { connection } = context;
-      options.timeoutSecondsDefault = options.timeoutDefault;
-      options.timeoutSecondsMax = options.timeoutMax;
-      const fields = Object.keys(roleSettingFields) as Field[];
-      const changed = fields.filter((field) => options[field] !== undefined);
-      const reply = await connection.call('role.set', {
-        role: name,
-        ...Object.fromEntries(changed.map((field) => [field, toRequestValue(options[field])])),
-        ...(options.force === true && { force: true }),
-      });
-      if (context.json) context.printJson(reply);
-      else context.print(`${sanitize(reply.role)}: ${formatSettings(reply)}\n`);
-      for (const report of reply.notes) context.report(`mesozoo: ${report}`);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, name: string, options: SetOptions) => {
+    const { connection } = context;
+    options.timeoutSecondsDefault = options.timeoutDefault;
+    options.timeoutSecondsMax = options.timeoutMax;
+    const fields = Object.keys(roleSettingFields) as Field[];
+    const changed = fields.filter((field) => options[field] !== undefined);
+    const reply = await connection.call('role.set', {
+      role: name,
+      ...Object.fromEntries(changed.map((field) => [field, toRequestValue(options[field])])),
+      ...(options.force === true && { force: true }),
+    });
+    if (context.json) context.printJson(reply);
+    else context.print(`${sanitize(reply.role)}: ${formatSettings(reply)}\n`);
+    for (const report of reply.notes) context.report(`mesozoo: ${report}`);
+    return exitCodes.ok;
+  });
 }
 
 function addRemove(role: Command, deps: CommandDeps): void {
@@ -155,15 +150,13 @@ function addRemove(role: Command, deps: CommandDeps): void {
     .description("remove a role's settings; its tasks continue with the defaults")
     .argument('<role>', 'role name')
     .addHelpText('after', '\nExamples:\n  mesozoo role rm batch\n  mesozoo role rm team/a');
-  addClusterOptions(command).action(async (name: string) =>
-    runWithCluster(deps, command, async (context) => {
-      const { connection } = context;
-      const reply = await connection.call('role.remove', { role: name });
-      if (context.json) context.printJson(reply);
-      else context.print(`Removed the settings of ${sanitize(reply.role)}\n`);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, name: string) => {
+    const { connection } = context;
+    const reply = await connection.call('role.remove', { role: name });
+    if (context.json) context.printJson(reply);
+    else context.print(`Removed the settings of ${sanitize(reply.role)}\n`);
+    return exitCodes.ok;
+  });
 }
 
 /** Validates a value locally with the master's schema, before any request is sent. */

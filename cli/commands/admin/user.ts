@@ -12,8 +12,8 @@ import { readAllPages } from '#runtime/nats/pages.ts';
 import { collectList } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions, resolveClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { resolveClusterOptions } from '../../core/options.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 import { formatGrants } from './grant.ts';
@@ -55,27 +55,32 @@ function addAdd(user: Command, deps: CommandDeps): void {
       'after',
       '\nExamples:\n  mesozoo user add ada\n  mesozoo user add ci --account builder --group lab,robots',
     );
-  addClusterOptions(command).action(
-    async (name: string, { account, group }: { account?: string; group?: string[] | false }) =>
-      runWithCluster(deps, command, async (context) => {
-        const request = { name, account, groups: group === false ? [] : group };
-        const added = await context.connection.call('user.add', request);
-        if (added.password !== undefined)
-          await waitUntilNatsAccepts(context, command, name, added.password);
-        if (context.json) context.printJson(added);
-        else {
-          context.print(formatUsersTable([added]));
-          if (added.password !== undefined) {
-            context.print(`\nPassword, for NATS and HTTP: ${sanitize(added.password)}\n`);
-            context.report(formatAccountNotice(sanitize(added.account ?? name)));
-          }
-          if (toLoginName(name) !== name)
-            context.report(
-              `The login "${name}" is reserved for the cluster, so this user logs in as "${toLoginName(name)}".`,
-            );
+  setAction(
+    deps,
+    command,
+    async (
+      context,
+      name: string,
+      { account, group }: { account?: string; group?: string[] | false },
+    ) => {
+      const request = { name, account, groups: group === false ? [] : group };
+      const added = await context.connection.call('user.add', request);
+      if (added.password !== undefined)
+        await waitUntilNatsAccepts(context, command, name, added.password);
+      if (context.json) context.printJson(added);
+      else {
+        context.print(formatUsersTable([added]));
+        if (added.password !== undefined) {
+          context.print(`\nPassword, for NATS and HTTP: ${sanitize(added.password)}\n`);
+          context.report(formatAccountNotice(sanitize(added.account ?? name)));
         }
-        return exitCodes.ok;
-      }),
+        if (toLoginName(name) !== name)
+          context.report(
+            `The login "${name}" is reserved for the cluster, so this user logs in as "${toLoginName(name)}".`,
+          );
+      }
+      return exitCodes.ok;
+    },
   );
 }
 
@@ -88,14 +93,12 @@ function addList(user: Command, deps: CommandDeps): void {
     .command('ls')
     .description('list users and their permissions')
     .addHelpText('after', '\nExamples:\n  mesozoo user ls');
-  addClusterOptions(command).action(async () =>
-    runWithCluster(deps, command, async (context) => {
-      const users = await listUsers(context.connection);
-      if (context.json) context.printJson(users);
-      else context.print(formatUsersTable(users));
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context) => {
+    const users = await listUsers(context.connection);
+    if (context.json) context.printJson(users);
+    else context.print(formatUsersTable(users));
+    return exitCodes.ok;
+  });
 }
 
 function addPassword(user: Command, deps: CommandDeps): void {
@@ -113,25 +116,30 @@ function addPassword(user: Command, deps: CommandDeps): void {
       'after',
       '\nExamples:\n  mesozoo user password\n  mesozoo user password ada --renew',
     );
-  addClusterOptions(command).action(
-    async (name: string | undefined, { renew, next }: { renew?: boolean; next?: boolean }) =>
-      runWithCluster(deps, command, async (context) => {
-        const reply = await context.connection.call('user.password', { name, renew });
-        if (renew) await waitUntilNatsAccepts(context, command, reply.name, reply.password);
-        if (next && reply.next === undefined)
-          throw new MesozooError(
-            'BAD_REQUEST',
-            '--next: no rotation is prepared; an operator begins one with "mesozoo rotate --prepare"',
-          );
-        const text = next ? `${reply.next!.user}:${reply.next!.password}` : reply.password;
-        if (context.json) context.printJson(reply);
-        else context.print(`${sanitize(text)}\n`);
-        if (reply.next && !next)
-          context.report(
-            'A rotation is prepared, which will end this password. Use --next for a login that outlasts it.',
-          );
-        return exitCodes.ok;
-      }),
+  setAction(
+    deps,
+    command,
+    async (
+      context,
+      name: string | undefined,
+      { renew, next }: { renew?: boolean; next?: boolean },
+    ) => {
+      const reply = await context.connection.call('user.password', { name, renew });
+      if (renew) await waitUntilNatsAccepts(context, command, reply.name, reply.password);
+      if (next && reply.next === undefined)
+        throw new MesozooError(
+          'BAD_REQUEST',
+          '--next: no rotation is prepared; an operator begins one with "mesozoo rotate --prepare"',
+        );
+      const text = next ? `${reply.next!.user}:${reply.next!.password}` : reply.password;
+      if (context.json) context.printJson(reply);
+      else context.print(`${sanitize(text)}\n`);
+      if (reply.next && !next)
+        context.report(
+          'A rotation is prepared, which will end this password. Use --next for a login that outlasts it.',
+        );
+      return exitCodes.ok;
+    },
   );
 }
 
@@ -141,17 +149,15 @@ function addRemove(user: Command, deps: CommandDeps): void {
     .description('remove a user and all permissions; submitted tasks keep running')
     .argument('<user>')
     .addHelpText('after', '\nExamples:\n  mesozoo user rm ada && mesozoo kill --user ada');
-  addClusterOptions(command).action(async (name: string) =>
-    runWithCluster(deps, command, async (context) => {
-      const removed = await context.connection.call('user.remove', { name });
-      if (context.json) context.printJson(removed);
-      else
-        context.print(
-          `Removed ${name}. To stop the user's tasks, run: mesozoo kill --user ${name}\n`,
-        );
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, name: string) => {
+    const removed = await context.connection.call('user.remove', { name });
+    if (context.json) context.printJson(removed);
+    else
+      context.print(
+        `Removed ${name}. To stop the user's tasks, run: mesozoo kill --user ${name}\n`,
+      );
+    return exitCodes.ok;
+  });
 }
 
 function addNatsConfig(user: Command, deps: CommandDeps): void {
@@ -164,20 +170,18 @@ function addNatsConfig(user: Command, deps: CommandDeps): void {
       'after',
       '\nExamples:\n  (umask 077; mesozoo user nats-config > new.conf) && cat new.conf > nats.conf && nats-server --signal reload',
     );
-  addClusterOptions(command).action(async () =>
-    runWithCluster(deps, command, async (context) => {
-      const { call, cluster } = context.connection;
-      const logins: NatsLogin[] = [];
-      for (const { name, isOperator } of await listUsers(context.connection)) {
-        if (name === LOCAL_USER) continue;
-        const { password } = await call('user.password', { name });
-        const permissions = userPermissions(cluster, name, isOperator);
-        logins.push({ user: toLoginName(name), password, permissions });
-      }
-      context.print(formatStandaloneNatsConfig(cluster, logins));
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context) => {
+    const { call, cluster } = context.connection;
+    const logins: NatsLogin[] = [];
+    for (const { name, isOperator } of await listUsers(context.connection)) {
+      if (name === LOCAL_USER) continue;
+      const { password } = await call('user.password', { name });
+      const permissions = userPermissions(cluster, name, isOperator);
+      logins.push({ user: toLoginName(name), password, permissions });
+    }
+    context.print(formatStandaloneNatsConfig(cluster, logins));
+    return exitCodes.ok;
+  });
 }
 
 /**

@@ -10,8 +10,7 @@ import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage
 import { findAgent } from '../../core/agent-lookup.ts';
 import { parseSizeOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatDeletion, formatVolumesTable } from '../../format/volumes.ts';
 import { listVolumes } from '../../services/volumes.ts';
@@ -51,24 +50,26 @@ function addCreate(volume: Command, deps: CommandDeps): void {
     .option('--agent <agent>', 'agent to create it on (default: the one with the most free disk)')
     .option('--application <name>', 'application that may use it as its own')
     .addHelpText('after', '\nExamples:\n  mesozoo volume create db --size 20G --agent agent-2');
-  addClusterOptions(command).action(
+  setAction(
+    deps,
+    command,
     async (
+      context,
       name: string,
       { size, agent, application }: { size?: number; agent?: string; application?: string },
-    ) =>
-      runWithCluster(deps, command, async (context) => {
-        const { connection } = context;
-        const request = {
-          name,
-          application,
-          ...(size !== undefined && { sizeMiB: size }),
-          ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
-        };
-        const created = await connection.call('volume.create', request);
-        if (context.json) context.printJson(created);
-        else context.print(`${formatPlace(created)}\n`);
-        return exitCodes.ok;
-      }),
+    ) => {
+      const { connection } = context;
+      const request = {
+        name,
+        application,
+        ...(size !== undefined && { sizeMiB: size }),
+        ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
+      };
+      const created = await connection.call('volume.create', request);
+      if (context.json) context.printJson(created);
+      else context.print(`${formatPlace(created)}\n`);
+      return exitCodes.ok;
+    },
   );
 }
 
@@ -77,15 +78,13 @@ function addList(volume: Command, deps: CommandDeps): void {
     .command('ls')
     .description('list volumes; those with a role belong to frameworks')
     .addHelpText('after', '\nExamples:\n  mesozoo volume ls');
-  addClusterOptions(command).action(async () =>
-    runWithCluster(deps, command, async (context) => {
-      const volumes = await listVolumes(context);
-      if (context.json) context.printJson(volumes);
-      else if (volumes.length > 0) context.print(formatVolumesTable(volumes));
-      else context.print('There are no volumes. Create one with: mesozoo volume create NAME\n');
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context) => {
+    const volumes = await listVolumes(context);
+    if (context.json) context.printJson(volumes);
+    else if (volumes.length > 0) context.print(formatVolumesTable(volumes));
+    else context.print('There are no volumes. Create one with: mesozoo volume create NAME\n');
+    return exitCodes.ok;
+  });
 }
 
 function addGrow(volume: Command, deps: CommandDeps): void {
@@ -95,14 +94,12 @@ function addGrow(volume: Command, deps: CommandDeps): void {
     .argument('<volume>', VOLUME_ARGUMENT)
     .requiredOption('--size <size>', 'the new size', parseSizeOption)
     .addHelpText('after', '\nExamples:\n  mesozoo volume grow cache --size 20G');
-  addClusterOptions(command).action(async (name: string, { size }: { size: number }) =>
-    runWithCluster(deps, command, async (context) => {
-      const grown = await context.connection.call('volume.grow', { name, sizeMiB: size });
-      if (context.json) context.printJson(grown);
-      else context.print(`${formatPlace(grown)}\n`);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, name: string, { size }: { size: number }) => {
+    const grown = await context.connection.call('volume.grow', { name, sizeMiB: size });
+    if (context.json) context.printJson(grown);
+    else context.print(`${formatPlace(grown)}\n`);
+    return exitCodes.ok;
+  });
 }
 
 function addAccept(volume: Command, deps: CommandDeps): void {
@@ -119,16 +116,14 @@ the volume if it no longer exists, and fill it with a task first.
 Examples:
   mesozoo volume accept db-data-0`,
     );
-  addClusterOptions(command).action(async (name: string) =>
-    runWithCluster(deps, command, async (context) => {
-      const view = await context.connection.call('volume.accept', { name });
-      if (context.json) context.printJson(view);
-      else if (view.state === 'lost')
-        context.print(`${sanitize(view.name)}: its instance will start with an empty volume\n`);
-      else context.print(`${formatPlace(view)}, accepted as it is now\n`);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, name: string) => {
+    const view = await context.connection.call('volume.accept', { name });
+    if (context.json) context.printJson(view);
+    else if (view.state === 'lost')
+      context.print(`${sanitize(view.name)}: its instance will start with an empty volume\n`);
+    else context.print(`${formatPlace(view)}, accepted as it is now\n`);
+    return exitCodes.ok;
+  });
 }
 
 function addRemove(volume: Command, deps: CommandDeps): void {
@@ -137,14 +132,12 @@ function addRemove(volume: Command, deps: CommandDeps): void {
     .description('delete an unused volume and its contents')
     .argument('<volume>', VOLUME_ARGUMENT)
     .addHelpText('after', '\nExamples:\n  mesozoo volume rm cache');
-  addClusterOptions(command).action(async (name: string) =>
-    runWithCluster(deps, command, async (context) => {
-      const removed = await context.connection.call('volume.remove', { name });
-      if (context.json) context.printJson(removed);
-      else context.print(formatDeletion(removed));
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, name: string) => {
+    const removed = await context.connection.call('volume.remove', { name });
+    if (context.json) context.printJson(removed);
+    else context.print(formatDeletion(removed));
+    return exitCodes.ok;
+  });
 }
 
 function formatPlace({ name, sizeMiB, agentId }: VolumeView): string {

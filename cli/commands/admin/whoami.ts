@@ -12,8 +12,8 @@ import { addCredentials } from '#runtime/nats/login/servers.ts';
 import { encodeCaData } from '#runtime/net/tls/ca-data.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions, resolveClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { resolveClusterOptions } from '../../core/options.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs } from '../../format/table.ts';
 import { formatGrants } from './grant.ts';
@@ -41,15 +41,13 @@ export function addWhoami(program: Command, deps: CommandDeps): void {
       'after',
       '\nExamples:\n  mesozoo whoami\n  mesozoo whoami --credentials\n  eval "$(ssh head mesozoo whoami --env)"',
     );
-  addClusterOptions(command).action(async ({ credentials, env }: WhoamiOptions) =>
-    runWithCluster(deps, command, async (context) => {
-      const { address } = await resolveClusterOptions(command, context.env);
-      if (env) await printVariables(context, address.url);
-      else if (credentials) printCredentials(context, address.url);
-      else await printUser(context);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, { credentials, env }: WhoamiOptions) => {
+    const { address } = await resolveClusterOptions(command, context.env);
+    if (env) await printVariables(context, address.url);
+    else if (credentials) printCredentials(context, address.url);
+    else await printUser(context);
+    return exitCodes.ok;
+  });
 }
 
 async function printUser(context: Context): Promise<void> {

@@ -13,8 +13,7 @@ import { findAgent, listAgents } from '../../core/agent-lookup.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { createAgentFormatter } from '../../format/labels.ts';
 import { listLendingColumns } from '../../format/lending.ts';
 import { sanitize } from '../../format/sanitize.ts';
@@ -58,14 +57,12 @@ Examples:
   mesozoo agent ls
   mesozoo agent ls --json | jq '.[] | select(.state == "drained") | .agentId'`,
     );
-  addClusterOptions(command).action(async () =>
-    runWithCluster(deps, command, async (context) => {
-      const agents = await listAgents(context.connection);
-      if (context.json) context.printJson(agents);
-      else context.print(formatAgentsTable(agents, nowMs(context)));
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context) => {
+    const agents = await listAgents(context.connection);
+    if (context.json) context.printJson(agents);
+    else context.print(formatAgentsTable(agents, nowMs(context)));
+    return exitCodes.ok;
+  });
 }
 
 function addDrain(agent: Command, deps: CommandDeps): void {
@@ -92,17 +89,15 @@ Examples:
   mesozoo agent drain agent-2
   mesozoo agent drain agent-2 --within 10m`,
     );
-  addClusterOptions(command).action(async (word: string, { within }: { within?: number }) =>
-    runWithCluster(deps, command, async (context) => {
-      const more = within === undefined ? {} : { withinSeconds: within };
-      const found = await changeAgent(context, 'drain', word, more);
-      if (!context.json)
-        context.print(
-          `${sanitize(getAgentName(found.agentId))} ${formatDrainStatus(found, context)}\n`,
-        );
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, word: string, { within }: { within?: number }) => {
+    const more = within === undefined ? {} : { withinSeconds: within };
+    const found = await changeAgent(context, 'drain', word, more);
+    if (!context.json)
+      context.print(
+        `${sanitize(getAgentName(found.agentId))} ${formatDrainStatus(found, context)}\n`,
+      );
+    return exitCodes.ok;
+  });
 }
 
 function addUndrain(agent: Command, deps: CommandDeps): void {
@@ -111,14 +106,12 @@ function addUndrain(agent: Command, deps: CommandDeps): void {
     .description('resume scheduling on a drained agent')
     .argument('<agent>', agentArgument)
     .addHelpText('after', '\nExamples:\n  mesozoo agent undrain agent-2');
-  addClusterOptions(command).action(async (word: string) =>
-    runWithCluster(deps, command, async (context) => {
-      const { agentId, state } = await changeAgent(context, 'undrain', word);
-      if (!context.json)
-        context.print(`${sanitize(getAgentName(agentId))} is no longer drained: ${state}\n`);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, word: string) => {
+    const { agentId, state } = await changeAgent(context, 'undrain', word);
+    if (!context.json)
+      context.print(`${sanitize(getAgentName(agentId))} is no longer drained: ${state}\n`);
+    return exitCodes.ok;
+  });
 }
 
 function addGone(agent: Command, deps: CommandDeps): void {
@@ -136,14 +129,12 @@ owners. A singleton that it ran starts elsewhere, so make sure that its process 
 Examples:
   mesozoo agent gone agent-3`,
     );
-  addClusterOptions(command).action(async (word: string) =>
-    runWithCluster(deps, command, async (context) => {
-      const gone = await changeAgent(context, 'gone', word);
-      if (!context.json)
-        for (const line of describeLosses(gone)) context.print(`${sanitize(line)}\n`);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, word: string) => {
+    const gone = await changeAgent(context, 'gone', word);
+    if (!context.json)
+      for (const line of describeLosses(gone)) context.print(`${sanitize(line)}\n`);
+    return exitCodes.ok;
+  });
 }
 
 function* describeLosses({ agentId, lostVolumes = [], services }: AgentEntry & AgentLosses) {
@@ -170,16 +161,14 @@ Use this for reservations that a framework has left behind. "mesozoo agent ls --
 Examples:
   mesozoo agent unreserve agent-2 databases`,
     );
-  addClusterOptions(command).action(async (word: string, role: string) =>
-    runWithCluster(deps, command, async (context) => {
-      const { agentId } = await changeAgent(context, 'unreserve', word, { role });
-      if (!context.json)
-        context.print(
-          `${sanitize(getAgentName(agentId))} has nothing reserved for ${sanitize(role)}\n`,
-        );
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, word: string, role: string) => {
+    const { agentId } = await changeAgent(context, 'unreserve', word, { role });
+    if (!context.json)
+      context.print(
+        `${sanitize(getAgentName(agentId))} has nothing reserved for ${sanitize(role)}\n`,
+      );
+    return exitCodes.ok;
+  });
 }
 
 async function changeAgent(

@@ -10,9 +10,8 @@ import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-lab
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
 import { isOperator } from '../../core/permissions.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatLocalClock } from '../../format/times.ts';
@@ -36,47 +35,43 @@ export function addEvents(program: Command, deps: CommandDeps): void {
       'after',
       '\nExamples:\n  mesozoo events\n  mesozoo events report --json\n  mesozoo events --after oldest --json',
     );
-  addClusterOptions(command).action(
-    async (word: string | undefined, { after }: { after?: string }) =>
-      runWithCluster(deps, command, async (context) => {
-        if (after !== undefined && word !== undefined)
-          throw new MesozooError('BAD_ARGUMENT', '--after covers all your tasks: omit the task');
-        if (after !== undefined) return printEnds(context, after);
-        const { connection } = context;
-        const task = word === undefined ? undefined : await findTask(connection, word);
-        const includesAllUsers = await isOperator(connection);
-        if (!includesAllUsers && task !== undefined && task.owner !== connection.owner)
-          throw new MesozooError(
-            'NOT_ALLOWED',
-            `only the owner and operators can see the events of task ${task.taskId}; use "mesozoo wait" to wait for its end`,
-          );
-        let ended: (() => void) | undefined;
-        const end = new Promise<'ended'>((resolve) => {
-          ended = () => resolve('ended');
-        });
-        const printEvent = (event: TaskEvent) => {
-          if (context.json) context.printJson(event, 'line');
-          else context.print(`${formatEvent(event, context.coloured)}\n`);
-          if (task !== undefined && isFinal(event.state)) ended?.();
-        };
-        const subscription = watchTaskEvents(
-          connection,
-          task?.taskId,
-          printEvent,
-          includesAllUsers,
+  setAction(
+    deps,
+    command,
+    async (context, word: string | undefined, { after }: { after?: string }) => {
+      if (after !== undefined && word !== undefined)
+        throw new MesozooError('BAD_ARGUMENT', '--after covers all your tasks: omit the task');
+      if (after !== undefined) return printEnds(context, after);
+      const { connection } = context;
+      const task = word === undefined ? undefined : await findTask(connection, word);
+      const includesAllUsers = await isOperator(connection);
+      if (!includesAllUsers && task !== undefined && task.owner !== connection.owner)
+        throw new MesozooError(
+          'NOT_ALLOWED',
+          `only the owner and operators can see the events of task ${task.taskId}; use "mesozoo wait" to wait for its end`,
         );
-        if (task !== undefined && isFinal(task.state)) {
-          context.report(
-            `Task ${formatTaskLabel(task)} has already ended: ${formatState(task.state)}`,
-          );
-          ended?.();
-        }
-        const polling = task && pollForEnd(connection, task.taskId, printEvent);
-        const outcome = await Promise.race([waitForInterrupt(context), end]);
-        subscription.unsubscribe();
-        polling?.stop();
-        return outcome === 'ended' ? exitCodes.ok : signalToExitCode(outcome);
-      }),
+      let ended: (() => void) | undefined;
+      const end = new Promise<'ended'>((resolve) => {
+        ended = () => resolve('ended');
+      });
+      const printEvent = (event: TaskEvent) => {
+        if (context.json) context.printJson(event, 'line');
+        else context.print(`${formatEvent(event, context.coloured)}\n`);
+        if (task !== undefined && isFinal(event.state)) ended?.();
+      };
+      const subscription = watchTaskEvents(connection, task?.taskId, printEvent, includesAllUsers);
+      if (task !== undefined && isFinal(task.state)) {
+        context.report(
+          `Task ${formatTaskLabel(task)} has already ended: ${formatState(task.state)}`,
+        );
+        ended?.();
+      }
+      const polling = task && pollForEnd(connection, task.taskId, printEvent);
+      const outcome = await Promise.race([waitForInterrupt(context), end]);
+      subscription.unsubscribe();
+      polling?.stop();
+      return outcome === 'ended' ? exitCodes.ok : signalToExitCode(outcome);
+    },
   );
 }
 

@@ -17,8 +17,7 @@ import {
   readHealth,
 } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { createAgentFormatter, formatState } from '../../format/labels.ts';
 import { listLendingColumns } from '../../format/lending.ts';
 import { sanitize } from '../../format/sanitize.ts';
@@ -57,38 +56,36 @@ Examples:
   mesozoo status --json | jq .state.agents`,
     );
   defineHistory(command.command('history'), deps);
-  addClusterOptions(command).action(async () =>
-    runWithCluster(deps, command, async (context) => {
-      const reading = readHealth(context.connection, TIMEOUT_MS);
-      // Usually no process replies, so this must not add a wait of its own. NATS would log
-      // an error for a user who may not send the query.
-      const failingLogs =
-        context.connection.owner !== LOCAL_USER
-          ? []
-          : orUndefined(queryProcesses(context.connection, { onlyFailing: true }, reading));
-      const listing = orUndefined(
-        context.connection.call('service.list', {}, { retryTimeoutMs: 0, deadlineMs: TIMEOUT_MS }),
+  setAction(deps, command, async (context) => {
+    const reading = readHealth(context.connection, TIMEOUT_MS);
+    // Usually no process replies, so this must not add a wait of its own. NATS would log
+    // an error for a user who may not send the query.
+    const failingLogs =
+      context.connection.owner !== LOCAL_USER
+        ? []
+        : orUndefined(queryProcesses(context.connection, { onlyFailing: true }, reading));
+    const listing = orUndefined(
+      context.connection.call('service.list', {}, { retryTimeoutMs: 0, deadlineMs: TIMEOUT_MS }),
+    );
+    const status = { ...(await reading), services: (await listing)?.services };
+    const nowMs = context.connection.ports.clock.wallMs();
+    if (context.json) context.printJson(status);
+    else context.print(formatStatus(status, nowMs, context.coloured));
+    const { state, coords, coordsRespond, health } = status;
+    if (state === undefined && coords.length === 0 && !coordsRespond)
+      context.report(
+        `mesozoo: no master or coord of the cluster "${context.connection.cluster}" responds`,
       );
-      const status = { ...(await reading), services: (await listing)?.services };
-      const nowMs = context.connection.ports.clock.wallMs();
-      if (context.json) context.printJson(status);
-      else context.print(formatStatus(status, nowMs, context.coloured));
-      const { state, coords, coordsRespond, health } = status;
-      if (state === undefined && coords.length === 0 && !coordsRespond)
-        context.report(
-          `mesozoo: no master or coord of the cluster "${context.connection.cluster}" responds`,
-        );
-      else
-        for (const line of listAlerts(listClusterAlerts(status), status.services ?? [], nowMs))
-          context.report(`mesozoo: ${sanitize(line)}`);
-      const pending = describePendingFinalization(status);
-      if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
-      for (const reply of (await failingLogs) ?? [])
-        context.report(`mesozoo: ${sanitize(formatLogFailure(reply))}`);
-      // A service's state is its owner's concern, and does not change the cluster's health.
-      return healthExitCodes[health.status];
-    }),
-  );
+    else
+      for (const line of listAlerts(listClusterAlerts(status), status.services ?? [], nowMs))
+        context.report(`mesozoo: ${sanitize(line)}`);
+    const pending = describePendingFinalization(status);
+    if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
+    for (const reply of (await failingLogs) ?? [])
+      context.report(`mesozoo: ${sanitize(formatLogFailure(reply))}`);
+    // A service's state is its owner's concern, and does not change the cluster's health.
+    return healthExitCodes[health.status];
+  });
 }
 
 function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {

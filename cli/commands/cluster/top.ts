@@ -3,8 +3,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { renderFrame } from '../../top/frame.ts';
 import { runLive, Sampler } from '../../top/live.ts';
 import { defaultView } from '../../top/view.ts';
@@ -36,17 +35,15 @@ Examples:
   mesozoo top --once | head -5
   mesozoo top --json | jq .metrics.queues`,
     );
-  addClusterOptions(command).action(async (options: TopOptions) =>
-    runWithCluster(deps, command, async (context) => {
-      const view = {
-        ...defaultView,
-        intervalSeconds: options.interval ?? defaultView.intervalSeconds,
-      };
-      const { terminal } = context;
-      const live = terminal !== undefined && options.once !== true && !context.json;
-      return live ? runLive(context, terminal, view) : printOnce(context);
-    }),
-  );
+  setAction(deps, command, async (context, options: TopOptions) => {
+    const view = {
+      ...defaultView,
+      intervalSeconds: options.interval ?? defaultView.intervalSeconds,
+    };
+    const { terminal } = context;
+    const live = terminal !== undefined && options.once !== true && !context.json;
+    return live ? runLive(context, terminal, view) : printOnce(context);
+  });
 }
 
 async function printOnce(context: Context): Promise<number> {

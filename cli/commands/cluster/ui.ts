@@ -7,8 +7,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { formatWebUiUrl, loginFiles } from '#supervisor/logins/login-files.ts';
 import { readMasters } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 
 export function addUi(program: Command, deps: CommandDeps): void {
@@ -23,27 +22,25 @@ The link contains your password: do not share it.
 Examples:
   mesozoo ui`,
     );
-  addClusterOptions(command).action(() =>
-    runWithCluster(deps, command, async (context) => {
-      const { connection } = context;
-      const masters = await readMasters(connection, {});
-      const master = masters.find(({ isLeader }) => isLeader) ?? masters[0];
-      if (master === undefined)
-        throw new MesozooError('UNAVAILABLE', 'no master is running: see "mesozoo status"');
-      const name = master.hostname === hostname() ? 'localhost' : master.hostname;
-      const { login } = connection;
-      // The web UI does not know the logins of an external NATS server.
-      const isForeign = login && login.user !== 'client' && getClaimedOwner(login) === undefined;
-      if (isForeign)
-        context.report(`The link has no login: open ${loginFiles.webUi} in the data directory.`);
-      const url = formatWebUiUrl(
-        `${name.includes(':') ? `[${name}]` : name}:${master.port}`,
-        isForeign ? undefined : login,
-        master.requiresTls && name !== 'localhost' ? 'https' : 'http',
-      );
-      if (context.json) context.printJson({ url });
-      else context.print(`${sanitize(url)}\n`);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context) => {
+    const { connection } = context;
+    const masters = await readMasters(connection, {});
+    const master = masters.find(({ isLeader }) => isLeader) ?? masters[0];
+    if (master === undefined)
+      throw new MesozooError('UNAVAILABLE', 'no master is running: see "mesozoo status"');
+    const name = master.hostname === hostname() ? 'localhost' : master.hostname;
+    const { login } = connection;
+    // The web UI does not know the logins of an external NATS server.
+    const isForeign = login && login.user !== 'client' && getClaimedOwner(login) === undefined;
+    if (isForeign)
+      context.report(`The link has no login: open ${loginFiles.webUi} in the data directory.`);
+    const url = formatWebUiUrl(
+      `${name.includes(':') ? `[${name}]` : name}:${master.port}`,
+      isForeign ? undefined : login,
+      master.requiresTls && name !== 'localhost' ? 'https' : 'http',
+    );
+    if (context.json) context.printJson({ url });
+    else context.print(`${sanitize(url)}\n`);
+    return exitCodes.ok;
+  });
 }

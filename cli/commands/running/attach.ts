@@ -4,8 +4,7 @@ import type { Command } from 'commander';
 import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { runSession } from '../../tasks/attached/session.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
@@ -34,9 +33,7 @@ Examples:
   mesozoo attach bash
   mesozoo attach --from-start --no-input build`,
     );
-  addClusterOptions(command).action(async (word: string, options: AttachOptions) =>
-    runWithCluster(deps, command, (context) => runAttach(context, word, options)),
-  );
+  setAction(deps, command, runAttach);
 }
 
 async function runAttach(

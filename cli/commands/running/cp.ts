@@ -15,7 +15,7 @@ import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatLocalTime } from '../../format/times.ts';
 import { type Copied, copyTo, listEntries, type Source } from '../../tasks/files/copy.ts';
@@ -78,29 +78,27 @@ export function addLs(program: Command, deps: CommandDeps): void {
     .option('-R, --recursive', 'list subdirectories recursively')
     .option(...RANK_OPTION)
     .addHelpText('after', '\nExamples:\n  mesozoo ls train\n  mesozoo ls -R train:checkpoints');
-  addClusterOptions(command).action(async (word: string, options: FileOptions) =>
-    runWithCluster(deps, command, async (context) => {
-      const { task, path } = await resolveSource(context, word);
-      const { taskId } = task;
-      const requestFile = await openTaskDirectory(context.connection, taskId, options.rank);
-      const all = await listEntries(
-        { taskId, requestFile, path },
-        options.recursive ? undefined : 1,
-      ).catch((error) => {
-        throw toFileError(error, word);
-      });
-      const entries = all[0]!.kind === 'directory' ? all.slice(1) : all;
-      if (context.json) context.printJson(entries);
-      else
-        for (const { kind, bytes, modifiedAtMs, path: name } of entries) {
-          const size = String(kind === 'file' ? bytes : '-').padStart(12);
-          context.print(
-            `${size}  ${formatLocalTime(modifiedAtMs)}  ${sanitize(name)}${kind === 'directory' ? '/' : ''}\n`,
-          );
-        }
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, word: string, options: FileOptions) => {
+    const { task, path } = await resolveSource(context, word);
+    const { taskId } = task;
+    const requestFile = await openTaskDirectory(context.connection, taskId, options.rank);
+    const all = await listEntries(
+      { taskId, requestFile, path },
+      options.recursive ? undefined : 1,
+    ).catch((error) => {
+      throw toFileError(error, word);
+    });
+    const entries = all[0]!.kind === 'directory' ? all.slice(1) : all;
+    if (context.json) context.printJson(entries);
+    else
+      for (const { kind, bytes, modifiedAtMs, path: name } of entries) {
+        const size = String(kind === 'file' ? bytes : '-').padStart(12);
+        context.print(
+          `${size}  ${formatLocalTime(modifiedAtMs)}  ${sanitize(name)}${kind === 'directory' ? '/' : ''}\n`,
+        );
+      }
+    return exitCodes.ok;
+  });
 }
 
 /** Like cp(1), reports each failure and continues with the remaining sources. */

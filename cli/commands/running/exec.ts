@@ -4,8 +4,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { createEnvParser, parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { requestExec, runExecSession } from '../../tasks/attached/exec.ts';
 import { findLiveTask } from '../../tasks/lookup.ts';
 
@@ -42,9 +41,7 @@ Examples:
   mesozoo exec web -- ls -l
   mesozoo exec -it web -- sh`,
     );
-  addClusterOptions(command).action(async (word: string, words: string[], options: ExecOptions) =>
-    runWithCluster(deps, command, (context) => runExec(context, word, words, options)),
-  );
+  setAction(deps, command, runExec);
 }
 
 async function runExec(

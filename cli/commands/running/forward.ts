@@ -5,8 +5,7 @@ import { formatTaskLabel } from '#protocol/tasks/text/task-label.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { type ForwardedPort, PortForwarder } from '../../tasks/attached/forwarding.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { followTask } from '../../tasks/stream.ts';
@@ -33,10 +32,7 @@ Examples:
   mesozoo forward notebook 8888          then open http://localhost:8888
   mesozoo forward notebook 9000:8888 6006`,
     );
-  addClusterOptions(command).action(
-    async (word: string, ports: readonly ForwardedPort[], options: ForwardOptions) =>
-      runWithCluster(deps, command, (context) => runForward(context, word, ports, options)),
-  );
+  setAction(deps, command, runForward);
 }
 
 async function runForward(

@@ -17,8 +17,7 @@ import { readAllPages } from '#runtime/nats/pages.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatNumber, formatTable } from '../../format/table.ts';
 import { findLiveTask, listTasks } from '../../tasks/lookup.ts';
 
@@ -46,9 +45,7 @@ Examples:
   mesozoo stats
   mesozoo stats --agent agent-1 --json`,
     );
-  addClusterOptions(command).action(async (words: string[], options: StatsOptions) =>
-    runWithCluster(deps, command, (context) => runStats(context, words, options)),
-  );
+  setAction(deps, command, runStats);
 }
 
 async function runStats(

@@ -9,7 +9,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { ConfigChangeReply, ConfigVersionView } from '#protocol/services/config-api.ts';
 import { parseCount } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
-import type { CommandDeps } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
 import {
@@ -19,7 +19,7 @@ import {
   toExitCode,
 } from '../../services/follow.ts';
 import { runUntilInterrupt, send } from '../../services/requests.ts';
-import { addSubcommand, detachOption, parseNonNegative, setAction } from './subcommand.ts';
+import { addSubcommand, detachOption, parseNonNegative } from './subcommand.ts';
 
 interface ChangeOptions extends FollowOptions {
   readonly ifVersion?: number;

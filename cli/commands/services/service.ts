@@ -8,7 +8,7 @@ import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import { parseCount } from '../../core/arguments.ts';
 import type { Context, Platform } from '../../core/context.ts';
 import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster, setAction } from '../../core/run-command.ts';
 import { applyFile, planFile } from '../../services/application.ts';
 import type { ComposeOptions } from '../../services/compose/compose-file.ts';
 import { checkComposeHost } from '../../services/compose-host.ts';
@@ -24,7 +24,7 @@ import {
   type Selection,
   stopServices,
 } from '../../services/selection.ts';
-import { addSubcommand, detachOption, parseNonNegative, setAction } from './subcommand.ts';
+import { addSubcommand, detachOption, parseNonNegative } from './subcommand.ts';
 
 const serviceArgument = ['<service>', 'service name'] as const;
 const applicationOption = ['-a, --application <name>', 'the services of this application'] as const;

@@ -1,9 +1,6 @@
 /** What the subcommands of `mesozoo service` and `mesozoo config` have in common. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../../core/arguments.ts';
-import type { Context } from '../../core/context.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 
 export const detachOption = ['-d, --detach', 'return as soon as the change is accepted'] as const;
 
@@ -19,17 +16,6 @@ export function addSubcommand(
     .command(name)
     .description(description)
     .addHelpText('after', `\nExamples:\n${lines.join('\n')}`);
-}
-
-/** `run` receives the command's arguments and then its options, and returns the exit code. */
-export function setAction<Values extends unknown[]>(
-  deps: CommandDeps,
-  command: Command,
-  run: (context: Context, ...values: Values) => Promise<number>,
-): void {
-  addClusterOptions(command).action((...values) =>
-    runWithCluster(deps, command, (context) => run(context, ...(values as Values))),
-  );
 }
 
 export function parseNonNegative(text: string): number {

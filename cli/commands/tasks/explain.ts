@@ -9,8 +9,7 @@ import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { abbreviateIds, lookUpTasks } from '../../core/abbreviate.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
@@ -29,32 +28,30 @@ export function addExplain(program: Command, deps: CommandDeps): void {
     .description("explain a task's state and what it is waiting for")
     .argument('<task>', 'task number, name or id')
     .addHelpText('after', '\nExample:\n  mesozoo explain report');
-  addClusterOptions(command).action(async (word: string) =>
-    runWithCluster(deps, command, async (context) => {
-      const { connection } = context;
-      const task = await findTask(connection, word);
-      const reply = await connection.call('task.explain', { taskId: task.taskId });
-      const nowMs = connection.ports.clock.wallMs();
-      if (context.json)
-        context.printJson({
-          ...reply,
-          notification: task.notification,
-          requests: task.request.resources,
-          used: getUsage(task, nowMs),
-        });
-      else
-        context.print(
-          formatTaskExplanation(
-            task,
-            await abbreviateExplanation(connection, reply),
-            context.coloured,
-          ) +
-            (await formatNotification(connection, task)) +
-            formatUsage(task, nowMs),
-        );
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, word: string) => {
+    const { connection } = context;
+    const task = await findTask(connection, word);
+    const reply = await connection.call('task.explain', { taskId: task.taskId });
+    const nowMs = connection.ports.clock.wallMs();
+    if (context.json)
+      context.printJson({
+        ...reply,
+        notification: task.notification,
+        requests: task.request.resources,
+        used: getUsage(task, nowMs),
+      });
+    else
+      context.print(
+        formatTaskExplanation(
+          task,
+          await abbreviateExplanation(connection, reply),
+          context.coloured,
+        ) +
+          (await formatNotification(connection, task)) +
+          formatUsage(task, nowMs),
+      );
+    return exitCodes.ok;
+  });
 }
 
 /** Replaces the task and agent ids in an explanation by numbers and names. */

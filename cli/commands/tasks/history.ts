@@ -6,8 +6,7 @@ import type { Command } from 'commander';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 
 const MIB = 1024 * 1024;
@@ -23,16 +22,14 @@ export function defineHistory(command: Command, deps: CommandDeps): void {
       'after',
       '\nExits with 1 if there are warnings. To list ended tasks, use mesozoo ps --since.\n\nExample:\n  mesozoo status history',
     );
-  addClusterOptions(command).action(async ({ acceptLoss = false }: { acceptLoss?: boolean }) =>
-    runWithCluster(deps, command, async (context) => {
-      const { connection } = context;
-      const view = await connection.call('task.history', { acceptLoss });
-      if (context.json) context.printJson(view);
-      else context.print(formatHistory(view));
-      for (const warning of view.warnings) context.report(`mesozoo: ${warning}`);
-      return view.warnings.length === 0 ? exitCodes.ok : exitCodes.failed;
-    }),
-  );
+  setAction(deps, command, async (context, { acceptLoss = false }: { acceptLoss?: boolean }) => {
+    const { connection } = context;
+    const view = await connection.call('task.history', { acceptLoss });
+    if (context.json) context.printJson(view);
+    else context.print(formatHistory(view));
+    for (const warning of view.warnings) context.report(`mesozoo: ${warning}`);
+    return view.warnings.length === 0 ? exitCodes.ok : exitCodes.failed;
+  });
 }
 
 function formatHistory({ keptMs, bytesMax, tasksInTree, copies }: HistoryView): string {

@@ -10,8 +10,7 @@ import { abbreviateIds, abbreviateTaskIds } from '../../core/abbreviate.ts';
 import { collectStates, parseCount, parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { findTask, type TaskFilter } from '../../tasks/lookup.ts';
 import { listElements, type Selection, selectTasks } from '../../tasks/selector.ts';
@@ -64,24 +63,22 @@ Examples:
   mesozoo logs 'sweep_[1-5]'
   mesozoo logs --stderr --state failed sweep`,
     );
-  addClusterOptions(command).action(async (word: string, options: LogsOptions) =>
-    runWithCluster(deps, command, async (context) => {
-      const selection = await selectTasks(context.connection, word);
-      const isArray = selection.task.array !== undefined;
-      const earlier = selection.task.request.labels?.retryOf;
-      if ((isArray || selection.indices) && earlier !== undefined)
-        context.report(
-          `mesozoo: this is a retry; the other elements are in the logs of task ${sanitize(await abbreviateTaskIds(context.connection, earlier))}`,
-        );
-      let exitCode: number | undefined;
-      for await (const task of iterateSelectedTasks(context.connection, selection, options)) {
-        const isComplete = await printOutput(context, task, options, isArray);
-        exitCode = isComplete ? (exitCode ?? exitCodes.ok) : exitCodes.failed;
-      }
-      if (exitCode === undefined) context.report(`No matching run of ${word} was found.`);
-      return exitCode ?? exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, word: string, options: LogsOptions) => {
+    const selection = await selectTasks(context.connection, word);
+    const isArray = selection.task.array !== undefined;
+    const earlier = selection.task.request.labels?.retryOf;
+    if ((isArray || selection.indices) && earlier !== undefined)
+      context.report(
+        `mesozoo: this is a retry; the other elements are in the logs of task ${sanitize(await abbreviateTaskIds(context.connection, earlier))}`,
+      );
+    let exitCode: number | undefined;
+    for await (const task of iterateSelectedTasks(context.connection, selection, options)) {
+      const isComplete = await printOutput(context, task, options, isArray);
+      exitCode = isComplete ? (exitCode ?? exitCodes.ok) : exitCodes.failed;
+    }
+    if (exitCode === undefined) context.report(`No matching run of ${word} was found.`);
+    return exitCode ?? exitCodes.ok;
+  });
 }
 
 async function* iterateSelectedTasks(

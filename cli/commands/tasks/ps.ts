@@ -17,8 +17,7 @@ import { findAgent, listAgents, matchAgents } from '../../core/agent-lookup.ts';
 import { collectStates, parseCount } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatState, paintState } from '../../format/labels.ts';
 import { type Column, formatNumber, formatTable } from '../../format/table.ts';
 import { createTimeParser } from '../../format/times.ts';
@@ -127,12 +126,10 @@ Examples:
   mesozoo ps 'sweep_[1-5]'
   mesozoo ps sweep --state failed,lost --json`,
     );
-  addClusterOptions(command).action(async (words: string[], options: PsOptions) =>
-    runWithCluster(deps, command, async (context) => {
-      await printTasks(context, words, options);
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, words: string[], options: PsOptions) => {
+    await printTasks(context, words, options);
+    return exitCodes.ok;
+  });
 }
 
 async function printTasks(

@@ -6,8 +6,7 @@ import { addUsageRecords, DAY_MS, type Usage, type UsageRow } from '#protocol/ta
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { readAllPages } from '#runtime/nats/pages.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatNumber, formatTable } from '../../format/table.ts';
 import { createTimeParser } from '../../format/times.ts';
 
@@ -48,23 +47,21 @@ Examples:
   mesozoo usage --since 7d
   mesozoo usage --by month --json`,
     );
-  addClusterOptions(command).action(async (options: Options) =>
-    runWithCluster(deps, command, async (context) => {
-      const { by } = options;
-      const rows = sumByPeriod(await readUsage(context.connection, options), by);
-      if (context.json)
-        context.printJson(
-          rows.map(({ period, owner, sums }) => ({
-            ...(by !== 'user' && { [by]: period }),
-            owner,
-            ...sums,
-          })),
-        );
-      else if (rows.length === 0) context.report('No matching task has ended.');
-      else context.print(formatUsageTable(rows, by));
-      return exitCodes.ok;
-    }),
-  );
+  setAction(deps, command, async (context, options: Options) => {
+    const { by } = options;
+    const rows = sumByPeriod(await readUsage(context.connection, options), by);
+    if (context.json)
+      context.printJson(
+        rows.map(({ period, owner, sums }) => ({
+          ...(by !== 'user' && { [by]: period }),
+          owner,
+          ...sums,
+        })),
+      );
+    else if (rows.length === 0) context.report('No matching task has ended.');
+    else context.print(formatUsageTable(rows, by));
+    return exitCodes.ok;
+  });
 }
 
 /** A plain date is a UTC day, like the report's rows, whatever the user's time zone. */

@@ -12,8 +12,7 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { findLiveTask, listTasks, resolveElements } from '../../tasks/lookup.ts';
@@ -51,9 +50,7 @@ Examples:
   mesozoo wait fetch count && echo both have finished
   mesozoo wait --timeout 1h 'sim-*'`,
     );
-  addClusterOptions(command).action((words: string[], options: Options) =>
-    runWithCluster(deps, command, (context) => runWait(context, words, options)),
-  );
+  setAction(deps, command, runWait);
 }
 
 async function runWait(
