@@ -7,6 +7,7 @@ import type {
 } from '#protocol/services/service-views.ts';
 import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
+import { printResult } from '../core/print-result.ts';
 import type { Stream } from '../tasks/stream.ts';
 import {
   formatChange,
@@ -32,13 +33,6 @@ export interface DeploymentResult {
 }
 
 const FAILURE_LINES = 20;
-
-/** Prints a command's result, as JSON or as text, and returns the exit code of success. */
-export function printResult(context: Context, value: unknown, text: string): number {
-  if (context.json) context.printJson(value);
-  else context.print(text);
-  return exitCodes.ok;
-}
 
 /** Follows the deployment of a reply, and returns the exit code. */
 export async function followChange(

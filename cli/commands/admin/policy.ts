@@ -9,8 +9,8 @@ import {
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
-import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 
 export function addPolicy(program: Command, deps: CommandDeps): void {
@@ -67,9 +67,7 @@ Examples:
           (policy ?? halfLife) === undefined
             ? base
             : await call('policy.set', { policy: base.policy, strict: base.strict, ...decay });
-        if (context.json) context.printJson(reply);
-        else context.print(`${formatPolicy(reply)}\n`);
-        return exitCodes.ok;
+        return printResult(context, reply, `${formatPolicy(reply)}\n`);
       });
     },
   );

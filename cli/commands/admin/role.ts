@@ -10,6 +10,7 @@ import {
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
+import { printResult } from '../../core/print-result.ts';
 import { listRoles } from '../../core/role-lookup.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
@@ -60,9 +61,7 @@ Examples:
     );
   setAction(deps, command, async (context) => {
     const roles = await listRoles(context.connection);
-    if (context.json) context.printJson(roles);
-    else context.print(formatRolesTable(roles));
-    return exitCodes.ok;
+    return printResult(context, roles, formatRolesTable(roles));
   });
 }
 
@@ -153,9 +152,7 @@ function addRemove(role: Command, deps: CommandDeps): void {
   setAction(deps, command, async (context, name: string) => {
     const { connection } = context;
     const reply = await connection.call('role.remove', { role: name });
-    if (context.json) context.printJson(reply);
-    else context.print(`Removed the settings of ${sanitize(reply.role)}\n`);
-    return exitCodes.ok;
+    return printResult(context, reply, `Removed the settings of ${sanitize(reply.role)}\n`);
   });
 }
 

@@ -13,6 +13,7 @@ import { collectList } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { resolveClusterOptions } from '../../core/options.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
@@ -95,9 +96,7 @@ function addList(user: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo user ls');
   setAction(deps, command, async (context) => {
     const users = await listUsers(context.connection);
-    if (context.json) context.printJson(users);
-    else context.print(formatUsersTable(users));
-    return exitCodes.ok;
+    return printResult(context, users, formatUsersTable(users));
   });
 }
 

@@ -10,6 +10,7 @@ import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage
 import { findAgent } from '../../core/agent-lookup.ts';
 import { parseSizeOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatDeletion, formatVolumesTable } from '../../format/volumes.ts';
@@ -66,9 +67,7 @@ function addCreate(volume: Command, deps: CommandDeps): void {
         ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
       };
       const created = await connection.call('volume.create', request);
-      if (context.json) context.printJson(created);
-      else context.print(`${formatPlace(created)}\n`);
-      return exitCodes.ok;
+      return printResult(context, created, `${formatPlace(created)}\n`);
     },
   );
 }
@@ -96,9 +95,7 @@ function addGrow(volume: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo volume grow cache --size 20G');
   setAction(deps, command, async (context, name: string, { size }: { size: number }) => {
     const grown = await context.connection.call('volume.grow', { name, sizeMiB: size });
-    if (context.json) context.printJson(grown);
-    else context.print(`${formatPlace(grown)}\n`);
-    return exitCodes.ok;
+    return printResult(context, grown, `${formatPlace(grown)}\n`);
   });
 }
 
@@ -134,9 +131,7 @@ function addRemove(volume: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo volume rm cache');
   setAction(deps, command, async (context, name: string) => {
     const removed = await context.connection.call('volume.remove', { name });
-    if (context.json) context.printJson(removed);
-    else context.print(formatDeletion(removed));
-    return exitCodes.ok;
+    return printResult(context, removed, formatDeletion(removed));
   });
 }
 

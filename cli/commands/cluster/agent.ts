@@ -13,6 +13,7 @@ import { findAgent, listAgents } from '../../core/agent-lookup.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { createAgentFormatter } from '../../format/labels.ts';
 import { listLendingColumns } from '../../format/lending.ts';
@@ -59,9 +60,7 @@ Examples:
     );
   setAction(deps, command, async (context) => {
     const agents = await listAgents(context.connection);
-    if (context.json) context.printJson(agents);
-    else context.print(formatAgentsTable(agents, nowMs(context)));
-    return exitCodes.ok;
+    return printResult(context, agents, formatAgentsTable(agents, nowMs(context)));
   });
 }
 

@@ -9,8 +9,8 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { toValidationError } from '#protocol/core/validation.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
-import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 import { queryProcesses } from './process-query.ts';
@@ -53,9 +53,7 @@ Examples:
             'UNAVAILABLE',
             `no process${process === undefined ? '' : ` named ${process}`} responded; mesozoo log-level lists the names`,
           );
-        if (context.json) context.printJson(replies);
-        else context.print(formatLevelTable(replies));
-        return exitCodes.ok;
+        return printResult(context, replies, formatLevelTable(replies));
       });
     },
   );

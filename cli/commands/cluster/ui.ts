@@ -6,7 +6,7 @@ import { getClaimedOwner } from '#protocol/auth/logins.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatWebUiUrl, loginFiles } from '#supervisor/logins/login-files.ts';
 import { readMasters } from '../../core/cluster-status.ts';
-import { exitCodes } from '../../core/exit-codes.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 
@@ -39,8 +39,6 @@ Examples:
       isForeign ? undefined : login,
       master.requiresTls && name !== 'localhost' ? 'https' : 'http',
     );
-    if (context.json) context.printJson({ url });
-    else context.print(`${sanitize(url)}\n`);
-    return exitCodes.ok;
+    return printResult(context, { url }, `${sanitize(url)}\n`);
   });
 }

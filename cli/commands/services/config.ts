@@ -9,15 +9,11 @@ import { limits } from '#protocol/core/limits.ts';
 import type { ConfigChangeReply, ConfigVersionView } from '#protocol/services/config-api.ts';
 import { parseCount } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
-import {
-  type FollowOptions,
-  followDeployment,
-  printResult,
-  toExitCode,
-} from '../../services/follow.ts';
+import { type FollowOptions, followDeployment, toExitCode } from '../../services/follow.ts';
 import { runUntilInterrupt, send } from '../../services/requests.ts';
 import { addSubcommand, detachOption, parseNonNegative } from './subcommand.ts';
 

@@ -20,6 +20,7 @@ import {
 import type { Context } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import {
   type ArrayOptions,
@@ -293,9 +294,7 @@ async function submitAndFollow(
   // In an MPI gang, rank 0 has the output of all.
   const ranks = described.gang?.mpi ? 1 : (request.gang?.ranks ?? 1);
   if (options.detach === true) {
-    if (context.json) context.printJson(submitted);
-    else context.print(`${number}\n`);
-    return exitCodes.ok;
+    return printResult(context, submitted, `${number}\n`);
   }
   if (options.output !== undefined && context.stderr.isTTY === true)
     context.report(

@@ -10,6 +10,7 @@ import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { decodeReplyData } from '../../format/reply-bytes.ts';
 import { formatPairs } from '../../format/table.ts';
@@ -210,9 +211,7 @@ async function stat(context: Context, options: ZkOptions, path = ''): Promise<nu
     context.report(`mesozoo: ${path} does not exist`);
     return exitCodes.failed;
   }
-  if (context.json) context.printJson(found);
-  else context.print(formatStat(found));
-  return exitCodes.ok;
+  return printResult(context, found, formatStat(found));
 }
 
 /** Formats a Stat with the field names of ZooKeeper's command line. */
@@ -261,9 +260,7 @@ async function create(
   };
   if (options.ephemeral === true) return holdEphemeral(context, options, request);
   const reply = await requestZnode(context, options, 'znode.create', request);
-  if (context.json) context.printJson(reply);
-  else context.print(`${reply.path}\n`);
-  return exitCodes.ok;
+  return printResult(context, reply, `${reply.path}\n`);
 }
 
 async function createParents(context: Context, options: ZkOptions, path: string): Promise<void> {
