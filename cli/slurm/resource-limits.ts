@@ -1,5 +1,6 @@
 /** The soft limits (getrlimit(2)) that `--propagate` carries from sbatch or srun to their processes. */
-import { readFileSync } from 'node:fs';
+
+import { tryReadText } from '#runtime/basics/try-read.ts';
 import { failUsage } from './command.ts';
 import type { Options } from './getopt.ts';
 
@@ -25,12 +26,8 @@ export type ResourceLimits = readonly string[];
 
 /** The limits of a process that cannot be read are empty. */
 export function readLimits(pid: string | number | undefined): ResourceLimits {
-  let lines: string[] = [];
-  try {
-    lines = readFileSync(`/proc/${pid}/limits`, 'latin1').split('\n').slice(1);
-  } catch {
-    // The process has ended, or /proc hides those of other accounts.
-  }
+  // The process has ended, or /proc hides those of other accounts.
+  const lines = tryReadText(`/proc/${pid}/limits`, 'latin1')?.split('\n').slice(1) ?? [];
   return LIMITS.map((_, resource) => / (\d+|unlimited) /.exec(lines[resource] ?? '')?.[1] ?? '');
 }
 

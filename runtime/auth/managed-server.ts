@@ -5,6 +5,7 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { readStat } from '../basics/process-stat.ts';
+import { tryRead, tryReadText } from '../basics/try-read.ts';
 
 /** Any account can imitate such a process, so this may delay or refuse a login, but never grant one. */
 export interface ManagedServer {
@@ -17,8 +18,8 @@ export interface ManagedServer {
 
 /** Returns undefined also if /proc hides the process, as with `hidepid` or in a container. */
 export function findManagedServer(natsPort: number): ManagedServer | undefined {
-  for (const pid of readIfVisible(() => readdirSync('/proc').map(Number).filter(Boolean)) ?? []) {
-    const server = readIfVisible(() => readServer(pid, natsPort));
+  for (const pid of tryRead(() => readdirSync('/proc').map(Number).filter(Boolean)) ?? []) {
+    const server = tryRead(() => readServer(pid, natsPort));
     if (server !== undefined) return server;
   }
   return undefined;
@@ -41,13 +42,5 @@ function readServer(pid: number, natsPort: number): ManagedServer | undefined {
 }
 
 function readArguments(pid: number): string {
-  return readIfVisible(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? '';
-}
-
-function readIfVisible<Value>(read: () => Value): Value | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined; // The process has exited, or is hidden from this account.
-  }
+  return tryReadText(`/proc/${pid}/cmdline`) ?? '';
 }

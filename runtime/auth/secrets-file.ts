@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type Keyring, readKeyring } from '#protocol/auth/keyring.ts';
 import { anyText, list, parseChecked, record, refine } from '#protocol/core/checks.ts';
+import { tryReadText } from '../basics/try-read.ts';
 
 /** No process uses an older reading, so the supervisor needs no acknowledgement of a change. */
 export const SECRETS_CACHE_MS = 100;
@@ -27,11 +28,8 @@ export function followKeyring(path: string | undefined, secret: string): () => K
   return () => {
     if (path === undefined || performance.now() < validUntilMs) return keyring;
     validUntilMs = performance.now() + SECRETS_CACHE_MS;
-    try {
-      keyring = parseChecked(readFileSync(path, 'utf8'), fileWithKeyring)?.keyring ?? keyring;
-    } catch {
-      // A lost or damaged file must not stop a running cluster. `mesozoo doctor` reports it.
-    }
+    // A lost or damaged file must not stop a running cluster. `mesozoo doctor` reports it.
+    keyring = parseChecked(tryReadText(path) ?? '', fileWithKeyring)?.keyring ?? keyring;
     return keyring;
   };
 }

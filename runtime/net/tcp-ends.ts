@@ -1,8 +1,9 @@
 /** Finds the endpoints of a TCP connection, and which local process owns the peer's socket. */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readdirSync, readlinkSync } from 'node:fs';
 import { type Socket, SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
 import type { TcpEnds } from '#actors/ports/actor.ts';
+import { tryRead, tryReadText } from '../basics/try-read.ts';
 
 /** The kernel's table is read in chunks, and can skip a line while other sockets open and close. */
 const READS_MAX = 3;
@@ -56,7 +57,7 @@ function findSocket(table: string, ends: TcpEnds): { uid: number; inode: string 
     `: ${end(ends.peerPort)} ${end(ends.ownPort)}(?: +\\S+){4} +(\\d+) +\\S+ +([1-9]\\d*)`,
     'g',
   );
-  const match = ignoreErrors(() => readFileSync(table, 'latin1'))
+  const match = tryReadText(table, 'latin1')
     ?.matchAll(line)
     .find(
       ([, from, to]) =>
@@ -79,17 +80,6 @@ function unmapIpv4(address: string): string {
 }
 
 function hasOpen(pid: number, file: string): boolean {
-  const descriptors = ignoreErrors(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
-  return descriptors.some(
-    (one) => ignoreErrors(() => readlinkSync(`/proc/${pid}/fd/${one}`)) === file,
-  );
-}
-
-/** Processes can exit or close files while /proc is being read. */
-function ignoreErrors<Value>(read: () => Value): Value | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
+  const descriptors = tryRead(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
+  return descriptors.some((one) => tryRead(() => readlinkSync(`/proc/${pid}/fd/${one}`)) === file);
 }

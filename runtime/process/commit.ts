@@ -1,6 +1,6 @@
 /** Finds the commit of an installation. Reads Git's files, because running `git` would slow down every command. */
-import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { tryReadText } from '../basics/try-read.ts';
 
 /** Where a package records its commit, relative to its root. */
 export const COMMIT_FILE = 'dist/commit';
@@ -26,10 +26,6 @@ function readHead(root: string): string | undefined {
 }
 
 function readText(directory: string, name: string): string | undefined {
-  try {
-    return readFileSync(resolve(directory, name), 'utf8').trim();
-  } catch {
-    // Missing, a directory, or private to another account. None of these may stop a program.
-    return undefined;
-  }
+  // It may be missing, a directory, or private to another account. None of these may stop a program.
+  return tryReadText(resolve(directory, name))?.trim();
 }

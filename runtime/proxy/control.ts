@@ -24,6 +24,7 @@ import {
 } from '#protocol/core/checks.ts';
 import { formatVersions } from '#protocol/core/formats.ts';
 import { catalogEntry, proxyMetrics, proxyReport } from '#protocol/services/catalog.ts';
+import { tryReadText } from '../basics/try-read.ts';
 
 export const proxyFiles = {
   socket: 'control.sock',
@@ -82,12 +83,8 @@ export type MetricsMessage = Checked<typeof isMetricsMessage>;
 
 /** A missing or damaged file counts as empty: the master has the original. */
 export function readCatalog(directory: string): Catalog {
-  try {
-    const stored: unknown = JSON.parse(readFileSync(join(directory, proxyFiles.catalog), 'utf8'));
-    return isCatalog(stored) ? stored : EMPTY_CATALOG;
-  } catch {
-    return EMPTY_CATALOG;
-  }
+  const text = tryReadText(join(directory, proxyFiles.catalog)) ?? '';
+  return parseChecked(text, isCatalog) ?? EMPTY_CATALOG;
 }
 
 /** Kills a proxy that holds its control socket but does not respond. Returns false on a failure. */

@@ -1,8 +1,8 @@
 /** Looks up this host's Unix accounts, for local authentication. */
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import type { Account } from '#protocol/auth/accounts.ts';
+import { tryReadText } from '#runtime/basics/try-read.ts';
 
 export interface HostAccount extends Account {
   /** The uid is above those of system accounts, and the account has a shell. */
@@ -17,7 +17,10 @@ const LOOKUP_MS = 10_000;
 
 /** Returns the accounts in /etc/passwd. Tests pass another directory. */
 export function listAccounts(directory = '/etc'): HostAccount[] {
-  return parsePasswd(readText(`${directory}/passwd`), readText(`${directory}/login.defs`));
+  return parsePasswd(
+    tryReadText(`${directory}/passwd`) ?? '',
+    tryReadText(`${directory}/login.defs`) ?? '',
+  );
 }
 
 /** Also looks in directory services. Returns undefined for a uid without a name. */
@@ -41,13 +44,4 @@ function parsePasswd(passwd: string, loginDefinitions = ''): HostAccount[] {
     const uid = Number(number);
     return [{ name, uid, isHuman: uid >= uidMin && uid !== NOBODY_UID && !NO_SHELL.test(shell) }];
   });
-}
-
-/** Returns no text if the file is missing or unreadable. */
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
 }

@@ -2,9 +2,9 @@
  * The files in the data directory that hold the login of `local`. The start prints their paths
  * instead of the password, because its output may go to a log.
  */
-import { readFileSync } from 'node:fs';
 import type { Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { tryReadText } from '#runtime/basics/try-read.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 
 export const loginFiles = {
@@ -30,12 +30,8 @@ export function writeLoginFiles(
 
 /** Returns undefined if no login has been written, as on an agent-only host. */
 export function readLocalLogin(data: DataDirectory): Login | undefined {
-  try {
-    const password = readFileSync(data.resolve(loginFiles.password), 'utf8').trim();
-    return { user: LOCAL_USER, password };
-  } catch {
-    return undefined;
-  }
+  const password = tryReadText(data.resolve(loginFiles.password))?.trim();
+  return password === undefined ? undefined : { user: LOCAL_USER, password };
 }
 
 /**

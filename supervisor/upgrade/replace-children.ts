@@ -1,7 +1,8 @@
 /** Restarts the servers of this host one at a time, followers before leaders. Tasks keep running. */
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { tryReadText } from '#runtime/basics/try-read.ts';
 import { getProgramArgs } from '#runtime/process/programs.ts';
 import type { Child } from '../children/child.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -104,9 +105,5 @@ export function runsOtherRelease(child: Child): boolean {
 }
 
 function readArguments({ identity }: Child): string[] {
-  try {
-    return readFileSync(`/proc/${identity?.pid}/cmdline`, 'utf8').split('\0');
-  } catch {
-    return []; // The process has exited.
-  }
+  return tryReadText(`/proc/${identity?.pid}/cmdline`)?.split('\0') ?? [];
 }

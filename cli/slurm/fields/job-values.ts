@@ -1,8 +1,8 @@
 /** Values of a job that several of the tables and documents show. */
-import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { Dependency } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
+import { tryReadText } from '#runtime/basics/try-read.ts';
 import { getOwnUser, type Job, type JobWith, type LabelField } from '../job.ts';
 import { formatSlurmMemory, limitSeconds, mebibytes } from '../values.ts';
 
@@ -30,12 +30,8 @@ function readUnixAccount(user: string): UnixAccount {
 }
 
 function findEntry(path: string, column: number, value: string): string[] | undefined {
-  try {
-    const entries = readFileSync(path, 'utf8').split('\n');
-    return entries.map((line) => line.split(':')).find((entry) => entry[column] === value);
-  } catch {
-    return undefined;
-  }
+  const entries = tryReadText(path)?.split('\n') ?? [];
+  return entries.map((line) => line.split(':')).find((entry) => entry[column] === value);
 }
 
 /** When the job could first be scheduled. Undefined while a hold or a dependency blocks it. */

@@ -5,12 +5,13 @@
  * See docs/decisions/0034-wrapper-managed-cgroups.md.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { basename, join } from 'node:path';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { anyText, list, parseChecked, table } from '#protocol/core/checks.ts';
+import { tryReadText } from '../../basics/try-read.ts';
 import { replaceFileSync } from '../../storage/blocking-files.ts';
 import { type Allowance, listAncestry, readAllowance } from './allowance.ts';
 import { Cgroup } from './cgroup.ts';
@@ -292,11 +293,7 @@ function recordParents(parents: ByController, file: string, name: string): ByCon
  * that.
  */
 function readSavedParents(file: string): readonly ByController[] {
-  try {
-    return parseChecked(readFileSync(file, 'utf8'), list(table(anyText))) ?? [];
-  } catch {
-    return [];
-  }
+  return parseChecked(tryReadText(file) ?? '', list(table(anyText))) ?? [];
 }
 
 function formatParents(parents: ByController, withDevices: boolean): string {

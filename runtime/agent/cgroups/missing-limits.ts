@@ -1,6 +1,7 @@
 /** The files in which an agent tells `mesozoo doctor` which limits it cannot enforce, and why. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { tryReadText } from '../../basics/try-read.ts';
 
 const FILES = { limits: 'missing-limits.txt', lending: 'missing-lending.txt' };
 type Subject = keyof typeof FILES;
@@ -16,9 +17,5 @@ export function writeMissingLimits(data: string, text: string, subject: Subject 
 
 /** Returns undefined if no agent of this release has started in `data`. */
 export function readMissingLimits(data: string, subject: Subject = 'limits'): string | undefined {
-  try {
-    return readFileSync(join(data, FILES[subject]), 'utf8');
-  } catch {
-    return undefined;
-  }
+  return tryReadText(join(data, FILES[subject]));
 }

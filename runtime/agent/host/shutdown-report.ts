@@ -1,7 +1,7 @@
 /**
  * The report that an agent writes to its data directory after a clean shutdown, for `mesozoo down`.
  */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ShutdownReport } from '#actors/agent/master/shutdown.ts';
 import {
@@ -13,6 +13,7 @@ import {
   parseChecked,
   record,
 } from '#protocol/core/checks.ts';
+import { tryReadText } from '../../basics/try-read.ts';
 
 /**
  * Makes the agent end its tasks and stop. Mesos uses SIGUSR1, which Node reserves for its debugger.
@@ -38,11 +39,7 @@ export interface StoredShutdownReport extends ShutdownReport {
 
 /** Returns undefined while the agent runs, and after a crash. */
 export function readShutdownReport(data: string): StoredShutdownReport | undefined {
-  try {
-    return parseChecked(readFileSync(join(data, FILE), 'utf8'), storedReport);
-  } catch {
-    return undefined;
-  }
+  return parseChecked(tryReadText(join(data, FILE)) ?? '', storedReport);
 }
 
 export function writeShutdownReport(data: string, report: ShutdownReport): void {

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { endianness } from 'node:os';
 import type { ProcessUsage } from '#actors/ports/processes.ts';
 import { isGone, type ProcessStat, readStat } from '../../basics/process-stat.ts';
+import { tryReadText } from '../../basics/try-read.ts';
 
 export { isGone, type ProcessStat, readStat };
 
@@ -65,9 +66,5 @@ const AT_CLKTCK = 17;
 
 /** Returns undefined on any error, since a process may exit at any time. */
 export function readProc(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch {
-    return undefined;
-  }
+  return tryReadText(path, 'latin1');
 }

@@ -3,7 +3,8 @@
  * Many servers take a second signal as an order to abandon their work. The file needs no sync,
  * because the processes do not outlive the page cache.
  */
-import { appendFileSync, readFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
+import { tryReadText } from '../../basics/try-read.ts';
 import type { ProcessStat } from './proc.ts';
 
 /** `task` stands for a signal whose recipients the agent did not choose one by one. */
@@ -42,10 +43,6 @@ function toKey(recipient: Recipient): string {
 }
 
 function readLines(path: string): readonly string[] {
-  try {
-    return readFileSync(path, 'latin1').split('\n').slice(0, -1);
-  } catch {
-    // Usually no stop has begun. After any other error, a second signal is better than none.
-    return [];
-  }
+  // Usually no stop has begun. After any other error, a second signal is better than none.
+  return tryReadText(path, 'latin1')?.split('\n').slice(0, -1) ?? [];
 }
