@@ -1,7 +1,7 @@
 /** Opens a NATS connection that reconnects indefinitely. */
 import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection, ServerInfo } from 'nats';
-
 import type { Transport } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type ConnectOptions, chooseInboxPrefix, toAuthOptions } from './connect-options.ts';
@@ -164,8 +164,4 @@ export function formatConnectFailure(cause: unknown): string {
   if (/UNABLE_TO_|SELF_SIGNED/.test(code))
     return ` with a trusted certificate (${code}: set MESOZOO_CA, or --tls-ca in a context)`;
   return ` (${chainedError?.message ?? message})`;
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

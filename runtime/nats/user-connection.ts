@@ -3,6 +3,7 @@
  * authentication of the Unix account.
  */
 import { hostname } from 'node:os';
+import { setTimeout as pause } from 'node:timers/promises';
 import { getLoginOwner, type Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -109,7 +110,7 @@ async function connectWith(
       if (!isAuthError(error)) throw error;
       if (performance.now() >= untilMs) throw addHint(error, credentials, owner);
     }
-    await new Promise((resolve) => setTimeout(resolve, RELOAD_POLL_MS));
+    await pause(RELOAD_POLL_MS);
     await renew?.();
   }
 }

@@ -6,6 +6,7 @@
  */
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { END_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
@@ -28,7 +29,7 @@ export async function lockForSupervisor(data: DataDirectory): Promise<() => void
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     // The lock's owner is about to record its pid. Wait for that, so that the error can name it.
-    await new Promise((resolve) => setTimeout(resolve, RECORDED_WITHIN_MS));
+    await pause(RECORDED_WITHIN_MS);
     assertNoSupervisor(data);
     throw error;
   }
@@ -122,6 +123,6 @@ async function stopOrphan(
       signalProcess(child, 'SIGKILL');
       isKilled = true;
     }
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await pause(POLL_MS);
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import { existsSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
@@ -66,7 +67,7 @@ async function takeOverDirectory(data: DataDirectory, reporter: Reporter) {
       if (!(error instanceof MesozooError) || waitedMs >= SUPERVISOR_MS) throw error;
     }
     if (waitedMs === 0) reporter.progress(`waiting for the process that uses ${data.path}`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await pause(POLL_MS);
   }
 }
 
@@ -82,7 +83,7 @@ export async function stopSupervisor(
   let deadline = performance.now() + SUPERVISOR_MS;
   while (isAlive(supervisor) && performance.now() < deadline) {
     if (areInstancesStopping(data)) deadline = performance.now() + SUPERVISOR_MS;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await pause(POLL_MS);
   }
   if (isAlive(supervisor)) signalProcess(supervisor, 'SIGKILL');
   return true;

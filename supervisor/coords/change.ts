@@ -3,6 +3,7 @@
  * start or stop the process.
  */
 
+import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import {
@@ -176,7 +177,7 @@ async function waitUntilStopped({ data }: LocalCluster, coord: number): Promise<
         'TIMEOUT',
         `coord ${coord} is no longer a member, but its process has not exited yet`,
       );
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await pause(POLL_MS);
   }
 }
 

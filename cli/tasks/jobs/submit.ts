@@ -4,6 +4,7 @@
  * overloaded, the client backs off and halves its window.
  */
 
+import { setTimeout as systemPause } from 'node:timers/promises';
 import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError, toIndefinite } from '#protocol/core/errors.ts';
@@ -212,8 +213,4 @@ function sortByDepth(tasks: readonly JobTask[]): JobTask[] {
       dependsOn.reduce((most, { task }) => Math.max(most, depths.get(task)! + 1), 0),
     );
   return tasks.toSorted((a, b) => depths.get(a.name)! - depths.get(b.name)!);
-}
-
-function systemPause(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, milliseconds));
 }
