@@ -9,14 +9,11 @@ import type { AgentView, ClusterState } from '#protocol/cluster/cluster-api.ts';
 import type { LogLevelReply } from '#protocol/cluster/log-api.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
-import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
 
 export interface ObservedState {
   readonly leadingCoord?: { readonly member: number; readonly ballot: number };
   readonly leadingMaster?: { readonly id: string; readonly epoch: number };
   readonly agents: readonly AgentView[];
-  /** The number of tasks that are not in a final state. */
-  readonly liveTasks: number;
 }
 
 const REPLY_TIMEOUT_MS = 400;
@@ -50,7 +47,6 @@ export class ClusterObserver {
       ...(coord && { leadingCoord: { member: coord.id, ballot: coord.ballot } }),
       ...(state && { leadingMaster: { id: state.leader.masterId, epoch: state.leader.epoch } }),
       agents: state?.agents ?? [],
-      liveTasks: state === undefined ? 0 : countLive(state),
     };
   }
 
@@ -165,10 +161,4 @@ export function countGone(
     agents.filter(({ agentId }) => agentId.startsWith(`agent-${index + 1}-`)),
   ).filter((withName) => withName.length > 0 && withName.every(({ state }) => state === 'gone'))
     .length;
-}
-
-function countLive(state: ClusterState): number {
-  return taskStates
-    .filter((name) => !isFinal(name))
-    .reduce((sum, name) => sum + (state.tasks[name] ?? 0), 0);
 }

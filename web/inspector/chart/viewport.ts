@@ -58,7 +58,6 @@ export function zoomView(view: View, factor: number, x: number, y: number): View
 
 export interface ViewControl {
   fit(): void;
-  zoom(factor: number): void;
   pan(x: number, y: number): void;
 }
 
@@ -81,11 +80,6 @@ export function useView(
     fit() {
       state.current.moved = false;
       show(fitView(state.current.content, state.current.size));
-    },
-    zoom(factor) {
-      const { width, height } = state.current.size;
-      state.current.moved = true;
-      show(zoomView(state.current.view, factor, width / 2, height / 2));
     },
     pan(x, y) {
       const { view } = state.current;
