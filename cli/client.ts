@@ -1,6 +1,6 @@
 /**
  * The entry point for programs that run tasks (`import … from 'mesozoo/client'`). It finds the
- * cluster, logs in, submits, waits and follows with the command line's own functions (decision 101).
+ * cluster, logs in, submits, waits and follows with the command line's own functions (decision 117).
  */
 
 import { EventEmitter, on } from 'node:events';

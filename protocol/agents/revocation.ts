@@ -1,4 +1,4 @@
-/** What masters and agents share about revocable attempts (decision 109). */
+/** What masters and agents share about revocable attempts (decision 108). */
 
 /** The attribute of an agent that can enforce idle priority: `yes` or `no`. */
 export const REVOCABLE_ATTRIBUTE = 'revocable';

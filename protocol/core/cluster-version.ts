@@ -1,5 +1,5 @@
 /**
- * The cluster version, and the features that depend on it (decision 87). It is a minor release such
+ * The cluster version, and the features that depend on it (decision 78). It is a minor release such
  * as `1.2`: no older release runs in the cluster any more, so that release's formats may be written.
  * It is the data of the znode `/mesozoo`, and only `mesozoo upgrade finalize` raises it.
  */

@@ -1,6 +1,6 @@
 /**
  * Estimates the cpus that the agent can lend, and watches over the attempts that borrow them
- * (decision 109).
+ * (decision 108).
  */
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';

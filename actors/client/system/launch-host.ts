@@ -1,6 +1,6 @@
 /**
  * How the bundled framework runs attempts through the master's kernel. Calls in both directions are
- * synchronous, so a task and its launches change together and share one record (decision 99).
+ * synchronous, so a task and its launches change together and share one record (decision 9).
  */
 import type { Revocation } from '#protocol/agents/revocation.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';

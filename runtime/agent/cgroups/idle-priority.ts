@@ -1,5 +1,5 @@
 /**
- * Gives revocable commands idle priority with `cpu.idle` (decision 109). A cgroup with that flag
+ * Gives revocable commands idle priority with `cpu.idle` (decision 108). A cgroup with that flag
  * yields only to its siblings, so it must be as high in the hierarchy as possible.
  *
  * With cgroup v1, each such command has a parent of its own in the cpu hierarchy, beside the parent of

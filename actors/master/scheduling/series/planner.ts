@@ -1,5 +1,5 @@
 /**
- * Forms series (decision 98). When the policy has chosen a short task, its allocation becomes a time
+ * Forms series (decision 66). When the policy has chosen a short task, its allocation becomes a time
  * slice for that user's next tasks of the same size, which the agent runs one after another. Quotas
  * and fair share see one allocation, and the policy chooses again when the slice has ended.
  */
