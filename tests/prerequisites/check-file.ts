@@ -12,6 +12,6 @@ for (const name of listPrerequisites(file)) {
   if (remedy === undefined) continue;
   const tier = /\.(system|guest)\./.exec(file)?.[1] ?? 'workloads';
   throw new Error(
-    `${file} needs ${name}: ${remedy}. "npm run test:${tier} -- --install ${file}" installs packages.`,
+    `${file} needs ${name}: ${remedy}. "npm test -- ${tier} --install ${file}" installs packages.`,
   );
 }
