@@ -121,8 +121,8 @@ describe.each(charts)('the chart $name', (chart) => {
   });
 
   test('matches its transition table', () => {
-    // On a difference, decide which side is wrong. If the chart is right: npm run generate -- charts --
-    // --tables.
+    // On a difference, decide which side is wrong. If the chart is right:
+    // npm run generate -- charts --tables
     expect(renderTable(chart)).toBe(readFileSync(tableUrl(chart), 'utf8'));
   });
 });

@@ -1,7 +1,7 @@
 /**
- * `npm run generate -- charts` generates machines/README.md from the statecharts. With `--tables` it also
- * generates the transition tables, whose diff must be reviewed before it is committed. A test
- * checks that both are up to date.
+ * `npm run generate -- charts` generates machines/README.md from the statecharts. With
+ * `--tables` it also generates the transition tables, whose diff must be reviewed before it is
+ * committed. A test checks that both are up to date.
  */
 import { writeFileSync } from 'node:fs';
 import { type Chart, charts } from './catalogue.ts';
