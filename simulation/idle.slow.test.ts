@@ -26,7 +26,6 @@ vi.mock(import('./nodes/node.ts'), { spy: true });
 afterEach(() => {
   vi.restoreAllMocks();
   vi.mocked(nodes.drawClockError).mockReset();
-  vi.mocked(nodes.drawClusterId).mockReset();
 });
 
 /** Runs the cluster up to a random moment of quiescence. */
@@ -37,7 +36,6 @@ function comeToRest(cluster: Cluster): void {
 /** Starts a cluster as `npm start` does: on one host, and so with one wall clock. */
 function startAll(seed: number) {
   vi.mocked(nodes.drawClockError).mockReturnValue({ rate: 1, wallOffsetMs: 0 });
-  vi.mocked(nodes.drawClusterId).mockReturnValue('test');
   const cluster = new Cluster({ seed, systemDigest: nodes.SYSTEM_DIGEST }).ready();
   const masters = [1, 2].map((number) => makeMasterNode(cluster.world, number).process);
   const agent = makeAgentNode({

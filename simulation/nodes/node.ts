@@ -10,7 +10,7 @@ import { SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
 
 export const CLUSTER = 'mz';
-export const CLUSTER_ID = 'simulated';
+export const CLUSTER_ID = 'test';
 export const SYSTEM_DIGEST = 'system:simulated_secret';
 
 export type NodeKind = 'coord' | 'master' | 'agent' | 'client';

@@ -8,6 +8,7 @@ import { Lifetime } from '#simulation/core/lifetime.ts';
 import { SimulatedConnection } from '#simulation/network/connection.ts';
 import { PLAIN_NETWORK } from '#simulation/network/settings.ts';
 import { simulatedGateway } from '#simulation/nodes/coord.ts';
+import { CLUSTER_ID } from '#simulation/nodes/node.ts';
 import { LogOracle } from '#simulation/oracles/log-oracle.ts';
 import { SimulatedDisk } from '#simulation/world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '#simulation/world/process.ts';
@@ -164,7 +165,7 @@ export class Cluster {
             member: id,
             initialClusterVersion: options.clusterVersion,
             systemDigest: options.systemDigest ?? SYSTEM_DIGEST,
-            ...(member.bootstrap && { bootstrap: { clusterId: 'test', members } }),
+            ...(member.bootstrap && { bootstrap: { clusterId: CLUSTER_ID, members } }),
             ...(options.limits && { limits: options.limits }),
             ...(options.timing && { timing: options.timing }),
             ...(options.hasGateway === true && {
@@ -229,7 +230,7 @@ export class Client {
     });
     const payload = body instanceof Uint8Array ? body : encode(body, format);
     // On the coords' own subjects, a test poses as a member.
-    const sender = isPeerSubject(subject) ? 'test//client' : undefined;
+    const sender = isPeerSubject(subject) ? `${CLUSTER_ID}//client` : undefined;
     this.connection.publish(subject, payload, { reply, sender });
     return pending;
   }
