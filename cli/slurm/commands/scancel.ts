@@ -1,4 +1,5 @@
 /** scancel(1): cancels or signals jobs. */
+import { constants } from 'node:os';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { failUsage, requestTask, type SlurmCommand, type SlurmContext } from '../command.ts';
@@ -20,8 +21,8 @@ const REQUESTS_AT_ONCE = 128;
 export const scancel: SlurmCommand = {
   usage: 'scancel [OPTIONS] [JOB[_INDEX][.STEP]...]',
   options:
-    'A|account= b|batch f|full n|name= jobname= me w|nodelist= p|partition= Q|quiet s|signal= t|state= u|user=',
-  ignored: 'M|clusters= ctld H|hurry v|verbose',
+    'A|account= b|batch f|full n|name= jobname= me w|nodelist= p|partition= Q|quiet s|signal= t|state= u|user= v|verbose',
+  ignored: 'M|clusters= ctld H|hurry',
   async run(call, options, words) {
     const all = splitIds(words);
     const [stepIds, operands] = [all.filter(isStepId), all.filter((id) => !isStepId(id))];
@@ -35,7 +36,10 @@ export const scancel: SlurmCommand = {
       call.report(`error: Kill job error on job id ${id}: ${reason}`);
       exitCode = 1;
     };
+    // Tools read these words of Slurm's.
+    const action = cancels ? 'Terminating' : `Signal ${constants.signals[signal]} to`;
     const act = async (job: Job) => {
+      if (options.has('verbose')) call.report(`${action} job ${job.id}`);
       const { taskId, array } = job.task;
       const elements = array && job.elements;
       try {
@@ -58,8 +62,10 @@ export const scancel: SlurmCommand = {
         else if (error.code !== 'TASK_ENDED') throw error;
       }
     };
-    for (const id of stepIds)
+    for (const id of stepIds) {
+      if (options.has('verbose')) call.report(`${action} step ${id}`);
       if (!(await signalStep(call, id, signal ?? 'SIGKILL'))) fail(id, 'Invalid job id specified');
+    }
     if (stepIds.length > 0 && operands.length === 0) return exitCode;
     const jobs = await selectJobs(call, options, operands, (number) =>
       fail(number, 'Invalid job id specified'),

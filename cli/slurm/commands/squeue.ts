@@ -58,7 +58,7 @@ export const squeue: SlurmCommand = {
   usage: 'squeue [OPTIONS]',
   options: `A|account= r|array array-unique o|format= O|Format= i|iterate= j|jobs? L|licenses= l|long me n|name=
     noconvert w|nodelist= h|noheader p|partition= q|qos= R|reservation= S|sort= start s|steps? t|states= u|user= users=
-    ${DOCUMENT_OPTIONS}`,
+    only-job-state ${DOCUMENT_OPTIONS}`,
   ignored: 'a|all M|clusters= federation hide local P|priority sibling v|verbose',
   run(call, commandLine, operands) {
     const options = addVariables(call, commandLine, optionsByVariable);
@@ -147,7 +147,9 @@ async function selectJobs<Row extends JobWith>(
     expandsArrays: options.has('array') || options.has('array-unique'),
     ...(includesEnded && { sinceMs: ids ? 0 : Date.now() - MIN_JOB_AGE_SECONDS * 1000 }),
   });
-  if (ids?.length === 1 && found.length === 0 && (await resolveJobIds(call, ids)).tasks.size === 0)
+  // Tools that poll with --only-job-state expect no output for a job that has been forgotten.
+  const mustExist = ids?.length === 1 && !options.has('only-job-state');
+  if (mustExist && found.length === 0 && (await resolveJobIds(call, ids)).tasks.size === 0)
     failUsage('Invalid job id specified');
   // No job has a licence or a reservation.
   if (options.last('licenses', 'reservation')) return [];

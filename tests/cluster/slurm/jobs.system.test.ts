@@ -53,6 +53,23 @@ describe.concurrent('Slurm jobs', { timeout: 300_000 }, () => {
     ]);
   });
 
+  it('are polled with --only-job-state, and named by scancel -v', async () => {
+    const [id, ...lines] = await shell(`
+      a=$(sbatch --parsable -H --wrap true); echo $a
+      squeue -j $a --only-job-state -h -o %T
+      scancel -vQ -s USR1 $a.0 $a
+      scancel -v $a >/dev/null
+      squeue -j 999999 --only-job-state -h -o %T
+      squeue -j $a --only-job-state -t all -h -o %t`);
+    expect(lines).toEqual([
+      'PENDING',
+      `scancel: Signal 10 to step ${id}.0`,
+      `scancel: Signal 10 to job ${id}`,
+      `scancel: Terminating job ${id}`,
+      'CA',
+    ]);
+  });
+
   it('wait for either of two dependencies, and run with updated resources', async () => {
     const lines = await shell(`
       a=$(sbatch --parsable -H --wrap 'sleep 600')
