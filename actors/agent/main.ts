@@ -66,6 +66,9 @@ import {
 import { requireDeviceNodes, toGpuAttributes, toGpuResources } from './model/gpus.ts';
 import type { AgentPorts } from './model/ports.ts';
 
+/** The supervisor kills a cleanup that takes long, and a cleanup needs no GPU. */
+const CLEANUP_GPU_TIMEOUT_SECONDS = 5;
+
 void runProcess({
   kind: 'agent',
   name: (config) => config.name ?? config.hostname,
@@ -98,7 +101,9 @@ void runProcess({
     );
     const closesNodes = toAttributes(cgroups.getCapabilities())['limits.devices'] === 'yes';
     const inventory = new GpuInventory(join(config.data, 'gpus.json'), log);
-    const nvidia = new Nvidia({ ...config, closesNodes, inventory });
+    const healthTimeoutSeconds =
+      config.recover === 'cleanup' ? CLEANUP_GPU_TIMEOUT_SECONDS : config.healthTimeoutSeconds;
+    const nvidia = new Nvidia({ ...config, healthTimeoutSeconds, closesNodes, inventory });
     const detection = { current: await nvidia.find(process.env.CUDA_VISIBLE_DEVICES) };
     const { gpus, capability } = detection.current;
     const capabilities = [

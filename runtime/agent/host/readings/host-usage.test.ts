@@ -11,10 +11,13 @@ const root = mkdtempSync(join(tmpdir(), 'mesozoo-host-usage-'));
 afterAll(() => rmSync(root, { recursive: true }));
 
 async function open(options: Partial<HostUsageOptions & NvidiaOptions>) {
-  const nvidia = new Nvidia(
-    { nvidiaSmi: 'absent-smi', gpuDevices: root, agentsPerHost: 1, ...options },
-    60_000,
-  );
+  const nvidia = new Nvidia({
+    nvidiaSmi: 'absent-smi',
+    gpuDevices: root,
+    agentsPerHost: 1,
+    healthTimeoutSeconds: 60,
+    ...options,
+  });
   const detection = { current: await nvidia.find() };
   const usage = createHostUsage(
     { healthTimeoutSeconds: 60, busyGpus: 'give', ...options },

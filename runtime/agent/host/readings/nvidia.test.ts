@@ -13,16 +13,22 @@ import { Nvidia, type NvidiaOptions } from './nvidia.ts';
 const root = mkdtempSync(join(tmpdir(), 'mesozoo-nvidia-'));
 afterAll(() => rmSync(root, { recursive: true }));
 
-type Host = Partial<NvidiaOptions> & { nodes?: string[]; timeoutMs?: number };
+type Host = Partial<NvidiaOptions> & { nodes?: string[] };
 
 const THREE = 'echo a warning; for n in 0 1 2; do echo "$n, GPU-$n-ab, Tesla T4, 15360"; done';
 
-function pretended(script: string, { nodes = [], timeoutMs = 60_000, ...options }: Host = {}) {
+function pretended(script: string, { nodes = [], ...options }: Host = {}) {
   const gpuDevices = mkdtempSync(join(root, 'dev'));
   for (const name of nodes) writeFileSync(join(gpuDevices, name), '');
   const nvidiaSmi = join(gpuDevices, 'nvidia-smi');
   writeFileSync(nvidiaSmi, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-  return new Nvidia({ nvidiaSmi, gpuDevices, agentsPerHost: 1, ...options }, timeoutMs);
+  return new Nvidia({
+    nvidiaSmi,
+    gpuDevices,
+    agentsPerHost: 1,
+    healthTimeoutSeconds: 60,
+    ...options,
+  });
 }
 
 it.each([
@@ -43,7 +49,10 @@ it.each([
   ],
   ['nvidia-smi lists no GPU', () => pretended('echo "1, 2, [N/A]"')],
   ['nvidia-smi exited with 6: No devices', () => pretended('echo No devices; exit 6')],
-  ['nvidia-smi timed out after 0.2 s', () => pretended('sleep 60', { timeoutMs: 200 })],
+  [
+    'nvidia-smi timed out after 0.2 s: turn on persistence mode, or raise MESOZOO_HEALTH_TIMEOUT_SECONDS',
+    () => pretended('sleep 60', { healthTimeoutSeconds: 0.2 }),
+  ],
 ])('finds no GPU because %s', async (missing, make) => {
   expect(await make().find()).toEqual({ capability: { name: 'gpu', missing } });
   expect((await make().busy()).size).toBe(0);
@@ -133,4 +142,22 @@ it('a restarted agent still counts a lost GPU, but not one that was removed', as
   expect((await find())?.own).toEqual(before!.own);
   smi.set({ gpus: [{}] });
   expect((await find())?.own).toHaveLength(1);
+});
+
+it.each([
+  ['whole GPUs', {}],
+  ['MIG instances', { mig: ['1g.10gb'] }],
+  ['MIG mode without instances', { mig: [] }],
+])('a restart keeps the GPUs if nvidia-smi times out: %s', async (_, gpu) => {
+  const gpuDevices = mkdtempSync(join(root, 'slow'));
+  for (const name of ['nvidia0', 'nvidia1']) writeFileSync(join(gpuDevices, name), '');
+  const smi = new StandInNvidiaSmi(gpuDevices, { gpus: [gpu, {}] });
+  const host = {
+    gpuDevices,
+    inventory: new GpuInventory(join(gpuDevices, 'gpus.json'), silentLog),
+  };
+  const before = await pretended('', { ...host, nvidiaSmi: smi.path }).find();
+  expect(await pretended('sleep 60', { ...host, healthTimeoutSeconds: 0.2 }).find()).toEqual(
+    before,
+  );
 });

@@ -13,7 +13,8 @@ import { TimedProgram, toReasonLine } from './timed-program.ts';
 
 const DRIVER = '/proc/driver/nvidia/gpus';
 const SHARED_NODES = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools'];
-const TIMEOUT_MS = 5_000;
+/** Without persistence mode, an idle host initializes its driver at each call. */
+const TIMEOUT_REMEDY = 'turn on persistence mode, or raise MESOZOO_HEALTH_TIMEOUT_SECONDS';
 /** Replaces the figures of a failed GPU. Working GPUs may print `[N/A]` or `[Unknown Error]`. */
 const FAILURE_MARK = /GPU is lost|GPU requires reset|ERR!/i;
 
@@ -30,6 +31,8 @@ export interface NvidiaOptions {
   /** See `HostGpus`. */
   readonly closesNodes?: boolean;
   readonly inventory?: GpuInventory;
+  /** The limit for each call of `nvidiaSmi`. */
+  readonly healthTimeoutSeconds: number;
   readonly agentsPerHost: number;
   /** Selects this agent's share of the GPUs (from 1). Default: all GPUs. */
   readonly agentNumber?: number | undefined;
@@ -38,15 +41,16 @@ export interface NvidiaOptions {
 interface QueryResult {
   readonly output: string;
   readonly error?: string;
+  readonly hasTimedOut?: boolean;
 }
 
 export class Nvidia {
   private readonly options: NvidiaOptions;
   private readonly program: TimedProgram;
 
-  constructor(options: NvidiaOptions, timeoutMs = TIMEOUT_MS) {
+  constructor(options: NvidiaOptions) {
     this.options = options;
-    this.program = new TimedProgram(timeoutMs);
+    this.program = new TimedProgram(options.healthTimeoutSeconds * 1000);
   }
 
   /**
@@ -54,12 +58,22 @@ export class Nvidia {
    * CUDA_VISIBLE_DEVICES.
    */
   async find(visible?: string): Promise<{ gpus?: HostGpus; capability: Capability }> {
-    const { gpus: count, agentsPerHost, agentNumber, closesNodes = false } = this.options;
-    const { output, error } = await this.runQuery('--query-gpu=index,uuid,name,memory.total');
+    const {
+      gpus: count,
+      agentsPerHost,
+      agentNumber,
+      inventory,
+      closesNodes = false,
+    } = this.options;
+    const { output, error, hasTimedOut } = await this.runQuery(
+      '--query-gpu=index,uuid,name,memory.total',
+    );
     const rows = [...output.matchAll(/^ *(\d+), *(GPU-[\w-]+) *(?:, *([^,\r\n]*).*)?$/gm)];
     // Some of these nodes are created only when CUDA is first used.
     const sharedNodes = SHARED_NODES.map((name) => resolve(this.options.gpuDevices, name));
-    if (rows.length === 0) {
+    // A timeout says nothing about the devices. They are withdrawn until a reading lists them.
+    const saved = hasTimedOut ? inventory?.restore([]) : undefined;
+    if (rows.length === 0 && saved === undefined) {
       if (!count) {
         // Tasks of this agent's previous run, or of another agent, may be using the devices.
         const all = this.findProgram() ? this.listUnidentifiedGpus() : [];
@@ -83,8 +97,8 @@ export class Nvidia {
         model: /^\w/.test(name) ? name.trim() : undefined,
       }),
     );
-    const found = await expandMigInstances(cards, async (...args) => (await this.run(args)).output);
-    const { inventory } = this.options;
+    const found =
+      saved ?? (await expandMigInstances(cards, async (...args) => (await this.run(args)).output));
     if (error === undefined) inventory?.save(found);
     const all = error === undefined ? found : (inventory?.restore(found) ?? found);
     const own = all
@@ -96,7 +110,10 @@ export class Nvidia {
     const unusableNodes = this.listUnidentifiedGpus()
       .map(({ deviceNode }) => deviceNode!)
       .filter((node) => !all.some(({ deviceNode }) => deviceNode === node));
-    const hasMig = cards.some((card) => !found.includes(card));
+    // Of a GPU in MIG mode that has no instances, a saved list leaves only an unusable node.
+    const hasMig = saved
+      ? unusableNodes.length > 0 || saved.some(({ parentId }) => parentId)
+      : cards.some((card) => !found.includes(card));
     const whyNone =
       all.length === 0
         ? 'the GPUs are in MIG mode, but have no instances'
@@ -147,8 +164,10 @@ export class Nvidia {
   private async run(args: readonly string[]): Promise<QueryResult> {
     const path = this.findProgram();
     if (path === undefined) return { output: '', error: `${this.options.nvidiaSmi} was not found` };
-    const { output, failure } = await this.program.run([path, ...args]);
+    const { output, failure, hasTimedOut } = await this.program.run([path, ...args]);
     if (failure === undefined) return { output };
+    if (hasTimedOut)
+      return { output, hasTimedOut, error: `nvidia-smi ${failure}: ${TIMEOUT_REMEDY}` };
     // If one GPU has failed, nvidia-smi exits with an error but still lists the others.
     const line = output.split('\n').find((text) => text.trim() !== '' && !/^ *\d+,/.test(text));
     return { output, error: `nvidia-smi ${failure}${line ? `: ${toReasonLine(line)}` : ''}` };

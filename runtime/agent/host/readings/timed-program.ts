@@ -20,6 +20,7 @@ export interface ProgramResult {
   readonly output: string;
   /** Such as `exited with 1`. */
   readonly failure?: string;
+  readonly hasTimedOut?: boolean;
 }
 
 export class TimedProgram {
@@ -34,7 +35,7 @@ export class TimedProgram {
   /** Resolves shortly after the timeout at the latest. Calls must not overlap. Never rejects. */
   async run(argv: readonly string[]): Promise<ProgramResult> {
     const seconds = this.timeoutMs / 1000;
-    const timedOut = { output: '', failure: `timed out after ${seconds} s` };
+    const timedOut = { output: '', failure: `timed out after ${seconds} s`, hasTimedOut: true };
     if (this.isRunning) return timedOut;
     this.isRunning = true;
     const { promise, resolve } = Promise.withResolvers<ProgramResult>();
