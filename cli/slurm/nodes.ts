@@ -1,7 +1,7 @@
 /** Presents agents as Slurm nodes and queues as partitions. Every partition contains all nodes. */
 
 import { type AgentEntry, formatAgentReason } from '#protocol/cluster/agent-api.ts';
-import { resolveTimeLimits, setsLimit, type TimeLimits } from '#protocol/cluster/role-api.ts';
+import { type RoleSettingsView, setsLimit } from '#protocol/cluster/role-api.ts';
 import {
   countGpusOfModels,
   GPU_MODELS_ATTRIBUTE,
@@ -41,13 +41,13 @@ export async function listPartitions(call: SlurmContext, names?: string[]): Prom
   return names?.filter((name) => !hasLimits || partitions.has(name)) ?? [...partitions];
 }
 
-/** Returns a lookup for any partition, since one that is not listed may inherit limits. */
-export async function readTimeLimits(
+/** Returns a lookup of all roles, since a partition that is not listed may inherit limits. */
+export async function readRoleSettings(
   call: SlurmContext,
-): Promise<(partition: string) => TimeLimits> {
+): Promise<(role: string) => RoleSettingsView | undefined> {
   const roles = await listRoles(await call.connect());
   const settings = new Map(roles.map((one) => [one.role, one.settings]));
-  return (partition) => resolveTimeLimits(partition, (role) => settings.get(role));
+  return (role) => settings.get(role);
 }
 
 export function sumNodes(nodes: readonly Node[], amount: (node: Node) => number): number {

@@ -44,6 +44,7 @@ const quota = z
     }
   });
 const count = z.int(countExpected).min(0, countExpected);
+const memoryExpected = `expected a size from 1 to ${limits.memMiBMax} MiB`;
 const timeExpected = 'expected a time above 0 and up to 365 days';
 const timeLimit = z.number(timeExpected).gt(0, timeExpected).max(31_536_000, timeExpected);
 
@@ -92,6 +93,15 @@ export const roleSettingFields = {
     .nullable()
     .optional()
     .describe('The longest time limit that a task may ask for, also in descendant roles'),
+  memMiBPerCpuDefault: z
+    .number(memoryExpected)
+    .min(1, memoryExpected)
+    .max(limits.memMiBMax, memoryExpected)
+    .nullable()
+    .optional()
+    .describe(
+      "The memory, and memory limit, for each cpu of a task that is submitted without either; default: the parent's setting",
+    ),
   revocable: z
     .boolean()
     .nullable()
@@ -260,6 +270,7 @@ export interface RoleSettingsView {
   readonly maximumPerUser?: string;
   readonly timeoutSecondsDefault?: number;
   readonly timeoutSecondsMax?: number;
+  readonly memMiBPerCpuDefault?: number;
   readonly revocable?: boolean;
   readonly unreachableSeconds?: number;
 }
@@ -291,7 +302,7 @@ export interface PolicySetting {
   readonly halfLifeSeconds?: number | undefined;
 }
 
-/** A default time limit is none of these, because a task may ask for more. */
+/** A default time limit or memory is none of these, because a task may ask for more. */
 const limitSettings = [
   'maximum',
   'maximumPerUser',
@@ -331,6 +342,16 @@ export function resolveTimeLimits(
   }
   if (longest !== undefined) defaultSeconds = Math.min(defaultSeconds ?? Infinity, longest.seconds);
   return { defaultSeconds, longest };
+}
+
+/** Returns the nearest default, in MiB for each cpu. The role need not exist. */
+export function resolveDefaultMemory(
+  name: string,
+  getSettings: (role: string) => Pick<RoleSettingsView, 'memMiBPerCpuDefault'> | undefined,
+): number | undefined {
+  const own = getSettings(name)?.memMiBPerCpuDefault;
+  if (own !== undefined || !name.includes('/')) return own;
+  return resolveDefaultMemory(name.slice(0, name.lastIndexOf('/')), getSettings);
 }
 
 /** Throws BAD_REQUEST. */

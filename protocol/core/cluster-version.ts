@@ -16,6 +16,7 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 const features = {
   namedSenders: { since: '1.3', name: 'ignoring a coord that does not name its cluster' },
   addressSources: { since: '1.3', name: "a coord's address that names its source" },
+  defaultMemory: { since: '1.3', name: "a role's default memory" },
 } as const satisfies Record<string, { since: string; name: string }>;
 export type Feature = keyof typeof features;
 

@@ -186,7 +186,7 @@ export const submitRequest = z
     resources: resourceRequest
       .default({ disk: 0, gpus: 0, ports: 0 })
       .describe(
-        "cpus (may be fractional), mem and disk in MiB, gpus, and the number of ports. cpus defaults to 1. mem defaults to half of that share of the agent's memory which the task has of its cpus, and is then not enforced",
+        "cpus (may be fractional), mem and disk in MiB, gpus, and the number of ports. cpus defaults to 1. mem defaults to the role's `memMiBPerCpuDefault` for each cpu of a batch task, or else to half of that share of the agent's memory which the task has of its cpus, and is then not enforced",
       ),
     dependsOn: z
       .array(z.union([taskId, dependency]))
@@ -350,7 +350,10 @@ export const submitRequest = z
     ],
   });
 /** A request with its defaults applied, as it is stored in the tree. */
-export type TaskRequest = z.output<typeof submitRequest>;
+export type TaskRequest = z.output<typeof submitRequest> & {
+  /** Set by the master while `resources.mem` is derived from this default of the task's role. */
+  readonly memMiBPerCpu?: number | undefined;
+};
 
 /** Returns why the task cannot run on lent cpus, where it may be killed and run again at any time. */
 export function findRevocableConflict(

@@ -1,6 +1,8 @@
-/** A role's time limits and its maximum per user, on a real master with two agents of 4 cpus. */
+/** A role's time limits, its default memory and its maximum per user, on a real master with two agents of 4 cpus. */
 import { beforeEach, expect, test } from 'vitest';
+import { toCgroupLimits } from '#actors/agent/launch/cgroup-limits.ts';
 import { ServiceCluster } from '#actors/framework/services/testing/service-cluster.ts';
+import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 
 let world: ServiceCluster;
@@ -17,6 +19,7 @@ function submit(request: Partial<SubmitInput> = {}): string {
 const getState = (taskId: string) => world.cluster.get(taskId).state;
 const explain = (taskId: string) => world.call('task.explain', { taskId });
 const getLimit = (taskId: string) => world.cluster.get(taskId).request.timeoutSeconds;
+const getMemory = (taskId: string) => world.cluster.get(taskId).request.resources.mem;
 const setRole = (role: string, settings: object) => world.call('role.set', { role, ...settings });
 const change = (taskId: string, changes: object) => world.call('task.change', { taskId, changes });
 const TOO_LONG = /longest time limit in the role .*lab.* is 1h/;
@@ -122,4 +125,65 @@ test('no more is preempted than the user may start', () => {
     });
   world.run(30_000);
   expect(world.agents.flatMap(({ killed }) => killed)).toHaveLength(2);
+});
+
+test.each<[Partial<SubmitInput>, number | undefined]>([
+  [{}, 100],
+  [{ queue: 'lab/a/x', resources: { cpus: 2.5 } }, 500],
+  [{ array: { indices: '1' } }, 100],
+  [{ resources: { mem: 64 } }, 64],
+  [{ limits: { mem: 64 } }, 64],
+  [{ limits: { mem: 'Infinity' } }, undefined],
+  [{ exclusive: true }, undefined],
+  [{ queue: 'other' }, undefined],
+])('under a default memory, %j is limited to %s MiB', (fields, memMiB) => {
+  setRole('lab', { memMiBPerCpuDefault: 100 });
+  setRole('lab/a', { memMiBPerCpuDefault: 200 });
+  const request = { queue: 'lab', idempotencyKey: 'key', ...fields };
+  const taskId = submit(request);
+  expect(toCgroupLimits(world.started[0]!.launch.info).memMiBMax).toBe(memMiB);
+  expect(JSON.stringify(world.started[0]!.launch)).not.toContain('MESOZOO_CHANGED_MEM');
+  expect(submit(request)).toBe(taskId);
+});
+
+test('a default memory follows cpus and role, unless it is written or its element runs', () => {
+  setRole('lab', { memMiBPerCpuDefault: 100 });
+  const array = submit({ array: { indices: '1-5', atOnce: 1 } });
+  change(`${array}_2`, { resources: { mem: 64 } });
+  change(`${array}_3`, { resources: { cpus: 3 } });
+  change(array, { queue: 'lab' });
+  change(`${array}_4`, { queue: 'other' });
+  change(`${array}_5`, { name: 'created-later' });
+  const listMemory = () => [1, 2, 3, 4, 5].map((index) => getMemory(`${array}_${index}`));
+  expect(listMemory()).toEqual([undefined, 64, 300, undefined, 100]);
+  change(`${array}_5`, { resources: { mem: 100 } });
+  setRole('lab', { memMiBPerCpuDefault: 1 });
+  world.failOver();
+  expect(listMemory()).toEqual([undefined, 64, 300, undefined, 100]);
+  change(array, { resources: { cpus: 2 } });
+  expect(listMemory()).toEqual([undefined, 64, 200, undefined, 100]);
+});
+
+test('a retry, a plan and a gang get the present default memory, and a service none', () => {
+  setRole('default', { memMiBPerCpuDefault: 100 });
+  const taskId = submit({ held: true });
+  world.call('task.kill', { taskId });
+  setRole('default', { memMiBPerCpuDefault: 9000 });
+  const retried = world.call('task.retry', { taskId }).taskId as string;
+  world.failOver();
+  expect(getMemory(retried)).toBe(9000);
+  expect(world.cluster.get(retried).request).not.toHaveProperty('memMiBPerCpu');
+  world.run(5_000);
+  expect(world.call('task.plan', { name: 'job', command: 'true' }).runsNow).toBe(false);
+  expect(() => submit({ gang: { ranks: 2 } })).toThrow('gang: ');
+  world.deploy({ count: 1, resources: { cpus: 0.1, ports: 1 } });
+  expect(toCgroupLimits(world.started[0]!.launch.info).memMiBMax).toBeUndefined();
+});
+
+test('a default memory is refused until the upgrade is finalized', () => {
+  const cluster = new SmallCluster('1.2');
+  cluster.lead(cluster.master('m1'));
+  const role = { role: 'lab', memMiBPerCpuDefault: 100 };
+  expect(cluster.refusal('role.set', role).code).toBe('NOT_FINALIZED');
+  expect(cluster.refusal('role.apply', { roles: [role] }).code).toBe('NOT_FINALIZED');
 });

@@ -129,6 +129,8 @@ export interface BundledDeps {
   /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */
   readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
   readonly getTimeLimits: (role: string) => TimeLimits;
+  /** In MiB for each cpu. */
+  readonly getDefaultMemory: (role: string) => number | undefined;
   /** Throws NOT_ALLOWED if the role must be configured before the caller may add work to it. */
   readonly requireUsableRole: (caller: Caller, role: string) => void;
   /** Returns undefined if the owner has no volume of this name. */

@@ -146,6 +146,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
           taskStore,
           lifecycle: this.lifecycle,
           getRecordBytesMax: deps.getRecordBytesMax,
+          getDefaultMemory: deps.getDefaultMemory,
           getTimeLimits: deps.getTimeLimits,
           explainImpossible: () => undefined,
         },

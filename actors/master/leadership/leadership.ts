@@ -114,6 +114,7 @@ export class Leadership implements ServingLeadership {
       seal,
       secrets: this.kernel.secrets,
       checkVolumes: (named, owner) => volumes.check(named, owner),
+      getDefaultMemory: (role) => this.kernel.ledger.roles.getDefaultMemory(role),
       getTimeLimits: (role) => this.kernel.ledger.roles.getTimeLimits(role),
       requireUsableRole: (caller, role) =>
         requireUsableRole(this.kernel.roles, caller, role, 'queue'),

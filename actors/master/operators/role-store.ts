@@ -4,6 +4,7 @@
  */
 
 import type { PolicyName, RoleReplies, RoleView, SetRole } from '#protocol/cluster/role-api.ts';
+import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { type Quantities, toAmounts } from '#protocol/resources/quantities.ts';
@@ -33,6 +34,7 @@ import {
 export interface RoleStoreDeps {
   readonly roles: Roles;
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'queries'>;
+  readonly clusterVersion: { readonly current: string };
   readonly loans?: Loans | undefined;
   readonly policy: () => PolicyName;
 }
@@ -62,10 +64,14 @@ export class RoleStore {
 
   /**
    * Applies all changes or none. They are validated together, so one role may gain what another
-   * gives up. Throws BAD_REQUEST.
+   * gives up. Throws BAD_REQUEST or NOT_FINALIZED.
    */
   setAll(requests: readonly SetRole[]): void {
     const { roles, allocator } = this.deps;
+    const version = this.deps.clusterVersion.current;
+    const setsMemory = requests.some(({ memMiBPerCpuDefault }) => memMiBPerCpuDefault);
+    if (setsMemory && !isFeatureEnabled('defaultMemory', version))
+      throw refuseFeature('defaultMemory', version, 'memMiBPerCpuDefault');
     const getSettings = (role?: Role) => (role?.isConfigured ? role.settings : undefined);
     const before = new Map(requests.map(({ role }) => [role, getSettings(roles.find(role))]));
     this.enforceRoleLimit([...before.values()].filter((one) => one === undefined).length);

@@ -57,6 +57,16 @@ describe('role set', () => {
     expect((await cluster.run('role', 'ls')).stdout).toMatch(/USER MAXIMUM +MAX TIME.*gpus=4 +7d/s);
   });
 
+  test('sends the default memory in MiB, which role ls shows as a size', async () => {
+    const cluster = new FakeCluster();
+    const settings = { memMiBPerCpuDefault: 2048 };
+    cluster.replies['role.set'] = ({ role }) => ({ role, settings, notes: [] });
+    cluster.replies['role.list'] = () => ({ roles: [view('lab', settings)], more: false });
+    await cluster.run('role', 'set', 'lab', '--mem-per-cpu-default', '2g');
+    expect(cluster.requests[0]!.request).toEqual({ role: 'lab', ...settings });
+    expect((await cluster.run('role', 'ls')).stdout).toMatch(/MEM PER CPU.* 2 GiB/s);
+  });
+
   test('sends only the given settings, prints the result, and writes notes to stderr', async () => {
     const cluster = new FakeCluster();
     cluster.replies['role.set'] = ({ role }) => ({

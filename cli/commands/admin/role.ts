@@ -8,7 +8,7 @@ import {
   roleSettingFields,
 } from '#protocol/cluster/role-api.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
-import { parseSecondsOption } from '../../core/arguments.ts';
+import { parseSecondsOption, parseSizeOption } from '../../core/arguments.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { printResult } from '../../core/print-result.ts';
 import { listRoles } from '../../core/role-lookup.ts';
@@ -21,7 +21,7 @@ const NONE = 'none';
 
 type Field = keyof typeof roleSettingFields;
 type SetOptions = Partial<
-  Record<Field | 'timeoutDefault' | 'timeoutMax', string | number | boolean>
+  Record<Field | 'timeoutDefault' | 'timeoutMax' | 'memPerCpuDefault', string | number | boolean>
 > & { readonly force?: boolean };
 
 export function addRole(program: Command, deps: CommandDeps): void {
@@ -107,6 +107,12 @@ function addSet(role: Command, deps: CommandDeps): void {
       parseTimeLimit,
     )
     .option('--timeout-max <time>', 'longest time limit that a task may ask for', parseTimeLimit)
+    .option(
+      '--mem-per-cpu-default <size>',
+      'memory limit per cpu of tasks without --mem',
+      (text) =>
+        text === NONE ? NONE : validateSetting('memMiBPerCpuDefault', parseSizeOption(text)),
+    )
     .option('--revocable', 'let its tasks start on cpus that other tasks leave idle')
     .option('--no-revocable', 'let only tasks that ask for it start on such cpus')
     .option(
@@ -129,6 +135,7 @@ Examples:
     const { connection } = context;
     options.timeoutSecondsDefault = options.timeoutDefault;
     options.timeoutSecondsMax = options.timeoutMax;
+    options.memMiBPerCpuDefault = options.memPerCpuDefault;
     const fields = Object.keys(roleSettingFields) as Field[];
     const changed = fields.filter((field) => options[field] !== undefined);
     const reply = await connection.call('role.set', {
@@ -197,6 +204,7 @@ const settingLabels: Readonly<Record<string, string>> = {
   maximumPerUser: 'maximum per user',
   timeoutSecondsDefault: 'default time limit (s)',
   timeoutSecondsMax: 'longest time limit (s)',
+  memMiBPerCpuDefault: 'default memory per cpu (MiB)',
 };
 
 const lentColumn = { title: 'LENT', value: ({ lent }: RoleView) => lent && formatAmounts(lent) };
@@ -217,6 +225,10 @@ const limitColumns = [
   {
     title: 'MAX TIME',
     value: ({ settings }: RoleView) => formatTimeLimit(settings.timeoutSecondsMax),
+  },
+  {
+    title: 'MEM PER CPU',
+    value: ({ settings: { memMiBPerCpuDefault: size } }: RoleView) => size && formatMebibytes(size),
   },
   {
     title: 'UNREACHABLE',

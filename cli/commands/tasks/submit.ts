@@ -134,7 +134,7 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
     .option('-c, --cpus <number>', 'number of CPUs (default: 1)', parseNumber)
     .option(
       '-m, --mem <size>',
-      'memory in MiB, or with a unit: 1.5g (default: a share of the host, without a limit)',
+      'memory in MiB, or with a unit: 1.5g (default: that of the role, or else no limit)',
       parseSizeOption,
     )
     .option('--disk <size>', 'disk in MiB, or with a unit', parseSizeOption)

@@ -21,7 +21,7 @@ import {
 import { describeStep } from '../fields/step-fields.ts';
 import type { Options } from '../getopt.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
-import { listNodes, listPartitions, readTimeLimits } from '../nodes.ts';
+import { listNodes, listPartitions, readRoleSettings } from '../nodes.ts';
 import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { KILL_WAIT_SECONDS } from '../request/submission.ts';
 import { compareHosts, formatHostList, formatSlurmTime, hostList } from '../values.ts';
@@ -191,8 +191,6 @@ async function describePartitions(
 ): Promise<Description[]> {
   const nodes = await listNodes(call);
   const partitions = await listPartitions(call, name === undefined ? undefined : [name]);
-  const getTimeLimits = await readTimeLimits(call);
-  return partitions.map((partition) =>
-    describePartition(partition, nodes, getTimeLimits(partition)),
-  );
+  const getSettings = await readRoleSettings(call);
+  return partitions.map((partition) => describePartition(partition, nodes, getSettings));
 }

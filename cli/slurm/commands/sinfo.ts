@@ -1,6 +1,7 @@
 /**
  * sinfo(1): lists partitions and nodes. Nodes that are equal in all displayed fields share a row.
  */
+import { resolveTimeLimits } from '#protocol/cluster/role-api.ts';
 import { matchesNodeName } from '../allocation.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import {
@@ -18,7 +19,13 @@ import {
 } from '../fields/node-fields.ts';
 import { formatRows, listFields, parseFormat, parseOrder, sortRows } from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { listNodes, listPartitions, type Node, readTimeLimits, shortNodeStates } from '../nodes.ts';
+import {
+  listNodes,
+  listPartitions,
+  type Node,
+  readRoleSettings,
+  shortNodeStates,
+} from '../nodes.ts';
 import { hostList } from '../values.ts';
 import { addVariables, printListing } from './listing.ts';
 
@@ -59,11 +66,11 @@ async function list(call: SlurmContext, options: Options): Promise<string[]> {
     [['#P', '', '', ({ partition }) => partitions.indexOf(partition)], ...nodeFields],
     keys,
   );
-  const getTimeLimits = await readTimeLimits(call);
+  const getSettings = await readRoleSettings(call);
   const listGroups = (some: Node[]) =>
     partitions.map((partition) => ({
       partition,
-      timeLimits: getTimeLimits(partition),
+      timeLimits: resolveTimeLimits(partition, getSettings),
       nodes: some,
     }));
   const single =

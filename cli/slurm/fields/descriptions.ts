@@ -1,5 +1,9 @@
 /** What `scontrol show` prints for jobs, nodes and partitions, in Slurm's order and lines. */
-import type { TimeLimits } from '#protocol/cluster/role-api.ts';
+import {
+  type RoleSettingsView,
+  resolveDefaultMemory,
+  resolveTimeLimits,
+} from '#protocol/cluster/role-api.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { DEFAULT_PARTITION, SLURM_VERSION } from '../command.ts';
 import type { Job } from '../job.ts';
@@ -175,8 +179,10 @@ export function describeNode(node: Node, partitions: readonly string[]): Descrip
 export function describePartition(
   partition: string,
   nodes: readonly Node[],
-  { defaultSeconds, longest }: TimeLimits,
+  getSettings: (role: string) => RoleSettingsView | undefined,
 ): Description {
+  const { defaultSeconds, longest } = resolveTimeLimits(partition, getSettings);
+  const perCpuMiB = resolveDefaultMemory(partition, getSettings);
   return [
     { PartitionName: partition },
     { AllowGroups: 'ALL', AllowAccounts: 'ALL', AllowQos: 'ALL' },
@@ -190,7 +196,10 @@ export function describePartition(
     },
     { Nodes: formatHostList(nodes.map(({ hostname }) => hostname)) },
     { State: 'UP', TotalCPUs: sumNodes(nodes, ({ cpus }) => cpus), TotalNodes: nodes.length },
-    { DefMemPerNode: 'UNLIMITED', MaxMemPerNode: 'UNLIMITED' },
+    {
+      [perCpuMiB ? 'DefMemPerCPU' : 'DefMemPerNode']: perCpuMiB ?? 'UNLIMITED',
+      MaxMemPerNode: 'UNLIMITED',
+    },
   ];
 }
 

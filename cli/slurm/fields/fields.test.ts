@@ -7,6 +7,7 @@ import { sinfo } from '../commands/sinfo.ts';
 import { readOptions } from '../getopt.ts';
 import { toJobState } from '../job.ts';
 import { formatHostList, formatSlurmTime, hostList } from '../values.ts';
+import { describePartition } from './descriptions.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -98,4 +99,13 @@ test.each([
   } as unknown as SlurmContext;
   await sinfo.run(call, readOptions(`-h -p default ${line}`.split(' '), sinfo).options, []);
   expect(printed).toEqual(expected);
+});
+
+test.each([
+  ['lab/a', { DefMemPerCPU: 2048 }],
+  ['other', { DefMemPerNode: 'UNLIMITED' }],
+])('the partition %s has %j', (name, memory) => {
+  const settings = { weight: 1, priority: 0, memMiBPerCpuDefault: 2048 };
+  const lines = describePartition(name, [], (role) => (role === 'lab' ? settings : undefined));
+  expect(lines.at(-1)).toEqual({ ...memory, MaxMemPerNode: 'UNLIMITED' });
 });

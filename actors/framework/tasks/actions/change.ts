@@ -13,6 +13,7 @@ import {
   type TaskRequest,
 } from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
+import { toMemoryChange } from '../model/default-memory.ts';
 import {
   applyChanges,
   getElementDependencies,
@@ -26,7 +27,9 @@ import { validateAcyclic, validateDependencies } from '../store/dependencies.ts'
 import type { TaskStore } from '../store/task-store.ts';
 import { resolveTimeLimit, type TimeLimitDeps } from '../submit/time-limits.ts';
 
-export interface ChangeDeps extends TimeLimitDeps, Pick<BundledDeps, 'requireUsableRole'> {
+export interface ChangeDeps
+  extends TimeLimitDeps,
+    Pick<BundledDeps, 'requireUsableRole' | 'getDefaultMemory'> {
   readonly clock: Clock;
   readonly lifecycle: TaskLifecycle;
   readonly taskStore: TaskStore;
@@ -48,6 +51,10 @@ export function changeTask(deps: ChangeDeps, task: Task, requested: TaskChanges)
   validate(deps, task, requested);
   const changes = applyTimeLimits(deps, task, requested);
   const apply = (one: Task, some: TaskChanges) => lifecycle.change(one, recordChanges(one, some));
+  const getMemoryChange = ({ request }: Task) =>
+    changes.queue !== undefined &&
+    findServiceName(request) === undefined &&
+    toMemoryChange(request, deps.getDefaultMemory(changes.queue));
   const { atOnce, maxFails, ...common } = changes;
   const running = Object.fromEntries(
     Object.entries(changes).filter(([field]) => RUNNING_FIELDS.includes(field)),
@@ -59,7 +66,11 @@ export function changeTask(deps: ChangeDeps, task: Task, requested: TaskChanges)
         task.request,
         array!.elements.at(element.element!.position),
       );
-      apply(element, { ...common, ...(changes.dependsOn && { dependsOn }) });
+      apply(element, {
+        ...common,
+        ...getMemoryChange(element),
+        ...(changes.dependsOn && { dependsOn }),
+      });
       return;
     }
     // What it keeps is recorded, because a new leader derives the request from the array's.
@@ -71,12 +82,13 @@ export function changeTask(deps: ChangeDeps, task: Task, requested: TaskChanges)
       ...running,
       ...(staysBehind && { queue }),
       ...(keepsLimit && { timeoutSeconds }),
+      ...toMemoryChange(task.request, request.memMiBPerCpu),
     };
     if (Object.keys(own).length > 0) apply(element, own);
   };
   // Elements that the change itself creates have the new request already.
   const before = new Set(array?.live.values());
-  apply(task, changes);
+  apply(task, { ...changes, ...getMemoryChange(task) });
   if (array !== undefined)
     lifecycle.arrays.forEachElement(
       task,

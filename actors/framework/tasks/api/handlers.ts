@@ -23,7 +23,9 @@ import { signalTask } from '../actions/signal.ts';
 import { suspendTask } from '../actions/suspend.ts';
 import { grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
+import { toMemoryChange } from '../model/default-memory.ts';
 import { deriveTaskId } from '../model/identity.ts';
+import { applyChanges } from '../model/request.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import {
@@ -58,8 +60,15 @@ export function createTaskHandlers(
     framework;
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
-  const { launches, getTimeLimits, requireUsableRole } = deps;
-  const actionDeps = { clock, lifecycle, taskStore, getTimeLimits, requireUsableRole };
+  const { launches, getTimeLimits, getDefaultMemory, requireUsableRole } = deps;
+  const actionDeps = {
+    clock,
+    lifecycle,
+    taskStore,
+    getTimeLimits,
+    getDefaultMemory,
+    requireUsableRole,
+  };
   /** A gang is refused for its directory only if every agent has just answered the probe. */
   const submit = (submission: Submission, isProbeComplete = false) => {
     const { owner, request } = submission;
@@ -318,7 +327,9 @@ export function createTaskHandlers(
         const owner = caller.name;
         requireUsableRole(caller, body.queue);
         const timeoutSeconds = resolveTimeLimit(deps, body);
-        const submission = { request: { ...body, timeoutSeconds } as TaskRequest, owner };
+        const memory = toMemoryChange(body as TaskRequest, getDefaultMemory(body.queue));
+        const request = applyChanges(body as TaskRequest, { timeoutSeconds, ...memory });
+        const submission = { request, owner };
         authorizeSubmission(deps, taskStore, submission);
         if (body.volumes !== undefined) deps.checkVolumes(body.volumes, owner);
         const plan = (directoryAgents?: readonly AgentId[], probed?: number) => {

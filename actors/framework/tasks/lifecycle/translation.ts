@@ -105,11 +105,12 @@ function buildNodeVariables(ranks: readonly AgentNames[], rank: number) {
 function buildChangeVariables(task: Task): Readonly<Record<string, string>> | undefined {
   const from = getSubmittedTask(task).changed?.from ?? task.changed?.from;
   if (from === undefined) return undefined;
-  const select = ({ name, queue, resources: { cpus, mem } }: TaskRequest) => ({
+  const select = ({ name, queue, resources: { cpus, mem }, memMiBPerCpu }: TaskRequest) => ({
     NAME: name,
     QUEUE: queue,
     CPUS: cpus,
-    MEM: mem,
+    // Slurm's steps would take a default for the job's --mem, and each claim all of it.
+    MEM: memMiBPerCpu === undefined ? mem : undefined,
   });
   const before: Readonly<Record<string, unknown>> = select(from);
   return Object.fromEntries(

@@ -10,16 +10,17 @@ import {
   type TaskChanges,
   type TaskRequest,
 } from '#protocol/tasks/task-request.ts';
+import { changeResources, type RecordedChanges } from './default-memory.ts';
 import type { Task } from './task.ts';
 
-export function applyChanges(request: TaskRequest, changes: TaskChanges): TaskRequest {
+export function applyChanges(request: TaskRequest, changes: RecordedChanges): TaskRequest {
   const { resources, atOnce, maxFails, ...fields } = changes;
   return {
     ...request,
     ...Object.fromEntries(
       Object.entries(fields).map(([name, value]) => [name, value ?? undefined]),
     ),
-    resources: { ...request.resources, ...resources },
+    ...changeResources(request, changes),
     ...(fields.labels && { labels: { ...request.labels, ...fields.labels } }),
     ...(request.array && {
       array: {
@@ -32,7 +33,7 @@ export function applyChanges(request: TaskRequest, changes: TaskChanges): TaskRe
 }
 
 /** Adds the changes to those that are stored with the task, and returns its new request. */
-export function recordChanges(task: Task, changes: TaskChanges): TaskRequest {
+export function recordChanges(task: Task, changes: RecordedChanges): TaskRequest {
   const { from = task.request, changes: before } = task.changed ?? {};
   const resources = { ...before?.resources, ...changes.resources };
   const labels = changes.labels && { labels: { ...before?.labels, ...changes.labels } };

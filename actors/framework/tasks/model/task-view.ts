@@ -8,7 +8,7 @@ import { getSubmittedTask, type Task } from './task.ts';
 
 /** Uses no spread, which makes building the object several times slower. */
 export function toTaskView(task: Task): TaskView {
-  const { chart } = task;
+  const { chart, request } = task;
   const { trace } = getSubmittedTask(task);
   const notification = chart.isFinal ? task.notification : ({ state: 'waiting' } as const);
   return {
@@ -17,7 +17,8 @@ export function toTaskView(task: Task): TaskView {
     owner: task.owner,
     name: task.request.name,
     state: chart.state,
-    request: task.request,
+    // A client may submit this request again, so it has only the fields of a submission.
+    request: request.memMiBPerCpu ? { ...request, memMiBPerCpu: undefined } : request,
     traceparent: trace?.traceparent,
     tracestate: trace?.tracestate,
     held: (chart.context.held && !chart.isFinal && !task.array) || undefined,

@@ -11,8 +11,9 @@ import { normalizeDependencies, type TaskRequest } from '#protocol/tasks/task-re
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import { ArrayProgress } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
+import { toMemoryChange } from '../model/default-memory.ts';
 import { assignTaskId, hashRequest } from '../model/identity.ts';
-import { validateTimes } from '../model/request.ts';
+import { applyChanges, recordChanges, validateTimes } from '../model/request.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { validateDependencies } from '../store/dependencies.ts';
@@ -20,7 +21,7 @@ import type { TaskStore } from '../store/task-store.ts';
 import { validateSize } from './size.ts';
 import { recordTimeLimit, resolveTimeLimit, type TimeLimitDeps } from './time-limits.ts';
 
-export interface SubmitDeps extends TimeLimitDeps {
+export interface SubmitDeps extends TimeLimitDeps, Pick<BundledDeps, 'getDefaultMemory'> {
   readonly clock: Clock;
   readonly random: Random;
   readonly taskStore: TaskStore;
@@ -79,7 +80,9 @@ export function submitTask(
       'TOO_MANY_REQUESTS',
       `${limits.tasksLive} tasks are already waiting or running: try again when some have ended`,
     );
-  const impossibleReason = request.gang && deps.explainImpossible(request);
+  const memory = !isForService && toMemoryChange(request, deps.getDefaultMemory(request.queue));
+  const impossibleReason =
+    request.gang && deps.explainImpossible(applyChanges(request, memory || {}));
   if (impossibleReason !== undefined)
     throw new MesozooError('GANG_TOO_LARGE', `gang: ${impossibleReason}`);
   const atMs = clock.wallMs();
@@ -107,6 +110,7 @@ export function submitTask(
   };
   if (task.array !== undefined) task.array.artifacts = artifacts;
   if (!isForService) recordTimeLimit(task, resolveTimeLimit(deps, request));
+  if (memory) task.request = recordChanges(task, memory);
   lifecycle.admit(task, { atMs });
   return task;
 }

@@ -26,6 +26,7 @@ export interface RoleSettings {
   readonly maximumPerUser?: Quota;
   readonly timeoutSecondsDefault?: number;
   readonly timeoutSecondsMax?: number;
+  readonly memMiBPerCpuDefault?: number;
   /** Without it, one user may use the whole role. */
   readonly userLimit?: UserLimit;
   /** Its tasks may run on lent cpus unless they opt out. The default is the parent's setting. */

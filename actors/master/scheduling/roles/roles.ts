@@ -1,6 +1,11 @@
 /** The role tree, and the effective guarantees and maxima of its roles. */
 
-import { resolveTimeLimits, setsLimit, type TimeLimits } from '#protocol/cluster/role-api.ts';
+import {
+  resolveDefaultMemory,
+  resolveTimeLimits,
+  setsLimit,
+  type TimeLimits,
+} from '#protocol/cluster/role-api.ts';
 import {
   add,
   dominantShare,
@@ -223,6 +228,10 @@ export class Roles {
     const bound: Tally = {};
     for (const name in whole) bound[name] = resolveAmount(maximumPerUser, whole, name);
     return bound;
+  }
+
+  getDefaultMemory(name: string): number | undefined {
+    return resolveDefaultMemory(toLegalName(name), (role) => this.find(role)?.settings);
   }
 
   getTimeLimits(name: string): TimeLimits {
