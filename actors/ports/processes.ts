@@ -129,6 +129,8 @@ export interface Limitation {
   readonly message: string;
   /** The host's memory ran out, or that of all tasks together, and not the task's own. */
   readonly isOfHost?: true;
+  /** With `isOfHost`, if the kernel records it: the peak of all its processes and their page cache. */
+  readonly peakMiB?: number | undefined;
 }
 
 /** The prefix of stderr when a command's program is missing or not executable. */

@@ -214,7 +214,7 @@ export const charts: readonly Chart[] = [
       BEGIN_REACHED: 'the task’s start time has been reached',
       REQUEUE_REQUESTED: 'a user has requested that the task run again under the same id',
       AGENT_LOST:
-        'the attempt was lost with its host and the task may be requeued; the attempt does not count against its retries',
+        'the attempt was lost with its host, or to its host’s lack of memory, and the task may be requeued; the attempt does not count against its retries',
       LAUNCHED: 'the allocator has placed the task on an agent, and the launch is committed',
       RETRY_DUE: 'the delay before the next attempt has elapsed',
       KILL_REQUESTED: 'a kill has been requested',

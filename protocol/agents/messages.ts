@@ -372,6 +372,8 @@ const statusUpdate = record({
   /** See `KillDetails`. */
   killedAfterSeconds: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
   memoryKill: optional(text(200)),
+  /** It failed because the host's memory ran out, and had never used more than its allocation. */
+  killedWithinAllocation: optional(flag),
   /** The launch failed because the directories of these volumes are missing. */
   missingVolumes: optional(list(volumeId)),
   checks: optional(checkResults),

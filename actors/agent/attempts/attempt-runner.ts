@@ -38,7 +38,7 @@ import {
 } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
 import { getNeverStartedStatus, toLaunchStatus } from '../model/launch-rejections.ts';
-import { withHostOom } from '../model/revocation.ts';
+import { withAllocationCheck, withHostOom } from '../model/revocation.ts';
 import { elapsedMs, getMoment, type Moment, type Uptime, withTimes } from '../model/run-time.ts';
 import type { Status, StopCause, Stopping, Verdict } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
@@ -265,7 +265,7 @@ export class AttemptRunner implements AttemptControl {
       const status = toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom);
       return isRevocable(attempt)
         ? withHostOom(status, end, attempt.task!)
-        : withForcedKill(status, attempt);
+        : withForcedKill(withAllocationCheck(status, end, attempt.task!), attempt);
     };
     storeResults(this.deps.files, attempt, statusNow, (status) => {
       const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;

@@ -171,7 +171,7 @@ export function toTerminalStatus(
       message: 'The host was shut down while the task was running',
       ...(details.used && { used: details.used }),
     };
-  const { isOfHost: _isOfHost, ...exceeded } = limitation ?? {};
+  const { isOfHost: _isOfHost, peakMiB: _peakMiB, ...exceeded } = limitation ?? {};
   if (limitation !== undefined && details.exitCode !== 0)
     return { state: 'TASK_FAILED', ...exceeded, ...details };
   if (failsOnOom && limitation?.reason === 'REASON_CONTAINER_LIMITATION_MEMORY') {

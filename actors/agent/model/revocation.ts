@@ -1,5 +1,6 @@
-/** The terminal statuses of revocable attempts that did not have their chance to finish. */
+/** The terminal statuses of attempts that did not have their chance to finish. */
 import type { Revocation } from '#protocol/agents/revocation.ts';
+import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { ProcessEnd } from '../../ports/processes.ts';
 import type { Status, Verdict } from './status.ts';
@@ -33,4 +34,17 @@ export function withHostOom(status: Status, end: ProcessEnd, { info }: AssignedT
     status.signal === 'SIGKILL' &&
     getImage(info.container) !== undefined;
   return hasFailedOfIt || isKilledImage ? { ...status, ...revoked.outOfMemory } : status;
+}
+
+/** Marks an ordinary attempt that failed for memory which others used. Samples could miss its peak. */
+export function withAllocationCheck(
+  status: Status,
+  end: ProcessEnd,
+  { info }: AssignedTask,
+): Status {
+  const peakMiB = end.kind === 'vanished' ? undefined : end.limitation?.peakMiB;
+  const isWithin = peakMiB !== undefined && peakMiB <= fromMesos(info.resources).mem;
+  return isWithin && status.reason === 'REASON_CONTAINER_LIMITATION_MEMORY'
+    ? { ...status, killedWithinAllocation: true }
+    : status;
 }

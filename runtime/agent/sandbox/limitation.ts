@@ -16,7 +16,10 @@ export function parseLimitation(record: string): Limitation | undefined {
     return {
       reason: 'REASON_CONTAINER_LIMITATION_MEMORY',
       message: formatMemoryLimit(Number(limit), Number(peak)),
-      ...(isOfHost(Number(limit), Number(peak)) && { isOfHost: true }),
+      ...(isOfHost(Number(limit), Number(peak)) && {
+        isOfHost: true,
+        peakMiB: Number(peak) / MIB || undefined,
+      }),
     };
   return {
     reason: 'REASON_CONTAINER_LIMITATION',

@@ -35,9 +35,12 @@ const eventsByState: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
 };
 
 export function toTaskEvent(
-  { request, losses = 0 }: Task,
-  { state, reason, exit_code: exitCode }: TaskStatus,
+  { request, chart, losses = 0 }: Task,
+  { state, reason, exit_code: exitCode, killed_within_allocation: isWithinAllocation }: TaskStatus,
 ): TaskEventType {
+  const mayRequeueLoss = request.requeue !== false && losses < limits.lossesPerTask;
+  // Its host has failed the task, so its exit code says nothing about it.
+  if (isWithinAllocation && mayRequeueLoss && !chart.context.killRequested) return 'AGENT_LOST';
   if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))
     return 'ATTEMPT_FAILED_PERMANENTLY';
   const isRejected = reason !== undefined && refusalReasons.includes(reason);
@@ -51,8 +54,7 @@ export function toTaskEvent(
   if (state === 'TASK_KILLED' && reason === HEALTH_REASON) return 'ATTEMPT_FAILED';
   const isLostWithAgent =
     state === 'TASK_LOST' && reason !== undefined && agentLossReasons.includes(reason);
-  if (isLostWithAgent && request.requeue !== false && losses < limits.lossesPerTask)
-    return 'AGENT_LOST';
+  if (isLostWithAgent && mayRequeueLoss) return 'AGENT_LOST';
   return eventsByState[state]!;
 }
 

@@ -14,6 +14,7 @@ import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from '../model/chart.ts';
+import { recordChanges } from '../model/request.ts';
 import {
   addHistory,
   getKillGraceMs,
@@ -37,6 +38,9 @@ import { TimerQueue } from './timer-queue.ts';
 
 /** The delay before a rejected attempt is retried, so that an agent that rejects every launch causes no busy loop. */
 const REJECTION_BACKOFF_MS = 500;
+/** The first delay after a host has run out of memory. Five of them add up to 20 minutes. */
+const MEMORY_BACKOFF_MS = 10_000;
+const MEMORY_BACKOFF_FACTOR = 3;
 
 export interface LifecycleDeps {
   readonly slicer: CommitSlicer;
@@ -124,6 +128,8 @@ export class TaskLifecycle implements TaskTransitions {
       this.arrays.park(task);
       this.arrays.advance(task.element.array);
     }
+    if (event === 'AGENT_LOST' && details.memoryKill !== undefined && next.value === 'queued')
+      this.postponeForMemory(task, details);
     if (isRestart || next.isFinal) this.leases.onHolderStopped(task);
     this.dependencies.propagate();
   }
@@ -265,6 +271,16 @@ export class TaskLifecycle implements TaskTransitions {
     fire(this.retries, clock.monotonicMs(), (task) =>
       this.send(task, 'RETRY_DUE', { atMs: clock.wallMs() }),
     );
+  }
+
+  /** What exhausted the host may still run, and would use up the task's requeues within seconds. */
+  private postponeForMemory(task: Task, details: TransitionDetails): void {
+    const delayMs = MEMORY_BACKOFF_MS * MEMORY_BACKOFF_FACTOR ** (task.losses! - 1);
+    task.request = recordChanges(task, {
+      beginAtMs: Math.ceil(this.deps.clock.wallMs() + delayMs),
+    });
+    this.armTimers(task);
+    this.send(task, 'POSTPONED', details);
   }
 
   private blockAgain(task: Task, details: TransitionDetails): void {
