@@ -59,6 +59,13 @@ test('agent ls shows all pages as one table', async () => {
   expect(JSON.parse((await cluster.run('agent', 'ls', '--json')).stdout)).toEqual(all);
 });
 
+test('agent ls counts the GPUs of the agents that have any', async () => {
+  const agents = [agent('gpu-1', { total: { ...resources, gpus: 4 } }), all[0], all[3]];
+  cluster.replies['cluster.agents'] = () => ({ agents, more: false });
+  const lines = (await cluster.run('agent', 'ls')).stdout.trimEnd().split('\n');
+  expect(lines.map((line) => line.split(/ {2,}/)[7])).toEqual(['GPUS FREE', '0 of 4', '-', '-']);
+});
+
 describe('agent drain', () => {
   test.each([
     [['--within', '10m'], { withinSeconds: 600 }],

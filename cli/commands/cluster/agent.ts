@@ -15,8 +15,8 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
+import { listGpuColumns, listLendingColumns } from '../../format/agent-columns.ts';
 import { createAgentFormatter } from '../../format/labels.ts';
-import { listLendingColumns } from '../../format/lending.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatTable } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
@@ -235,6 +235,7 @@ function formatAgentsTable(agents: readonly AgentEntry[], now: number): string {
         value: ({ available, total }) =>
           total && `${formatMebibytes(available?.mem ?? 0)} of ${formatMebibytes(total.mem)}`,
       },
+      ...listGpuColumns(agents),
       ...listLendingColumns(agents),
       { title: 'TASKS', align: 'right', value: ({ attempts }) => attempts },
       ...(agents.some(formatAgentReason) ? [{ title: 'REASON', value: formatAgentReason }] : []),

@@ -18,8 +18,8 @@ import {
 } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
+import { listGpuColumns, listLendingColumns } from '../../format/agent-columns.ts';
 import { createAgentFormatter, formatState } from '../../format/labels.ts';
-import { listLendingColumns } from '../../format/lending.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatPairs, formatPercent, formatTable } from '../../format/table.ts';
 import { formatMessage, formatState as formatServiceState } from '../../services/format.ts';
@@ -183,6 +183,7 @@ function formatAgents(state: ClusterState): string {
         value: (agent) =>
           `${formatMebibytes(agent.available.mem)} of ${formatMebibytes(agent.total.mem)}`,
       },
+      ...listGpuColumns(state.agents),
       {
         title: 'USED',
         align: 'right',
@@ -232,12 +233,13 @@ function formatMetrics(metrics: Metrics): string {
   const { resourceAllocationRatio: allocated, resourceUtilization: used } = metrics;
   const lent = metrics.resourceLentRatio?.cpus;
   const revocable = metrics.revocableUtilization?.cpus ?? 0;
+  const gpus = typeof allocated.gpus === 'number' ? `, gpus ${formatPercent(allocated.gpus)}` : '';
   const delay = metrics.taskSchedulingDelay;
   const inSeconds = (value: number | null) => (value === null ? '-' : formatDuration(value * 1000));
   return formatPairs([
     [
       'RAR  resources allocated',
-      `cpus ${formatPercent(allocated.cpus)}${lent ? ` (${formatPercent(lent)} lent)` : ''}, mem ${formatPercent(allocated.mem)}, disk ${formatPercent(allocated.disk)}`,
+      `cpus ${formatPercent(allocated.cpus)}${lent ? ` (${formatPercent(lent)} lent)` : ''}, mem ${formatPercent(allocated.mem)}, disk ${formatPercent(allocated.disk)}${gpus}`,
     ],
     [
       'RU   resources used',

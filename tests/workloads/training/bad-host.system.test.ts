@@ -43,6 +43,10 @@ test('a dead GPU fails one job', { timeout: TIMEOUT_MS }, async () => {
   await expect.poll(listReasons, POLL).toMatch(/gpu1 mixed GPU 1 withdrawn: .* exited with 15/);
   await expect.poll(countJobs, POLL).toEqual([1, 7, 32]);
   await expect.poll(() => lab.run('mesozoo stats'), POLL).toMatch(/87% +2(\.0)? GiB/);
+  // The withdrawn GPU is not free, and no part of the capacity in RAR.
+  await expect
+    .poll(() => lab.run('mesozoo status'), POLL)
+    .toMatch(/GPUS FREE[\s\S]* gpu1 .*iB +0 of 4 [\s\S]*RAR .*, gpus 100 %/);
 });
 
 test('a broken host fails its four jobs', { timeout: TIMEOUT_MS }, async () => {
