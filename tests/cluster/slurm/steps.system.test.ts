@@ -26,6 +26,13 @@ END
     ]);
   });
 
+  // The PyTorch guide relies on this. In Slurm, `none` is the default.
+  it("have none of MPI's variables with --mpi=none", async () => {
+    const lines = await shell(`srun -Q -n2 printenv PMI_SIZE
+      srun -Q -n2 --mpi=none sh -c 'env | grep -E "^(PMIX?|OMPI|MV2)_" || echo none'`);
+    expect(lines).toEqual(['2', '2', 'none', 'none']);
+  });
+
   // Slurm takes node names from its configuration.
   it('run on nodes with names of their own, although the agents share a host', async () => {
     const lines = await shell(`sinfo -ho %N -n $(hostname)
