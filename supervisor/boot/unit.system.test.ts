@@ -27,6 +27,8 @@ test.each(['system', 'user'] as const)('systemd-analyze accepts a %s unit', (sco
   // The output may also mention the host's other units.
   expect(stderr).not.toContain('mesozoo');
   expect(status).toBe(0);
+  // A user's manager does not have these targets.
+  expect(/^After=.* remote-fs.target nss-user-lookup.target$/m.test(text)).toBe(scope === 'system');
   expect(text.split('\n')).toEqual(
     expect.arrayContaining([
       'ExecStart=/bin/true --data "/srv/50%% of \\"$$HOME\\""',

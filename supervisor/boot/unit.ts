@@ -20,12 +20,17 @@ export interface UnitSpec {
 export function renderUnit({ name, scope, data, environmentFile, command }: UnitSpec): string {
   const [program, ...args] = command;
   const isSystem = scope === 'system';
-  const network = ['Wants=network-online.target', 'After=network-online.target'];
+  const systemDependencies = [
+    'Wants=network-online.target',
+    '# Tasks need shared homes, and the accounts of a name service.',
+    'After=network-online.target remote-fs.target nss-user-lookup.target',
+    `RequiresMountsFor=${quoteWord(data)} ${quoteWord(program)}`,
+  ];
   return [
     renderMarkerLine(data),
     '[Unit]',
     `Description=mesozoo in ${escapeSpecifiers(data)}`,
-    ...(isSystem ? [...network, `RequiresMountsFor=${quoteWord(data)} ${quoteWord(program)}`] : []),
+    ...(isSystem ? systemDependencies : []),
     '# At a shutdown, the engine must not stop containers before their agent does.',
     'After=docker.service',
     'StartLimitIntervalSec=0',
