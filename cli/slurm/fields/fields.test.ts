@@ -1,13 +1,17 @@
 /** What the differential test cannot show with two equal nodes that are always up. */
-import { afterEach, expect, test, vi } from 'vitest';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { taskView } from '../../testing/fake-cluster.ts';
 import type { SlurmContext } from '../command.ts';
 import { sinfo } from '../commands/sinfo.ts';
 import { readOptions } from '../getopt.ts';
-import { toJobState } from '../job.ts';
+import { Job, toJobState } from '../job.ts';
 import { formatHostList, formatSlurmTime, hostList } from '../values.ts';
 import { describePartition } from './descriptions.ts';
+import { getUnixAccount } from './job-values.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -108,4 +112,26 @@ test.each([
   const settings = { weight: 1, priority: 0, memMiBPerCpuDefault: 2048 };
   const lines = describePartition(name, [], (role) => (role === 'lab' ? settings : undefined));
   expect(lines.at(-1)).toEqual({ ...memory, MaxMemPerNode: 'UNLIMITED' });
+});
+
+test('an account and its group may come from a name service', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-getent-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  vi.stubEnv('PATH', directory);
+  const find = (owner: string) =>
+    getUnixAccount(new Job(taskView({ taskId: 'a', state: 'TASK_QUEUED', owner })));
+  expect(find('without-getent')).toEqual({});
+  const script = `#!/bin/sh
+case "$1 $3" in
+  'passwd cy@ad.example.org' | 'passwd 600000001') echo 'cy@ad.example.org:*:600000001:600000513:::' ;;
+  'group 600000513') echo 'domain users:*:600000513:' ;;
+esac`;
+  writeFileSync(join(directory, 'getent'), script, { mode: 0o755 });
+  expect(find('cy@ad.example.org')).toEqual({
+    uid: 600000001,
+    gid: 600000513,
+    group: 'domain users',
+  });
+  // getent takes such a name for a uid.
+  expect(find('600000001')).toEqual({});
 });

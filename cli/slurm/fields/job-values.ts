@@ -1,4 +1,5 @@
 /** Values of a job that several of the tables and documents show. */
+import { spawnSync } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Dependency } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
@@ -14,6 +15,7 @@ export interface UnixAccount {
   readonly group?: string | undefined;
 }
 
+const LOOKUP_TIMEOUT_MS = 5_000;
 const accounts = new Map<string, UnixAccount>();
 
 /** Empty for a user who has no account on this host. */
@@ -25,13 +27,23 @@ function readUnixAccount(user: string): UnixAccount {
   const [uid, gid] =
     user === getOwnUser()
       ? [process.getuid?.(), process.getgid?.()]
-      : (findEntry('/etc/passwd', 0, user)?.slice(2, 4).map(Number) ?? []);
-  return { uid, gid, group: findEntry('/etc/group', 2, String(gid))?.[0] };
+      : (findEntry('passwd', 0, user)?.slice(2, 4).map(Number) ?? []);
+  if (gid === undefined) return {};
+  return { uid, gid, group: findEntry('group', 2, String(gid))?.[0] };
 }
 
-function findEntry(path: string, column: number, value: string): string[] | undefined {
-  const entries = tryReadText(path)?.split('\n') ?? [];
-  return entries.map((line) => line.split(':')).find((entry) => entry[column] === value);
+/** The file comes first, because asking the name service costs a process. */
+function findEntry(database: string, column: number, value: string): string[] | undefined {
+  const findIn = (text: string | undefined) =>
+    text
+      ?.split('\n')
+      .map((line) => line.split(':'))
+      .find((entry) => entry[column] === value);
+  const options = { encoding: 'utf8', timeout: LOOKUP_TIMEOUT_MS } as const;
+  return (
+    findIn(tryReadText(`/etc/${database}`)) ??
+    findIn(spawnSync('getent', [database, '--', value], options).stdout)
+  );
 }
 
 /** When the job could first be scheduled. Undefined while a hold or a dependency blocks it. */
