@@ -49,6 +49,8 @@ export interface AgentView {
   readonly version?: string;
   readonly drain?: DrainView;
   readonly fault?: AgentFault;
+  /** What keeps some tasks from starting on this host, such as a mount that hangs. For people. */
+  readonly launchProblems?: readonly string[];
 }
 export interface FrameworkView {
   readonly owner: string;
