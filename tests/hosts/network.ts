@@ -40,7 +40,7 @@ async function startNamespaceHolder(
   throw new Error(`${command.join(' ')} failed to run: ${setup}`);
 }
 
-async function stopHolder(child: ChildProcess | undefined): Promise<void> {
+export async function stopHolder(child: ChildProcess | undefined): Promise<void> {
   if (child === undefined || (child.exitCode ?? child.signalCode) !== null) return;
   const ended = once(child, 'exit');
   child.stdin!.end();

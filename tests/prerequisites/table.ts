@@ -165,6 +165,18 @@ const table = {
     suites: ['tests/soak/', 'tests/zookeeper/stalls.'],
     packages: { e2fsprogs: 'mkfs.ext4' },
   },
+  lab: {
+    suites: ['tests/hosts/lab/'],
+    packages: {
+      e2fsprogs: 'mkfs.ext4',
+      'libnss-extrausers': '/usr/lib/{,*/}libnss_extrausers.so.2',
+      'python3-fusepy': pythonModule('fusepy.py'),
+      systemd: 'systemctl',
+      'openssh-client': 'ssh',
+      libwrap0: library('libwrap'),
+    },
+    unpacked: { 'openssh-server': 'sshd' },
+  },
   'test kernel': {
     suites: ['tests/limits/rootless-and-cgroup-v2.', 'tests/guest/'],
     packages: { 'user-mode-linux': 'linux.uml', 'busybox-static': hasStaticBusybox },
