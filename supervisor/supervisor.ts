@@ -113,7 +113,7 @@ export class Supervisor {
     this.reporter = reporter;
     this.recorder = new ProcessRecorder(data, reporter, options.portOffset);
     this.follower = new ShutdownFollower(data, reporter);
-    this.host = new LocalHost({ options, data, reporter, contexts, inspection: this.inspection });
+    this.host = new LocalHost({ options, data, reporter, contexts });
     this.upgrader = new HostUpgrader({
       data,
       reporter,
@@ -300,11 +300,12 @@ export class Supervisor {
       },
       transport,
     );
-    if (this.logins === undefined) return;
     this.tree?.client.close();
     const keyring = () => getKeyring(this.host.secrets ?? secrets);
-    this.tree = openTreeSession(transport, keyring);
-    this.logins.follow(this.tree);
+    this.tree = this.logins && openTreeSession(transport, keyring);
+    this.host.register({ transport, keyring, tree: this.tree?.client });
+    if (this.tree === undefined) return;
+    this.logins!.follow(this.tree);
     this.host.serve(this.tree);
     this.upgrader.follow(this.tree, keyring);
   }

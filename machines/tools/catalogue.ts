@@ -11,13 +11,13 @@ import { quiescenceMachine } from '../quorum/quiescence.ts';
 import { sessionMachine } from '../quorum/session.ts';
 import { agentStatusMachine } from '../scheduling/agent-status.ts';
 import { frameworkMachine } from '../scheduling/framework.ts';
+import { hostMachine } from '../scheduling/host.ts';
 import { launchMachine } from '../scheduling/launch.ts';
 import { masterMachine } from '../scheduling/master.ts';
 import { retentionMachine } from '../scheduling/retention.ts';
 import { subscriptionMachine } from '../scheduling/subscription.ts';
 import { taskMachine } from '../scheduling/task.ts';
 import { childMachine } from '../supervisor/child.ts';
-import { hostMachine } from '../supervisor/host.ts';
 import { rotationMachine } from '../supervisor/rotation.ts';
 import { upgradeMachine } from '../supervisor/upgrade.ts';
 import { attemptCharts } from './attempt-charts.ts';
@@ -340,14 +340,16 @@ export const charts: readonly Chart[] = [
   },
   {
     name: 'host',
-    directory: 'supervisor',
+    directory: 'scheduling',
     machine: hostMachine,
     purpose:
-      'A host’s membership in the cluster, as a supervisor sees it. A joined host is up or away, depending on its agents; a leaving host is decommissioned and then removed.',
+      'A host from its join until it leaves, as the leading master sees it. `mesozoo host ls` shows the state. A host that is down or unhealthy degrades the cluster.',
     events: {
-      REGISTERED: 'the host is in the host registry',
-      AGENT_REACHABLE: 'the leading master reaches an agent of the host, or the host has no agents',
-      AGENTS_UNREACHABLE: 'the leading master reaches none of the host’s agents',
+      AGENTS_READY: 'all agents of the host that are in service are connected, and have no fault',
+      AGENT_AWAITED: 'an agent is not connected, but still has time to register',
+      AGENT_FAULTY: 'an agent has a fault or a launch problem, or is silent while another answers',
+      AGENTS_SILENT: 'no agent of the host answers, and the time to register is over',
+      AGENTS_DRAINED: 'all agents of the host are drained, gone or down for maintenance',
       LEAVE_REQUESTED: '`mesozoo leave` has marked the host as leaving in the registry',
       REMOVED: 'the host is no longer in the registry, so its key is revoked',
     },

@@ -14,6 +14,7 @@ import { limits } from '../core/limits.ts';
 import { roleName } from '../resources/mesos-resources.ts';
 import type { Resources } from '../resources/resources.ts';
 import type { AgentView, DrainView } from './cluster-api.ts';
+import { listAgentProblems } from './health.ts';
 
 /** One year. A larger value is assumed to be in the wrong unit. */
 const WITHIN_SECONDS_MAX = 365 * 86_400;
@@ -117,10 +118,14 @@ export type AgentReplies = EndpointReplies<typeof agentEndpoints>;
  */
 export type AgentState = AgentView['state'] | 'draining' | 'drained' | 'unhealthy' | 'gone';
 
-/** An unreachable or gone agent has no resources. */
+/** An unreachable agent has its last resources, if they are known. A gone agent has none. */
 export interface AgentEntry {
   readonly agentId: string;
   readonly hostname: string;
+  /** The name in `host.list`. Absent for an agent that was started by hand. */
+  readonly host?: string;
+  /** With `host`: since when the agent is down. Absent while it still has time to register. */
+  readonly downSinceMs?: number;
   readonly state: AgentState;
   readonly total?: AgentView['total'];
   readonly available?: AgentView['available'];
@@ -132,6 +137,7 @@ export interface AgentEntry {
   /** Present while a drain is in effect, whatever the agent's state. */
   readonly drain?: DrainView;
   readonly fault?: AgentView['fault'];
+  readonly launchProblems?: AgentView['launchProblems'];
   /** During a fault: the part of `total` that is neither allocated nor available. */
   readonly withdrawn?: AgentView['total'];
   readonly goneSinceMs?: number;
@@ -152,9 +158,9 @@ export function deriveAgentState({
   return attempts > 0 || drain.acceptsTasks ? 'draining' : 'drained';
 }
 
-/** Returns the reasons of the agent's drain and fault, if it has any. */
-export function formatAgentReason({ drain, fault }: Pick<AgentEntry, 'drain' | 'fault'>) {
-  return [drain?.reason, fault?.reason].filter(Boolean).join('; ') || undefined;
+/** Returns the reasons of the agent's drain and problems, if it has any. */
+export function formatAgentReason(agent: Pick<AgentEntry, 'drain' | 'fault' | 'launchProblems'>) {
+  return [agent.drain?.reason, ...listAgentProblems(agent)].filter(Boolean).join('; ') || undefined;
 }
 
 /** What the cluster has lost with an agent. Absent if the agent was already marked as gone. */

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import type { Resources } from '../resources/resources.ts';
 import type { TaskState } from '../tasks/task-states.ts';
+import type { HostSummary } from './host-api.ts';
 import type { VolumeAlert } from './volume-usage.ts';
 
 /**
@@ -69,6 +70,8 @@ export interface ClusterState {
   readonly clusterVersion?: string;
   readonly leader: { readonly masterId: string; readonly epoch: number; readonly since: number };
   readonly agents: readonly AgentView[];
+  /** Includes those that are down. An agent that was started by hand belongs to none. */
+  readonly hosts?: readonly HostSummary[];
   readonly frameworks: readonly FrameworkView[];
   /** Conditions that need an operator's attention. */
   readonly warnings?: readonly string[];

@@ -54,9 +54,9 @@ test('the worst problem decides', () => {
 
 test('warnings and unreachable agents degrade the cluster, unless the agent was drained', () => {
   const agents = [
-    { hostname: 'a', state: 'unreachable' },
-    { hostname: 'b', state: 'unreachable', drain: { sinceMs: 1 } },
-    { hostname: 'c', state: 'active' },
+    { agentId: 'a', hostname: 'a', state: 'unreachable' },
+    { agentId: 'b', hostname: 'b', state: 'unreachable', drain: { sinceMs: 1 } },
+    { agentId: 'c', hostname: 'c', state: 'active' },
   ] as const;
   const health = assessHealth({ coords: all, hasQuorum: true, state: { agents, warnings: ['w'] } });
   expect(health).toMatchObject({
@@ -65,5 +65,18 @@ test('warnings and unreachable agents degrade the cluster, unless the agent was 
       { message: '1 agent is unreachable, on a: see "mesozoo agent ls"' },
       { message: 'w' },
     ],
+  });
+});
+
+test('a launch problem names its host, unless that is drained', () => {
+  const agent = { hostname: 'h', state: 'active', launchProblems: ['/home hangs'] } as const;
+  const agents = [
+    { ...agent, agentId: 'a' },
+    { ...agent, agentId: 'b', drain: { sinceMs: 1 } },
+  ];
+  const hosts = [{ name: 'gpu', agents: ['a'] }];
+  expect(assessHealth({ coords: all, hasQuorum: true, state: { agents, hosts } })).toMatchObject({
+    status: 'degraded',
+    problems: [{ message: 'host gpu cannot start some tasks: /home hangs' }],
   });
 });

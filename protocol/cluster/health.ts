@@ -1,5 +1,7 @@
 /** Assesses a cluster's health from what its processes report (decision 76). */
+
 import type { AgentView } from './cluster-api.ts';
+import type { HostView } from './host-api.ts';
 
 /** `degraded`: requests are served, but something has failed. `unavailable`: they are not. */
 export type HealthStatus = 'healthy' | 'degraded' | 'unavailable';
@@ -11,9 +13,13 @@ export interface Problem {
     | 'NO_MASTER'
     | 'COORD_FAILED'
     | 'AGENT_UNREACHABLE'
+    | 'AGENT_FAULT'
+    | 'SERVICE_DEGRADED'
     | 'MASTER_WARNING';
   /** Names the cause and the next step. May contain host names, which agents choose. */
   readonly message: string;
+  /** The name of the host that is down. */
+  readonly host?: string;
 }
 
 export interface Health {
@@ -39,6 +45,15 @@ export interface CoordReport {
   readonly version?: string | undefined;
 }
 
+type AgentProblems = Pick<AgentView, 'fault' | 'launchProblems'>;
+type AgentReport = AgentProblems & Pick<AgentView, 'agentId' | 'hostname' | 'state' | 'drain'>;
+
+interface ServiceReport {
+  readonly name: string;
+  /** The state of machines/services/service.ts. */
+  readonly state: string;
+}
+
 export interface HealthInput {
   /** The coords that have replied. */
   readonly coords: readonly CoordReport[];
@@ -49,16 +64,24 @@ export interface HealthInput {
   /** The leading master's state; undefined if none responds. */
   readonly state:
     | {
-        readonly agents: readonly Pick<AgentView, 'hostname' | 'state' | 'drain'>[];
+        readonly agents: readonly AgentReport[];
+        readonly hosts?: readonly Pick<HostView, 'name' | 'agents' | 'outage'>[];
         readonly warnings?: readonly string[];
       }
     | undefined;
+  readonly services?: readonly ServiceReport[] | undefined;
 }
 
 const ROLES_WITHOUT_VOTE = ['recovering', 'catchingUp', 'observing'];
 const LISTED_HOSTS_MAX = 5;
+const SERVICE_FAILURES: Readonly<Record<string, string>> = {
+  degraded: 'is degraded',
+  crashLoop: 'is in a crash loop',
+  failed: 'has failed',
+};
 
-export function assessHealth({ coords, hasQuorum, electedHost, state }: HealthInput): Health {
+export function assessHealth(input: HealthInput): Health {
+  const { coords, hasQuorum, electedHost, state, services = [] } = input;
   const problems = findQuorumProblems(coords, hasQuorum);
   if (hasQuorum && state === undefined)
     problems.push({
@@ -69,21 +92,66 @@ export function assessHealth({ coords, hasQuorum, electedHost, state }: HealthIn
           ? `the leading master on ${electedHost} does not respond: that host is down, or this NATS server has no route to it. Run "mesozoo status" on another host`
           : 'the coords respond, but there is no leading master: start one, or see its log',
     });
-  // An operator drains an agent in order to stop it.
-  const lost = state?.agents.filter((agent) => agent.state === 'unreachable' && !agent.drain) ?? [];
-  if (lost.length > 0) {
-    const hosts = [...new Set(lost.map(({ hostname }) => hostname))];
-    if (hosts.length > LISTED_HOSTS_MAX) hosts.splice(LISTED_HOSTS_MAX, hosts.length, '…');
-    problems.push({
-      status: 'degraded',
-      code: 'AGENT_UNREACHABLE',
-      message: `${lost.length} ${lost.length === 1 ? 'agent is' : 'agents are'} unreachable, on ${hosts.join(', ')}: see "mesozoo agent ls"`,
-    });
-  }
-  for (const message of state?.warnings ?? [])
-    problems.push({ status: 'degraded', code: 'MASTER_WARNING', message });
+  if (state !== undefined) problems.push(...findHostProblems(state));
+  for (const message of state?.warnings ?? []) problems.push(degrade('MASTER_WARNING', message));
+  problems.push(...services.flatMap(findServiceProblem));
   const worst = problems.find(({ status }) => status === 'unavailable') ?? problems[0];
   return { status: worst?.status ?? 'healthy', problems };
+}
+
+/**
+ * Returns a problem that makes it unsafe to restart a host. A fault of a host or service does not,
+ * and the upgrade or rollback may be its cure.
+ */
+export function findUpgradeObstacle(coords: readonly CoordReport[], state: HealthInput['state']) {
+  const input = { coords, hasQuorum: true, state: state && { ...state, hosts: [] } };
+  return assessHealth(input).problems.find(({ code }) => code !== 'AGENT_FAULT');
+}
+
+/** Lists what keeps a connected agent from launching some or all tasks. */
+export function listAgentProblems({ fault, launchProblems = [] }: AgentProblems): string[] {
+  return [...(fault ? [fault.reason] : []), ...launchProblems];
+}
+
+function* findHostProblems({ agents, hosts = [] }: NonNullable<HealthInput['state']>) {
+  for (const { name, outage } of hosts)
+    if (outage)
+      yield { ...degrade('AGENT_UNREACHABLE', `${outage.summary}: ${outage.remedy}`), host: name };
+  const hostNames = new Map(hosts.flatMap((host) => host.agents.map((id) => [id, host.name])));
+  // An operator drains an agent in order to stop or repair it.
+  const inService = agents.filter(({ drain }) => !drain);
+  const lost = inService.filter(
+    (one) => one.state === 'unreachable' && !hostNames.has(one.agentId),
+  );
+  if (lost.length > 0) {
+    const names = [...new Set(lost.map(({ hostname }) => hostname))];
+    if (names.length > LISTED_HOSTS_MAX) names.splice(LISTED_HOSTS_MAX, names.length, '…');
+    yield degrade(
+      'AGENT_UNREACHABLE',
+      `${lost.length} ${lost.length === 1 ? 'agent is' : 'agents are'} unreachable, on ${names.join(', ')}: see "mesozoo agent ls"`,
+    );
+  }
+  const faults = inService.flatMap((agent) => {
+    const host = hostNames.get(agent.agentId) ?? agent.hostname;
+    const extent = agent.fault?.scope === 'host' ? 'any' : 'some';
+    return listAgentProblems(agent).map(
+      (why) => `host ${host} cannot start ${extent} tasks: ${why}`,
+    );
+  });
+  // The agents of one host share its faults.
+  for (const message of new Set(faults)) yield degrade('AGENT_FAULT', message);
+}
+
+/** A deployment that is under way, or that was rolled back, is no failure of the service. */
+function findServiceProblem({ name, state }: ServiceReport): Problem[] {
+  const condition = SERVICE_FAILURES[state];
+  if (condition === undefined) return [];
+  const message = `the service ${name} ${condition}: see "mesozoo service status ${name}"`;
+  return [degrade('SERVICE_DEGRADED', message)];
+}
+
+function degrade(code: Problem['code'], message: string): Problem {
+  return { status: 'degraded', code, message };
 }
 
 /** Returns at most one problem, which names every coord that has failed. */
@@ -104,7 +172,7 @@ export function findQuorumProblems(coords: readonly CoordReport[], hasQuorum: bo
     if (failures.length === 0) return [];
     const margin = votes > majority ? `${votes - majority} more` : 'no further coord';
     const message = `${failures.join(', ')}: ${margin} may fail`;
-    return [{ status: 'degraded', code: 'COORD_FAILED', message }];
+    return [degrade('COORD_FAILED', message)];
   }
   const noQuorum = (cause: string): Problem[] => [
     { status: 'unavailable', code: 'NO_QUORUM', message: `the coords have no quorum: ${cause}` },

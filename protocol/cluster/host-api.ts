@@ -24,6 +24,16 @@ export const hostAddress = z
   })
   .refine((address) => address !== '0.0.0.0' && address !== '::', addressExpected);
 
+/** What runs on a host, as the supervisors write it to the host registry. */
+export const hostProcesses = z.object({
+  name: hostName,
+  address: hostAddress,
+  coords: z.array(z.int()),
+  masters: z.int(),
+  agents: z.int().max(1000).default(1),
+});
+export type HostProcesses = z.output<typeof hostProcesses>;
+
 export const hostEndpoints = {
   'host.invite': defineEndpoint({
     description: 'Creates a join token for one host, valid for an hour.',
@@ -51,7 +61,6 @@ export const hostEndpoints = {
     description: 'Lists the hosts of the cluster and their processes.',
     request: z.strictObject({}),
     reply: replyType<{
-      /** Empty until the first `invite`. */
       readonly hosts: readonly HostView[];
       /** The number of join tokens that are still valid. */
       readonly invitations: number;
@@ -112,11 +121,29 @@ export interface RotationView {
   readonly stale: readonly string[];
 }
 
+/** The states of machines/scheduling/host.ts. */
+export type HostCondition = 'awaited' | 'up' | 'unhealthy' | 'down' | 'drained' | 'leaving';
+
+/** A host in the leading master's list. */
+export type HostSummary = HostView & Required<Pick<HostView, 'condition' | 'total' | 'available'>>;
+
 export interface HostView {
   readonly name: string;
   readonly address: string;
   /** `away`: the host has agents, but none of them is reachable. */
   readonly state: 'up' | 'away' | 'leaving';
+  /** More precise than `state`. A master of release 1.2 sets neither this nor the resources. */
+  readonly condition?: HostCondition;
+  /** As its agents last stated them. Memory is in MiB. */
+  readonly total?: Readonly<Record<'cpus' | 'mem' | 'gpus', number>>;
+  /** What is not allocated on its connected agents. */
+  readonly available?: Readonly<Record<'cpus' | 'mem' | 'gpus', number>>;
+  /** Set while an agent is down that is not drained. The texts are for people. */
+  readonly outage?: {
+    readonly summary: string;
+    readonly remedy: string;
+    readonly sinceMs?: number | undefined;
+  };
   readonly coords: readonly number[];
   readonly masters: number;
   readonly agents: readonly string[];

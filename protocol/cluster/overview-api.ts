@@ -13,6 +13,7 @@ import {
 import { limits } from '../core/limits.ts';
 import type { AgentEntry, AgentState } from './agent-api.ts';
 import type { ClusterState, LendingView, Ratios } from './cluster-api.ts';
+import type { HostSummary } from './host-api.ts';
 import type { Amounts } from './role-api.ts';
 import type { VolumeAlert } from './volume-usage.ts';
 
@@ -116,6 +117,7 @@ export interface ResourceSummary {
 export interface AgentRow
   extends ResourceSummary,
     Pick<AgentEntry, 'agentId' | 'hostname' | 'state' | 'attributes' | 'attempts'>,
+    Pick<AgentEntry, 'host' | 'downSinceMs' | 'launchProblems'>,
     Pick<AgentEntry, 'drain' | 'fault' | 'goneSinceMs' | 'reserved'> {
   readonly registeredAtMs?: number | undefined;
   /**
@@ -162,7 +164,9 @@ export interface Overview {
   readonly columns: Readonly<Record<string, readonly (Column | null)[]>>;
   /** The first few unreachable or draining agents. */
   readonly unavailableAgents: readonly AgentRow[];
-  /** The first few agents with a fault. */
+  /** The first few hosts with an outage. */
+  readonly downHosts?: readonly HostSummary[];
+  /** The first few agents with a fault or a launch problem. */
   readonly faultyAgents?: readonly AgentRow[];
   /** The most recent agents that this leader removed because they were unreachable. */
   readonly removedAgents: readonly { agentId: string; hostname: string; lastHeartbeatMs: number }[];

@@ -232,6 +232,8 @@ export interface ExplainReply {
   readonly quotaRole?: string;
   /** The name of that setting, such as `maximumPerUser`. */
   readonly quotaSetting?: string;
+  /** With `waitingFor: 'agents'`: the first few nodes that are down, and could run it. */
+  readonly downNodes?: readonly string[];
   /** The task alone exceeds every allowed agent, or a quota, so the end of other tasks does not help. */
   readonly tooLarge?: true;
   /** The gang would not fit on the current agents even if they were idle. */
@@ -292,7 +294,7 @@ export interface OutputChunk {
 
 /** The part of `mz.task.explain` that a table shows. */
 export interface WaitView
-  extends Pick<ExplainReply, 'waitingFor' | 'quotaSetting' | 'dependencies'> {
+  extends Pick<ExplainReply, 'waitingFor' | 'quotaSetting' | 'dependencies' | 'downNodes'> {
   /** With `waitingFor: 'resources'`: whether other requests are ahead of the task. */
   readonly hasOthersAhead?: boolean;
 }

@@ -25,8 +25,10 @@ export const treePaths = {
   users: '/mesozoo/users',
   grants: '/mesozoo/grants',
   audit: '/mesozoo/audit',
-  /** The host registry: joined hosts and pending invitations. Created with the first invitation. */
+  /** The host registry: hosts and pending invitations. The supervisors write it. */
   hostRegistry: '/mesozoo/hosts',
+  /** The last resources and attributes of the agents of those hosts. Created on first use. */
+  hostAgents: '/mesozoo/host-agents',
   /** Written in order to read the cluster's time from its Stat. */
   clock: '/mesozoo/clock',
   /** Written after each backup, so that its Stat has the time of the last one. */

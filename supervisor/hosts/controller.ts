@@ -22,7 +22,6 @@ import type { DataDirectory } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
-import type { HostStates } from './host-states.ts';
 import type { HostStatus } from './join/api.ts';
 import { buildHostStatus } from './join/client.ts';
 import { JoinService } from './join/service.ts';
@@ -45,12 +44,7 @@ import {
   updateHost,
 } from './model/registry.ts';
 import { buildAgentHostsSection } from './nats-sections.ts';
-import {
-  advanceDecommission,
-  buildHostView,
-  fetchAgents,
-  isHostReachable,
-} from './registry/decommission.ts';
+import { advanceDecommission, buildHostView, fetchAgents } from './registry/decommission.ts';
 import {
   createEmptyRegistry,
   followRegistry,
@@ -61,15 +55,11 @@ import { buildRotationView, removeHostAndRotate } from './rotation/progress.ts';
 import { Rotator, type RotatorDeps } from './rotation/rotator.ts';
 import { RouteMonitor } from './route-monitor.ts';
 
-/** How often the reachability of hosts is refreshed while an inspector is watching. */
-const INSPECTED_REFRESH_MS = 2_000;
-
 export interface HostControllerDeps
   extends Pick<RotatorDeps, 'secrets' | 'applySecrets' | 'fetchKeyring'> {
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly cluster: Cluster;
-  readonly states: HostStates;
   readonly connection: Connection;
   readonly tree: Pick<CoordClient, 'follow'>;
   readonly portOffset: number;
@@ -97,7 +87,6 @@ export class HostController {
   private routeMonitor: RouteMonitor | undefined;
   private isStopped = false;
   private closeTimer: NodeJS.Timeout | undefined;
-  private refreshTimer: NodeJS.Timeout | undefined;
 
   constructor(deps: HostControllerDeps) {
     this.deps = deps;
@@ -133,7 +122,6 @@ export class HostController {
     ])
       reconciler.stop();
     clearTimeout(this.closeTimer);
-    clearInterval(this.refreshTimer);
     this.isStopped = true;
     this.routeMonitor?.stop();
     this.joinService.close();
@@ -149,20 +137,15 @@ export class HostController {
     return invited;
   }
 
-  async list(): Promise<HostReplies['list']> {
+  async list({ omitsAgents }: { omitsAgents?: true }): Promise<HostReplies['list']> {
     const registry = await this.store.read();
     const { hosts, invitations } = registry;
-    const { states } = this.deps;
-    states.applyRegistry(registry);
-    const agents = await this.refreshReachability(hosts);
+    const agents = omitsAgents ? [] : await fetchAgents(this.deps.connection);
     const openAt = (nowMs: number) =>
       invitations.filter((each) => getInvitationState(each, nowMs) === 'open');
     if (openAt(this.store.lastClusterTimeMs).length > 0) await this.store.readClusterTimeMs();
     return {
-      hosts: hosts.flatMap((host) => {
-        const state = states.getState(host.id);
-        return state === undefined ? [] : [buildHostView(host, state, agents)];
-      }),
+      hosts: hosts.map((host) => buildHostView(host, agents)),
       invitations: openAt(this.store.lastClusterTimeMs).length,
       ...(registry.rotation && { rotation: buildRotationView(registry, registry.rotation) }),
       ...(registry.hasJoined && {
@@ -252,30 +235,11 @@ export class HostController {
       followRegistry(tree, reporter, (registry) => void this.applyRegistry(registry)),
       tree.follow('get', CONFIG_PATH, () => this.onCoordsChanged()),
     ];
-    this.refreshTimer = setInterval(() => {
-      if (!this.deps.states.isInspected) return;
-      this.refreshReachability(this.registry.hosts).catch((error: unknown) => {
-        // Without a leading master, the hosts keep their last known state.
-        if (!(error instanceof MesozooError)) throw error;
-      });
-    }, INSPECTED_REFRESH_MS).unref();
-  }
-
-  /**
-   * Fetches all agents and updates the statecharts of `hosts`. Done only on demand, so an idle
-   * cluster is not polled.
-   */
-  private async refreshReachability(hosts: readonly Host[]) {
-    const agents = await fetchAgents(this.deps.connection);
-    for (const host of hosts)
-      this.deps.states.applyReachability(host.id, isHostReachable(host, agents));
-    return agents;
   }
 
   private async applyRegistry(registry: VersionedRegistry): Promise<void> {
     if (registry.version > this.registry.version) {
       this.registry = registry;
-      this.deps.states.applyRegistry(registry);
       this.changes.emit('change');
       void this.rotator.reconciler.run();
     }
@@ -345,9 +309,9 @@ export class HostController {
   }
 
   private async decommissionHosts(): Promise<'again' | undefined> {
-    const { connection, reporter, states } = this.deps;
+    const { connection, reporter } = this.deps;
     const leaving = this.registry.hosts.filter(
-      (host) => states.getState(host.id) === 'leaving' && host !== this.findLocalHost(),
+      (host) => host.leaving !== undefined && host !== this.findLocalHost(),
     );
     if (leaving.length === 0) return undefined;
     const agents = await fetchAgents(connection);

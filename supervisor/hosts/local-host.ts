@@ -3,10 +3,8 @@
  * about hosts; the controller is loaded on the first such request.
  */
 
-import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Delivery, Transport } from '#actors/ports/actor.ts';
-import type { Inspection } from '#actors/ports/inspection.ts';
 import { publishReply } from '#actors/shared/replies.ts';
 import type { HostReplies, HostRequest, HostRequestName } from '#protocol/cluster/host-api.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
@@ -17,6 +15,7 @@ import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import type { UpOptions } from '../config/options.ts';
+import type { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LoginManager } from '../logins/login-manager.ts';
 import { describeMultiHostRisk, type NatsServer } from '../nats/nats-server.ts';
@@ -24,14 +23,12 @@ import type { TreeSession } from '../nats/tree-session.ts';
 import { CertificateRenewer } from './certificates.ts';
 import { buildChildArguments, isNeededByOthers } from './child-arguments.ts';
 import type { HostController } from './controller.ts';
-import { HostStates } from './host-states.ts';
 import type { HostStatus } from './join/api.ts';
 import type { JoinApiClient } from './join/client.ts';
 import { followRotation } from './join/rotation-follower.ts';
 import { cleanUpAfterLeave } from './leave-cleanup.ts';
 import {
   type ClientContexts,
-  deriveHostName,
   type Enrollment,
   getTlsPaths,
   readEnrollment,
@@ -40,6 +37,7 @@ import {
 import { formatNatsUrls } from './model/ports.ts';
 import { isAgentOnHost } from './model/registry.ts';
 import { getHostKey } from './model/upgrade-record.ts';
+import { registerStandalone, type StandaloneDeps } from './registry/standalone.ts';
 import type { RouteManager } from './routes.ts';
 
 const POLL_MS = 100;
@@ -53,7 +51,6 @@ export interface LocalHostDeps {
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly contexts: ClientContexts;
-  readonly inspection?: Inspection;
 }
 
 export class LocalHost {
@@ -67,12 +64,11 @@ export class LocalHost {
   private readonly data: DataDirectory;
   private readonly reporter: Reporter;
   private readonly contexts: ClientContexts;
-  private readonly inspection: Inspection | undefined;
   private readonly stopping = new AbortController();
   private enrollment: Enrollment | undefined;
   private resolveLeft!: () => void;
-  /** Created by `open`. */
-  private states: HostStates | undefined;
+  /** As the cluster has last reported it. */
+  private membership: HostStatus['state'] = 'joined';
   private cluster: Cluster | undefined;
   private server: NatsServer | undefined;
   private logins: LoginManager | undefined;
@@ -81,14 +77,14 @@ export class LocalHost {
   private certificates: CertificateRenewer | undefined;
   private routes: RouteManager | undefined;
   private joinClient: Promise<JoinApiClient> | undefined;
+  private standalone: Reconciler | undefined;
   private isWatchingStatus = false;
 
-  constructor({ options, data, reporter, contexts, inspection }: LocalHostDeps) {
+  constructor({ options, data, reporter, contexts }: LocalHostDeps) {
     this.options = options;
     this.data = data;
     this.reporter = reporter;
     this.contexts = contexts;
-    this.inspection = inspection;
     this.whenLeft = new Promise((resolve) => {
       this.resolveLeft = resolve;
     });
@@ -99,18 +95,6 @@ export class LocalHost {
     this.enrollment = readEnrollment(this.data);
     const joined = this.enrollment?.joined;
     if (joined !== undefined) this.data.initJoinedCluster(joined.clusterId, joined.coords);
-    this.states = new HostStates({
-      localName: this.enrollment?.name ?? deriveHostName(hostname()),
-      inspection: this.inspection,
-      getLocalId: () => this.enrollment?.id,
-      onLocalLeaving: () =>
-        this.reporter.progress('this host will leave the cluster once its tasks have finished'),
-      onLocalLeft: () => {
-        this.reporter.success('left', 'this host has been removed from the cluster');
-        this.resolveLeft();
-      },
-    });
-    if (joined !== undefined) this.states.applyLocalStatus('joined');
   }
 
   /** Undefined unless this host has joined a cluster that another host bootstrapped. */
@@ -125,7 +109,7 @@ export class LocalHost {
   }
 
   get hasLeft(): boolean {
-    return this.states?.hasLocalHostLeft === true;
+    return this.membership === 'left';
   }
 
   /** Identifies this host in an upgrade. */
@@ -198,7 +182,15 @@ export class LocalHost {
     transport.subscribe(supervisors('all'), receive);
   }
 
+  /** Called for each new NATS connection, also to an external server. */
+  register(deps: Omit<StandaloneDeps, 'data' | 'options'>): void {
+    this.standalone?.stop();
+    if (this.enrollment !== undefined || this.stopping.signal.aborted) return;
+    this.standalone = registerStandalone({ ...deps, data: this.data, options: this.options });
+  }
+
   onCoordsChanged(): void {
+    void this.standalone?.run();
     void this.controller?.then((controller) => controller.onCoordsChanged());
   }
 
@@ -222,6 +214,7 @@ export class LocalHost {
 
   stop(): void {
     this.stopping.abort();
+    this.standalone?.stop();
     void this.controller?.then((controller) => controller.stop());
   }
 
@@ -249,7 +242,9 @@ export class LocalHost {
     // The leading master has validated and authorized the request.
     const { name, request } = decode(payload).value as {
       name: HostRequestName;
-      request: HostRequest<'invite'> & HostRequest<'leave'> & HostRequest<'rotate'>;
+      request: HostRequest<'invite'> &
+        HostRequest<'leave'> &
+        HostRequest<'rotate'> & { omitsAgents?: true };
     };
     if (reply === undefined || this.isForAnotherHost(request.address)) return;
     try {
@@ -292,7 +287,6 @@ export class LocalHost {
       data,
       reporter,
       cluster: this.cluster!,
-      states: this.states!,
       tree: tree.client,
       portOffset: options.portOffset,
       masters: options.masters,
@@ -322,7 +316,7 @@ export class LocalHost {
     const { state, version, orderId, rotationStep } = status;
     const previous = this.enrollment!;
     if (version < previous.version || this.stopping.signal.aborted) return;
-    this.states!.applyLocalStatus(state);
+    this.applyMembership(state);
     if (state === 'left') return;
     await this.saveServers(status);
     this.onOrder?.(orderId);
@@ -333,6 +327,16 @@ export class LocalHost {
       if (isNeededByOthers(kind, this.enrollment!) && !isNeededByOthers(kind, previous))
         void this.cluster?.restart(kind);
     this.watchStatus();
+  }
+
+  /** A late status cannot undo a departure. */
+  private applyMembership(state: HostStatus['state']): void {
+    if (state === 'joined' || state === this.membership || this.hasLeft) return;
+    this.membership = state;
+    if (state === 'left') {
+      this.reporter.success('left', 'this host has been removed from the cluster');
+      this.resolveLeft();
+    } else this.reporter.progress('this host will leave the cluster once its tasks have finished');
   }
 
   private async configureRoutes(): Promise<void> {

@@ -22,9 +22,13 @@ export interface TreeSession {
 const TIMEOUT_MS = 30_000;
 const TIMING = { tickMs: 500, pingIntervalMs: 3_000 };
 
-export function openTreeSession(transport: Transport, systemSecret: SecretSource): TreeSession {
+export function createPorts(transport: Transport): Ports {
   const log = createLogger({ level: 'silent', fields: {} });
-  const ports = { clock: systemClock, random: systemRandom, transport, log };
+  return { clock: systemClock, random: systemRandom, transport, log };
+}
+
+export function openTreeSession(transport: Transport, systemSecret: SecretSource): TreeSession {
+  const ports = createPorts(transport);
   const client = new SessionClient(ports, {
     cluster: DEFAULT_CLUSTER,
     digest: toSystemDigest(systemSecret),

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import { assessHealth } from '#protocol/cluster/health.ts';
+import { findUpgradeObstacle } from '#protocol/cluster/health.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { ComposeVolumes } from '../backup/compose-volumes.ts';
@@ -179,7 +179,7 @@ export class ClusterUpgrader {
         queryCoords(connection, QUERY_MS),
         connection.call('cluster.state', {}, { retryTimeoutMs: 0 }).catch(() => undefined),
       ]);
-      const [problem] = assessHealth({ coords, hasQuorum: true, state }).problems;
+      const problem = findUpgradeObstacle(coords, state);
       return (
         problem &&
         `the cluster is ${problem.status} (${problem.message}): repair it, or add --force`

@@ -234,6 +234,8 @@ export interface ServiceHost {
   servingForMs(): number;
   /** Returns the open agents on which the allocator may place each of the requests, given room. */
   listAgents(requests: readonly ResourcesRequest[]): readonly CandidateAgent[];
+  /** For a request that the open agents cannot take: names the hosts that could, but are down. */
+  explainDownHosts(request: ResourcesRequest): string | undefined;
   /** Returns the allocator's reason why `listAgents` omits this open agent: `not allowed: …`. */
   judgeAgent(
     agentId: string,

@@ -10,17 +10,19 @@ import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { Framework } from '../model/framework.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { HostList } from '../state/host-list.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
 
 export interface ImagePermissionDeps {
   readonly users: UserStore;
   readonly agents: AgentRegistry;
+  readonly hosts: HostList;
   readonly leader: LeaderStatus;
 }
 
 /** See `ServiceHost.isImageAllowed`. */
 export function isImageAllowed(
-  { users, agents, leader }: ImagePermissionDeps,
+  { users, agents, hosts, leader }: ImagePermissionDeps,
   name: string,
   agentId?: string,
 ): boolean {
@@ -29,6 +31,7 @@ export function isImageAllowed(
     return mayRunImage(owner, agents.get(agentId as AgentId)?.info?.account);
   // The owner's agent may be about to register. The launch is checked in any case.
   if (mayRunImage(owner) || !leader.isSettled()) return true;
+  if (hosts.listAbsentAgents().some(({ account }) => mayRunImage(owner, account))) return true;
   return [...agents.all()].some(({ info }) => mayRunImage(owner, info?.account));
 }
 

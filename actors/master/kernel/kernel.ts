@@ -49,6 +49,7 @@ export function createKernel(deps: KernelDeps): Kernel {
 /** Runs the periodic work of all components: pings, timeouts and retransmissions. */
 export function tickKernel(kernel: Kernel): void {
   kernel.liveness.tick();
+  kernel.hosts.refresh();
   kernel.agentController.tick();
   kernel.revocableOffers.rescindExcess();
   kernel.revocableLaunches.enforceLimits();

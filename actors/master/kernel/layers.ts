@@ -72,6 +72,7 @@ import { AgentRegistry } from '../state/agent-registry.ts';
 import { ClusterVersionStore } from '../state/cluster-version.ts';
 import { EventBus } from '../state/event-bus.ts';
 import { FrameworkStore } from '../state/framework-store.ts';
+import { HostList } from '../state/host-list.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
 import { LaunchZnodes } from '../state/launch-znodes.ts';
 import { type LeaderLease, LeaderStatus } from '../state/leader-status.ts';
@@ -144,7 +145,7 @@ export function createBaseLayer(deps: KernelDeps) {
   };
 }
 
-/** Layer 2: the ledger and the allocator, and the stores of agents, frameworks and launches. */
+/** Layer 2: the ledger and the allocator, and the stores of hosts, agents, frameworks and launches. */
 export function addStateLayer(
   below: ReturnType<typeof createBaseLayer>,
   { ledger, launches }: KernelDeps['recoveredLaunches'],
@@ -159,6 +160,7 @@ export function addStateLayer(
   const maintenance = new MaintenanceStore();
   const agents = new AgentRegistry(clock, ledger, maintenance, below.clusterVersion);
   const messenger = new AgentMessenger({ ...below, masterId: options.masterId });
+  const schedule = new MaintenanceSchedule({ clock, log, agents, messenger });
   return {
     ...below,
     ledger,
@@ -172,7 +174,8 @@ export function addStateLayer(
     launches,
     launchZnodes: new LaunchZnodes(),
     frameworkStore: new FrameworkStore(),
-    schedule: new MaintenanceSchedule({ clock, log, agents, messenger }),
+    schedule,
+    hosts: new HostList({ ...below, agents, maintenance, schedule }),
     eventBus: new EventBus(),
   };
 }

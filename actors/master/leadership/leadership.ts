@@ -163,6 +163,7 @@ export class Leadership implements ServingLeadership {
         this.kernel.clusterVersion,
         this.kernel.operators,
         this.kernel.schedule,
+        this.kernel.hosts,
         this.kernel.backfillStore,
         // After the operators, whose half-life applies to the stored usage.
         this.kernel.usageStore,
@@ -234,6 +235,7 @@ export class Leadership implements ServingLeadership {
       clusterVersion: this.kernel.clusterVersion.current,
       leader: this.leader,
       agents: this.kernel.agents.listViews(),
+      hosts: this.kernel.hosts.list(),
       frameworks: this.kernel.frameworks.listViews(),
       warnings: this.warnings(),
       volumeWarnings: volumeAlerts.map(({ message }) => message),
@@ -259,6 +261,7 @@ export class Leadership implements ServingLeadership {
       warnings: this.warnings().length,
       services: this.kernel.catalog.listener?.listMetrics() ?? [],
       volumes: this.kernel.volumeController.listUsage(),
+      hosts: this.kernel.hosts.list(),
       agents: countByState(this.kernel.agents.all(), ({ chart }) => chart.state),
       frameworks: countByState(this.kernel.frameworks.all(), ({ lifecycle }) => lifecycle.state()),
       tasks: this.bundled.countByState(),
@@ -292,6 +295,7 @@ export class Leadership implements ServingLeadership {
       kernel.users.takeChanges(this.acl),
       kernel.operators.takeChanges(this.acl),
       kernel.schedule.takeChanges(this.acl),
+      kernel.hosts.takeChanges(this.acl),
       kernel.backfillStore.takeChanges(this.acl),
       kernel.usageStore.takeChanges(this.acl),
       kernel.ledger.reservations.takeChanges(this.acl),
@@ -341,6 +345,7 @@ export class Leadership implements ServingLeadership {
     this.deps.cache.clear();
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.leader.startServing();
+    kernel.hosts.begin();
     adoptInstances(kernel, this.bundledOwner.framework.id);
     kernel.clusterMetrics.addPastAllocations(this.bundled.pastAllocations());
     kernel.eventBus.recoveryMs = kernel.clock.wallMs() - this.sinceMs;

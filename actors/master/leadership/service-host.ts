@@ -14,6 +14,7 @@ import type { MasterOptions } from '../config/options.ts';
 import { isImageAllowed, listPermissionConstraints } from '../frameworks/image-permission.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import { type Agent, isUnhealthy } from '../model/agent.ts';
+import { explainAbsentAgents } from '../scheduling/placement/absent-agents.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
 import { createShortfallFinder } from '../scheduling/placement/reasons.ts';
 import { acceptsTasks } from '../state/maintenance.ts';
@@ -39,6 +40,7 @@ export function createServiceHost(
     areAllAgentsOpen: () =>
       kernel.leader.isSettled() &&
       agents.areAllActive() &&
+      kernel.hosts.listAbsentAgents().length === 0 &&
       agents.listFaulty().length === 0 &&
       agents.size === kernel.allocator.candidates.size,
     isSettled: () => kernel.leader.isSettled(),
@@ -57,6 +59,8 @@ export function createServiceHost(
         };
       });
     },
+    explainDownHosts: (request) =>
+      explainAbsentAgents(complete(request), kernel.hosts.listAbsentAgents(), () => 0)?.summary,
     judgeAgent: (agentId, request) =>
       createShortfallFinder(complete(request), ledger)(ledger.get(agentId as AgentId)!)[0]!,
     isDrainingWithWork(agentId, constraints = []) {

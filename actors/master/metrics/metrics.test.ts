@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { Metrics } from '#protocol/cluster/cluster-api.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { parsePrometheus } from '#tests/support/prometheus.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { formatPrometheus } from '../../shared/prometheus.ts';
@@ -151,12 +152,18 @@ test('Prometheus gets the same values from the leader, and no cluster metrics fr
   const other = cluster.master('m2', {
     processMetrics: () => [{ name: 'a', kind: 'gauge', value: 1 }],
   });
+  const host = { id: 'a1', name: 'a', address: 'a', coords: [], masters: 0, joined: {} };
+  cluster.coord.write('create', {
+    path: treePaths.hostRegistry,
+    data: JSON.stringify({ hosts: [host] }),
+  });
   agent.finish(run(world, 'team/a', 1));
   run(world, 'team/a', 1);
   cluster.run(100);
   const families = page(master);
   const value = (name: string, labels = '') => families.get(name)?.samples.get(labels);
   expect(value('mesozoo_master_leading')).toBe(1);
+  expect(value('mesozoo_host_state', '{host="a",state="up"}')).toBe(1);
   expect(value('mesozoo_agents', '{state="active"}')).toBe(1);
   expect(value('mesozoo_tasks', '{state="TASK_RUNNING"}')).toBe(1);
   expect(value('mesozoo_resource_capacity', '{resource="cpus"}')).toBe(4);

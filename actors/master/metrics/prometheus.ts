@@ -1,6 +1,7 @@
 /** The master's Prometheus metrics. docs/reference/metrics.md lists their names. */
 
 import type { Ratios, ResourceShares } from '#protocol/cluster/cluster-api.ts';
+import type { HostSummary } from '#protocol/cluster/host-api.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { inUnits } from '#protocol/resources/quantities.ts';
@@ -26,6 +27,7 @@ export interface MasterMetricsInput {
 }
 
 export interface LeaderMetricsInput extends Report {
+  readonly hosts: readonly HostSummary[];
   readonly agents: Counts;
   readonly frameworks: Counts;
   readonly tasks: Counts;
@@ -86,6 +88,8 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
       help,
       Object.entries(of).map(([state, value]) => ({ value, labels: { state } })),
     );
+  const countGpus = (kind: 'total' | 'available') =>
+    facts.hosts.map((host) => ({ value: host[kind].gpus, labels: { host: host.name } }));
   const capacity = extractKind('total', usage.get(ALL));
   /** Exports zeros too, so that time series do not appear and disappear. */
   const amounts = (name: string, help: string, kind: Kind, resources = Object.keys(capacity)) =>
@@ -128,6 +132,16 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
     gauge('mesozoo_queue_age_seconds', 'Longest current wait of a queued task', [
       { value: facts.queueAgeMs / 1000 },
     ]),
+    gauge(
+      'mesozoo_host_state',
+      'Always 1; the labels give each host and its state',
+      facts.hosts.map(({ name, condition }) => ({
+        value: 1,
+        labels: { host: name, state: condition },
+      })),
+    ),
+    gauge('mesozoo_host_gpus', 'GPUs of each host, even if it is down', countGpus('total')),
+    gauge('mesozoo_host_gpus_free', 'Unallocated GPUs of each host', countGpus('available')),
     counts('mesozoo_agents', 'Agents by state', facts.agents),
     counts('mesozoo_frameworks', 'Frameworks by state', facts.frameworks),
     counts('mesozoo_tasks', 'Submitted tasks by state', facts.tasks),

@@ -22,6 +22,7 @@ import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { HostList } from '../state/host-list.ts';
 import {
   type DrainRecord,
   type MaintenanceRecord,
@@ -37,6 +38,7 @@ export interface AgentControllerDeps {
   readonly log: Logger;
   readonly maintenance: MaintenanceStore;
   readonly agents: AgentRegistry;
+  readonly hosts: HostList;
   readonly launchLifecycle: LaunchLifecycle;
   readonly liveness: Pick<LivenessMonitor, 'withdraw' | 'remove'>;
   readonly messenger: AgentMessenger;
@@ -199,15 +201,17 @@ export class AgentController {
   }
 
   /**
-   * Returns the agents that have registered with this leader, that have a maintenance record, or
-   * that a service waits for.
+   * Returns the agents that have registered with this leader, that belong to a host, that have a
+   * maintenance record, or that a service waits for.
    */
   ids(): ReadonlySet<AgentId> {
-    const { agents, maintenance, catalog } = this.deps;
+    const { agents, hosts, maintenance, catalog } = this.deps;
+    hosts.refresh();
     const ids = new Set(catalog.listener?.listAwaitedAgents() as AgentId[] | undefined);
     // Includes recovered agents that have tasks but have not reregistered yet.
     for (const agent of agents.all())
       if (agent.info !== undefined || agent.attempts.size > 0) ids.add(agent.id);
+    for (const { agentId } of hosts.listAbsentAgents()) ids.add(agentId);
     for (const [agentId] of maintenance.all()) ids.add(agentId);
     return ids;
   }
@@ -255,7 +259,8 @@ export class AgentController {
     const [volume] = this.deps.ledger.reservations.volumesOn(agentId);
     if ((agent ?? record ?? volume) === undefined && !this.ids().has(agentId))
       throw new MesozooError('NO_AGENT', `agent "${agentId}" is unknown`);
-    return { agent, hostname: agent?.info?.hostname ?? record?.hostname ?? volume?.hostname ?? '' };
+    const known = agent?.info ?? this.deps.hosts.findAgent(agentId) ?? record ?? volume;
+    return { agent, hostname: known?.hostname ?? '' };
   }
 
   private rejectIfGone(agentId: AgentId): void {
@@ -264,6 +269,17 @@ export class AgentController {
   }
 
   describe(agentId: AgentId, agent: Agent | undefined): AgentEntry {
+    const entry = this.describeCurrent(agentId, agent);
+    const listed = this.deps.hosts.findAgent(agentId);
+    if (listed === undefined || entry.state === 'gone') return entry;
+    const { host, downSinceMs, hostname, attributes, total } = listed;
+    const common = { ...entry, host, ...(downSinceMs !== undefined && { downSinceMs }) };
+    if (entry.total !== undefined) return common;
+    const available = this.deps.ledger.computeFree(agentId, total);
+    return { ...common, state: 'unreachable', hostname, attributes, total, available };
+  }
+
+  private describeCurrent(agentId: AgentId, agent: Agent | undefined): AgentEntry {
     const record = this.deps.maintenance.get(agentId);
     const view = agent && this.deps.agents.getView(agent);
     if (view === undefined || record?.state === 'gone')
@@ -289,6 +305,7 @@ export class AgentController {
       ...(serviceInstances > 0 && { serviceInstances }),
       ...(drain !== undefined && { drain }),
       ...(fault && { fault }),
+      ...(view.launchProblems && { launchProblems: view.launchProblems }),
       ...(fault && agent!.externallyUsed && { withdrawn: agent!.externallyUsed }),
       ...(reserved.length > 0 && { reserved }),
       ...(whyNotLending !== undefined && { whyNotLending }),

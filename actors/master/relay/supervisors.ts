@@ -15,6 +15,7 @@ import type { Subjects } from '#protocol/nats/subjects.ts';
 import { type Outcome, RequestMultiplexer } from '../../client/request-multiplexer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { DeferredHandler } from '../../shared/scheduler/handlers.ts';
+import type { HostList } from '../state/host-list.ts';
 
 const deadlinesMs = {
   invite: limits.inviteDeadlineMs,
@@ -23,7 +24,10 @@ const deadlinesMs = {
   rotate: 4_000,
 } as const;
 
-type Deps = Pick<Ports, 'clock' | 'random' | 'transport'> & { readonly subjects: Subjects };
+type Deps = Pick<Ports, 'clock' | 'random' | 'transport'> & {
+  readonly subjects: Subjects;
+  readonly hosts: HostList;
+};
 
 export class SupervisorRelay {
   private readonly deps: Deps;
@@ -46,9 +50,34 @@ export class SupervisorRelay {
     };
   }
 
+  /** A supervisor adds what only it knows, such as the invitations. */
+  createListHandler(): DeferredHandler<object, HostReplies['list']> {
+    return {
+      handle: (_, { respond, refuse }) =>
+        this.forward('list', { omitsAgents: true }, (outcome) =>
+          outcome.kind === 'reply'
+            ? respond(this.addHostList(outcome.value as HostReplies['list']))
+            : refuse(toError(outcome)),
+        ),
+    };
+  }
+
+  /** The supervisor's read of the registry may be ahead of this master's watch. */
+  private addHostList(reply: HostReplies['list']): HostReplies['list'] {
+    const own = this.deps.hosts.list();
+    if (reply.hosts.length === 0) return { ...reply, hosts: own };
+    const byName = new Map(own.map((host) => [host.name, host]));
+    const hosts = reply.hosts.map((host) => ({
+      ...host,
+      ...byName.get(host.name),
+      ...(host.state === 'leaving' && { state: host.state, condition: host.state }),
+    }));
+    return { ...reply, hosts };
+  }
+
   private forward(
     name: HostRequestName,
-    request: { readonly address?: string },
+    request: { readonly address?: string; readonly omitsAgents?: true },
     done: (outcome: Outcome) => void,
   ): void {
     this.requests ??= new RequestMultiplexer(this.deps);

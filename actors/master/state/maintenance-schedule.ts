@@ -86,9 +86,13 @@ export class MaintenanceSchedule {
    * registers.
    */
   isAgentDown(agentId: AgentId, host?: Machine): boolean {
-    if (this.findMatching(host).some(({ isDown }) => isDown)) this.rejectedAgents.add(agentId);
+    if (this.isMachineDown(host)) this.rejectedAgents.add(agentId);
     else if (host !== undefined) this.rejectedAgents.delete(agentId);
     return this.rejectedAgents.has(agentId);
+  }
+
+  isMachineDown(host: Machine | undefined): boolean {
+    return this.findMatching(host).some(({ isDown }) => isDown);
   }
 
   /**

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
-import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
+import { hostAddress, hostProcesses } from '#protocol/cluster/host-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { describeUpgrade, upgradeSchema } from './upgrade-record.ts';
@@ -33,12 +33,9 @@ export const serverSchema = z.object({
 export type Server = z.infer<typeof serverSchema>;
 
 const hostSchema = serverSchema.extend({
-  name: hostName,
+  ...hostProcesses.shape,
   /** A trusted host has the cluster's secrets, and runs NATS servers and a join server. */
   isTrusted: z.boolean(),
-  coords: z.array(z.int()),
-  masters: z.int(),
-  agents: z.int().default(1),
   /** Absent for the first host. */
   joined: z.object({ atMs: z.number(), invitation: z.string() }).optional(),
   leaving: z
@@ -85,6 +82,8 @@ export function getRotationStep({ phase, context }: Rotation): string {
 
 export const registrySchema = z.object({
   hosts: z.array(hostSchema).default([]),
+  /** The first host, until its first invitation gives it a key and a place in `hosts`. */
+  standalone: hostProcesses.optional(),
   invitations: z.array(invitationSchema).default([]),
   /** The highest coord number ever assigned on any host. */
   lastCoordNumber: z.int().default(0),

@@ -29,24 +29,17 @@ export function isReachable({ state, total }: AgentEntry): boolean {
   return state !== 'unreachable' && total !== undefined;
 }
 
-/** A host that is configured without agents always counts as reachable. */
-export function isHostReachable(host: Host, allAgents: readonly AgentEntry[]): boolean {
-  return host.agents === 0 || filterAgentsOnHost(host, allAgents).some(isReachable);
-}
-
-export function buildHostView(
-  host: Host,
-  state: HostView['state'],
-  allAgents: readonly AgentEntry[],
-): HostView {
+/** The leading master replaces what depends on the agents, unless it runs release 1.2. */
+export function buildHostView(host: Host, allAgents: readonly AgentEntry[]): HostView {
   const { name, address, coords, masters, joined, leaving } = host;
   const agents = filterAgentsOnHost(host, allAgents);
+  const presence = host.agents === 0 || agents.some(isReachable) ? 'up' : 'away';
   return {
     name,
     address,
     coords,
     masters,
-    state,
+    state: leaving ? 'leaving' : presence,
     agents: agents.map(({ agentId }) => agentId),
     tasks: agents.reduce((sum, { attempts }) => sum + attempts, 0),
     ...(joined !== undefined && { joinedAtMs: joined.atMs }),

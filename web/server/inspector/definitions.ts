@@ -14,6 +14,7 @@ import { quiescenceMachine } from '../../../machines/quorum/quiescence.ts';
 import { sessionMachine } from '../../../machines/quorum/session.ts';
 import { agentStatusMachine } from '../../../machines/scheduling/agent-status.ts';
 import { frameworkMachine } from '../../../machines/scheduling/framework.ts';
+import { hostMachine } from '../../../machines/scheduling/host.ts';
 import { launchMachine } from '../../../machines/scheduling/launch.ts';
 import { masterMachine } from '../../../machines/scheduling/master.ts';
 import { retentionMachine } from '../../../machines/scheduling/retention.ts';
@@ -22,7 +23,6 @@ import { deploymentMachine } from '../../../machines/services/deployment.ts';
 import { instanceMachine } from '../../../machines/services/instance.ts';
 import { serviceMachine } from '../../../machines/services/service.ts';
 import { childMachine } from '../../../machines/supervisor/child.ts';
-import { hostMachine } from '../../../machines/supervisor/host.ts';
 import type { ActorKind } from '../../../protocol/cluster/inspection-api.ts';
 import { serializeDefinition } from '../../../runtime/inspection/events.ts';
 

@@ -26,6 +26,7 @@ import { listReleasingServices } from '../placement/blockage.ts';
 import { type DemandOptions, toPlaceDemand } from '../placement/demands.ts';
 import type { Proposal } from '../placement/group-room.ts';
 import { assignAgentIndexes } from '../placement/per-agent.ts';
+import { BINDING_RULES, explainDownHosts } from '../placement/rules.ts';
 import { needsNewVolume } from '../placement/shared-volumes.ts';
 import { toCommandDemand, wasPrepared } from '../rollout/preparation.ts';
 import type { Deps } from '../store/deps.ts';
@@ -105,6 +106,8 @@ export function explainShortage(deps: Deps, proposal: ProposedVersion): string |
   const indexes = listIndexes(deps, proposal);
   const release = toRelease(deps, proposal, () => true);
   const { fitting, isWithinQuota } = measureRoom(deps, proposal, indexes, release);
+  const wait = fitting < indexes.length && explainDownHosts(deps, proposal, BINDING_RULES);
+  if (wait) return `${fitting} of ${indexes.length} new instances fit now: ${wait}`;
   const remedy =
     'lower count or resources, relax the constraints, add agents, or shrink another service';
   if (fitting === 0 && indexes.length > 0) {

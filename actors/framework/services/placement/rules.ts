@@ -153,11 +153,18 @@ export function findRejection(
 /** Returns the cause and the remedy if no open agent may run the task. */
 export function explainRejection(deps: Deps, task: NextTask, except: readonly Rule[]) {
   const agents = deps.serviceHost.listAgents([]);
-  if (agents.length === 0) return 'no agent accepts tasks: start or undrain one';
   const found = findRejection(deps, task, except, agents);
-  const verdict = found && `the agent ${found.agentId} is ${found.reason}`;
-  if (found?.rule !== 'written') return verdict;
+  if (found === undefined && agents.length > 0) return undefined;
+  const wait = explainDownHosts(deps, task, except);
+  if (wait !== undefined) return wait;
+  if (found === undefined) return 'no agent accepts tasks: start or undrain one';
+  const verdict = `the agent ${found.agentId} is ${found.reason}`;
+  if (found.rule !== 'written') return verdict;
   return `no agent satisfies the constraints (${verdict}): change them, or add an agent`;
+}
+
+export function explainDownHosts(deps: Deps, task: NextTask, except: readonly Rule[]) {
+  return deps.serviceHost.explainDownHosts(toResourcesRequest(deps, task, except));
 }
 
 function toResourcesRequest(deps: Deps, task: NextTask, except?: readonly Rule[]) {

@@ -67,11 +67,11 @@ function pick(source: object, names: readonly string[]): Fields {
 }
 
 function explainWait(context: ProjectionDeps, task: Task): WaitView {
-  const { waitingFor, quotaSetting, dependencies } = explainTask(
+  const { waitingFor, quotaSetting, dependencies, downNodes } = explainTask(
     { ...context, skipQueuePosition: true },
     task,
   );
-  if (waitingFor !== 'resources') return { waitingFor, quotaSetting, dependencies };
+  if (waitingFor !== 'resources') return { waitingFor, quotaSetting, dependencies, downNodes };
   const { id } = task.array === undefined ? task : findNextElement(task)!;
   return { waitingFor, hasOthersAhead: context.deps.hasRequestsAhead(id) };
 }

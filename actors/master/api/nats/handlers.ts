@@ -58,7 +58,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
         kernel.coords.query((coords) => respond({ leader: leadership.leader, coords })),
     },
     'host.invite': supervisors.createHandler('invite'),
-    'host.list': supervisors.createHandler('list'),
+    'host.list': supervisors.createListHandler(),
     'host.leave': supervisors.createHandler('leave'),
     'host.rotate': supervisors.createHandler('rotate'),
   };

@@ -102,7 +102,7 @@ export class AgentRowCache {
       registeredAtMs: agent?.registeredAtMs || undefined,
       unreachable: isUnreachable
         ? {
-            sinceMs: toWallMs(agent?.lastSeenAtMs),
+            sinceMs: toWallMs(agent?.lastSeenAtMs) ?? entry.downSinceMs,
             untilMs: toWallMs(agent && getLastWaitEndMs(this.deps, agent)),
           }
         : undefined,

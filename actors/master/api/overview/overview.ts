@@ -1,6 +1,7 @@
 /** Builds the reply to `cluster.overview`; see protocol/cluster/overview-api.ts. */
 
 import type { BundledFramework } from '#actors/client/system/bundled-framework.ts';
+import { listAgentProblems } from '#protocol/cluster/health.ts';
 import type { Overview } from '#protocol/cluster/overview-api.ts';
 import { toAmounts, toQuantities } from '#protocol/resources/quantities.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
@@ -30,9 +31,15 @@ export function buildOverview(
     resources,
     columns: Object.fromEntries(chartedResources.map((name) => [name, buildColumns(rows, name)])),
     unavailableAgents: [...first('unreachable'), ...first('draining')],
-    faultyAgents: rows.filter(({ fault }) => fault).slice(0, ALERTS_MAX),
+    downHosts: kernel.hosts
+      .list()
+      .filter(({ outage }) => outage)
+      .slice(0, ALERTS_MAX),
+    faultyAgents: rows.filter((row) => listAgentProblems(row).length > 0).slice(0, ALERTS_MAX),
     removedAgents: [...eventBus.recentlyLost.values()]
-      .filter(({ id }) => operators.maintenance.get(id) === undefined)
+      .filter(
+        ({ id }) => operators.maintenance.get(id) === undefined && !kernel.hosts.findAgent(id),
+      )
       .map(({ id, info, lastSeenAtMs }) => ({
         agentId: id,
         hostname: info?.hostname ?? '',

@@ -3,6 +3,7 @@
 import type { LendingFields, PlacementRequest } from '#actors/client/system/launch-host.ts';
 import { requirePriority } from '#actors/shared/auth/caller.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
+import { canRunAs } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
@@ -28,6 +29,7 @@ import type { Allocator } from '../../scheduling/allocator/allocator.ts';
 import { type PendingRequest, toKind } from '../../scheduling/placement/request.ts';
 import type { Roles } from '../../scheduling/roles/roles.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
+import type { HostList } from '../../state/host-list.ts';
 import type { LeaderStatus } from '../../state/leader-status.ts';
 import type { VolumeManager } from '../../volumes/volume-manager.ts';
 import type { FrameworkManager } from '../framework-manager.ts';
@@ -58,6 +60,7 @@ export interface CallHandlerDeps {
   readonly volumes: VolumeManager;
   readonly rateLimiter: RateLimiter;
   readonly agents: AgentRegistry;
+  readonly hosts: HostList;
   readonly leader: LeaderStatus;
   readonly roles: Roles;
   readonly users: UserStore;
@@ -373,10 +376,12 @@ function resolveRoles(
  * account that no agent supports goes to any agent, which rejects it and reports the reason.
  */
 function resolveAccount(
-  { users, agents, leader }: CallHandlerDeps,
+  { users, agents, hosts, leader }: CallHandlerDeps,
   requested: string | undefined,
   owner: string,
 ): string | undefined {
   if (requested === undefined) return users.getAccount(owner);
-  return leader.isSettled() && agents.noneRunsAs(requested) ? undefined : requested;
+  if (!leader.isSettled() || !agents.noneRunsAs(requested)) return requested;
+  const mayWait = hosts.listAbsentAgents().some(({ account }) => canRunAs(account, requested));
+  return mayWait ? requested : undefined;
 }

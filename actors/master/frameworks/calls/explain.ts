@@ -26,6 +26,7 @@ import type { ExpectedStart, StartForecast } from '../../scheduling/forecast/sta
 import type { Ledger, ResourcePool } from '../../scheduling/ledger/ledger.ts';
 import { explainLending } from '../../scheduling/lending/explain.ts';
 import type { LendingPass } from '../../scheduling/lending/lending-pass.ts';
+import { explainAbsentAgents } from '../../scheduling/placement/absent-agents.ts';
 import { Constraints } from '../../scheduling/placement/constraints.ts';
 import { SINGLE_RANK } from '../../scheduling/placement/gang.ts';
 import {
@@ -36,6 +37,7 @@ import {
 import type { PendingRequest } from '../../scheduling/placement/request.ts';
 import { explainGuarantee } from '../../scheduling/preemption/explain.ts';
 import type { AgentRegistry } from '../../state/agent-registry.ts';
+import type { HostList } from '../../state/host-list.ts';
 import type { LeaderStatus } from '../../state/leader-status.ts';
 
 type ExplainCall = Extract<FrameworkCall, { type: 'EXPLAIN' }>['explain'];
@@ -44,6 +46,7 @@ export interface ExplainerDeps extends DrainBackfillDeps {
   readonly clock: Clock;
   readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
+  readonly hosts: HostList;
   readonly allocator: Allocator;
   readonly forecast: StartForecast;
   readonly ledger: Ledger;
@@ -178,7 +181,10 @@ export class Explainer {
     const { queries, quotas, pending } = this.deps.allocator;
     const violation = queries.explainQuota(id);
     if (violation !== undefined) return explainQuota(violation);
-    const cause = this.explainCapacity(id, request, ahead);
+    const absent = this.deps.hosts.listAbsentAgents();
+    const cause =
+      explainAbsentAgents(request, absent, () => queries.countPossible(id)) ??
+      this.explainCapacity(id, request, ahead);
     const entry = pending.get(id)!;
     const prospect = assessDrainingAgents(this.deps, entry);
     if (prospect === undefined || queries.findPlacement(id) !== undefined) return cause;

@@ -1,0 +1,168 @@
+/** A host exists from its join until it leaves. */
+import { expect, test } from 'vitest';
+import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { assessHealth, findUpgradeObstacle } from '#protocol/cluster/health.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { SmallCluster } from '../testing/small-cluster.ts';
+
+const address = '10.0.0.1';
+const head = { id: 'head-000000', name: 'head', address, coords: [1], masters: 1, agents: 1 };
+const gpu = { id: 'gpu-000000', name: 'gpu', address, coords: [], masters: 0, joined: {} };
+const HEAD_AGENT = 'agent-1-0123456789abcdef-S1';
+const GPU_AGENT = 'gpu-000000-M01234567-S1';
+const RECORD = `${treePaths.hostAgents}/${gpu.id}`;
+
+function createLab() {
+  const cluster = new SmallCluster();
+  const path = treePaths.hostRegistry;
+  cluster.coord.write('create', { path, data: JSON.stringify({ hosts: [head, gpu] }) });
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  cluster.agent(HEAD_AGENT, master);
+  const agent = cluster.agent(GPU_AGENT, master, { gpus: 2 }, { rack: 'r1' });
+  cluster.run(5_000);
+  const readState = () => cluster.ask('cluster.state', {}) as unknown as ClusterState;
+  return {
+    cluster,
+    master,
+    agent,
+    readState,
+    listAgents: () => cluster.ask('cluster.agents', {}).agents as AgentEntry[],
+    listConditions: () => readState().hosts!.map(({ condition }) => condition),
+    listProblems: () =>
+      assessHealth({ coords: [], hasQuorum: true, state: readState() }).problems.map(
+        ({ message }) => message,
+      ),
+    setRegistry(registry: object) {
+      cluster.coord.write('set', { path, data: JSON.stringify(registry) });
+      cluster.run(1_000);
+    },
+    cutPower() {
+      agent.silent = true;
+      cluster.run(60_000);
+    },
+  };
+}
+
+test('a silent host is down with its last resources, also for the next leader', () => {
+  const { cluster, master, agent, ...lab } = createLab();
+  const byHand = cluster.agent('by-hand', master);
+  cluster.run(2_000);
+  byHand.silent = true;
+  lab.cutPower();
+  cluster.failOver(master);
+  expect(lab.listAgents()).toMatchObject([
+    { state: 'active' },
+    { host: 'gpu', state: 'unreachable', total: { gpus: 2 }, attributes: { rack: 'r1' } },
+  ]);
+  expect(lab.readState().hosts![1]).toMatchObject({
+    state: 'away',
+    condition: 'down',
+    available: { gpus: 0 },
+  });
+  expect(lab.listProblems()).toEqual([expect.stringMatching(/gpu is down.*leave gpu --now/)]);
+  expect(findUpgradeObstacle([], lab.readState())).toBeUndefined();
+  agent.silent = false;
+  cluster.run(2_000);
+  expect(lab.listProblems()).toEqual([]);
+  expect(lab.listAgents()[1]).not.toHaveProperty('downSinceMs');
+});
+
+test('a new leader writes no unchanged record, and gives hosts time to register', () => {
+  const { cluster, master, agent, listConditions, listProblems } = createLab();
+  agent.silent = true;
+  cluster.failOver(master);
+  expect([listConditions(), listProblems()]).toEqual([['up', 'awaited'], []]);
+  cluster.run(20_000);
+  expect(listConditions()).toEqual(['up', 'down']);
+  expect(cluster.coord.nodes.get(`${treePaths.hostAgents}/agent-1`)!.stat.version).toBe(0);
+});
+
+test.each([
+  { resources: { gpus: 1 } },
+  { constraints: [{ attribute: 'rack', equals: 'r1' }] },
+  { gang: { ranks: 2 } },
+])('a task with %j waits for its host, and holds up no other', (request) => {
+  const { cluster, agent, cutPower } = createLab();
+  cluster.ask('policy.set', { policy: 'fcfs', strict: true });
+  cutPower();
+  const taskId = cluster.submit({ name: 'waits', ...request });
+  const other = cluster.submit({ name: 'other' });
+  cluster.run(1_000);
+  expect(cluster.ask('task.explain', { taskId })).toMatchObject({
+    summary: 'it waits for a host that is down (gpu)',
+    waitingFor: 'agents',
+  });
+  expect(cluster.get(other).state).toBe('TASK_STAGING');
+  agent.silent = false;
+  cluster.run(2_000);
+  expect(cluster.get(taskId).state).toBe('TASK_STAGING');
+});
+
+test('a host that is down is no excuse for what it could not run', () => {
+  const { cluster, cutPower } = createLab();
+  cutPower();
+  const plan = (request: object) =>
+    cluster.ask('task.plan', { name: 'a', command: 'true', ...request });
+  expect(plan({ resources: { gpus: 3 } })).toMatchObject({ tooLarge: true });
+  expect(plan({ gang: { ranks: 3 } })).toMatchObject({ never: true });
+});
+
+test('a service for a host that is down is accepted, with the true reason', () => {
+  const { cluster, cutPower } = createLab();
+  cutPower();
+  const spec = {
+    name: 'a',
+    command: 'sleep 9',
+    constraints: [{ attribute: 'rack', equals: 'r1' }],
+  };
+  expect(cluster.ask('service.plan', spec)).toMatchObject({
+    capacity: expect.stringContaining('down (gpu)'),
+  });
+  expect(cluster.ask('service.apply', spec)).toMatchObject({
+    warning: expect.stringContaining('down (gpu)'),
+  });
+});
+
+test.each(['drain', 'gone'])('after "agent %s", a host that is down degrades nothing', (verb) => {
+  const { cluster, cutPower, listConditions, listProblems, listAgents } = createLab();
+  cutPower();
+  cluster.ask(`cluster.${verb}`, { agentId: GPU_AGENT });
+  expect([listConditions(), listProblems()]).toEqual([['up', 'drained'], []]);
+  expect(listAgents()[1]!.total?.gpus).toBe(verb === 'drain' ? 2 : undefined);
+});
+
+test('a fault degrades the cluster, but does not halt an upgrade', () => {
+  const { cluster, agent, listConditions, listProblems, readState } = createLab();
+  agent.withdrawal = { fault: { scope: 'host', reason: 'the disk is full', sinceMs: 1 } };
+  cluster.run(3_000);
+  expect(listConditions()).toEqual(['up', 'unhealthy']);
+  expect(listProblems()).toEqual(['host gpu cannot start any tasks: the disk is full']);
+  expect(findUpgradeObstacle([], readState())).toBeUndefined();
+});
+
+test('an agent with a new id replaces its predecessor, even a drained one', () => {
+  const { cluster, master, agent, listAgents, listProblems } = createLab();
+  cluster.ask('cluster.drain', { agentId: GPU_AGENT });
+  agent.silent = true;
+  const { agentId } = cluster.agent('gpu-000000-M89abcdef-S2', master);
+  cluster.run(60_000);
+  expect(listAgents()).toMatchObject([{ agentId: HEAD_AGENT }, { agentId, host: 'gpu' }]);
+  expect(listProblems()).toEqual([]);
+});
+
+test('only a valid registry decides which hosts and agents are expected', () => {
+  const { cluster, cutPower, setRegistry, listConditions, listProblems, listAgents } = createLab();
+  cutPower();
+  setRegistry({ hosts: 'invalid' });
+  expect(listConditions()).toEqual(['up', 'down']);
+  setRegistry({ hosts: [head, { ...gpu, leaving: { now: false } }] });
+  expect(listConditions()).toEqual(['up', 'leaving']);
+  setRegistry({ hosts: [], standalone: { ...head, agents: 2 } });
+  expect([listAgents().length, cluster.coord.nodes.has(RECORD)]).toEqual([1, false]);
+  cluster.run(20_000);
+  expect(listProblems()).toEqual([expect.stringContaining('head has no answer from agent-2')]);
+  setRegistry({ hosts: [], standalone: head });
+  expect(listConditions()).toEqual(['up']);
+});
