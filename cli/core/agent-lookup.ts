@@ -1,4 +1,4 @@
-/** Resolves a command-line argument to an agent: by id, hostname, name or id prefix. */
+/** Resolves a command-line argument to an agent: by id, hostname, host, name or id prefix. */
 
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
@@ -37,6 +37,9 @@ export function matchAgents(agents: readonly AgentEntry[], word: string): readon
   const exact = agents.find(({ agentId }) => agentId === word);
   if (exact !== undefined) return [exact];
   let matches = agents.filter(({ hostname }) => hostname === word && word !== '');
+  // Unlike a hostname, a host's name in the cluster is unique.
+  if (matches.length !== 1 && agents.some(({ host }) => host === word))
+    matches = agents.filter(({ host }) => host === word);
   if (matches.length === 0)
     matches = agents.filter(({ agentId }) => getAgentName(agentId) === word);
   // Prefer the current agent to earlier agents of the same host or name that were marked gone.

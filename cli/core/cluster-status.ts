@@ -7,6 +7,7 @@ import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth, type CoordReport, type Health } from '#protocol/cluster/health.ts';
 import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
 import { queryCoords } from '#supervisor/coords/members.ts';
@@ -52,6 +53,7 @@ export interface AssessedStatus extends Status {
   /** The coords that have replied. */
   readonly coords: readonly CoordReport[];
   readonly health: Health;
+  readonly services?: readonly ServiceSummary[] | undefined;
 }
 
 /** Reads the status and assesses it. Waits about `timeoutMs` for a part that does not respond. */
@@ -59,16 +61,19 @@ export async function readHealth(
   connection: Connection,
   timeoutMs: number,
 ): Promise<AssessedStatus> {
-  const [status, coords] = await Promise.all([
-    readStatus(connection, { retryTimeoutMs: timeoutMs, deadlineMs: timeoutMs }),
+  const options = { retryTimeoutMs: timeoutMs, deadlineMs: timeoutMs };
+  const [status, coords, listing] = await Promise.all([
+    readStatus(connection, options),
     queryCoords(connection, timeoutMs),
+    orUndefined(connection.call('service.list', {}, options)),
   ]);
   // A frozen coord still receives its share of the reads, so a read can fail despite a quorum.
   const hasQuorum =
     status.coordsRespond || coords.some(({ role, isServing }) => role === 'leading' && isServing);
   const electedHost = status.masters.find(({ isLeader }) => isLeader)?.hostname;
-  const health = assessHealth({ coords, hasQuorum, electedHost, state: status.state });
-  return { ...status, coords, health };
+  const services = listing?.services;
+  const health = assessHealth({ coords, hasQuorum, electedHost, state: status.state, services });
+  return { ...status, coords, health, services };
 }
 
 /** Lists the masters in election order, the leader first. */

@@ -1,9 +1,11 @@
-/** The columns that a table of agents has only in some clusters. */
+/** The columns that the tables of agents and hosts share. */
 import type { AgentView } from '#protocol/cluster/cluster-api.ts';
+import type { HostView } from '#protocol/cluster/host-api.ts';
+import { formatMebibytes } from '#protocol/core/format.ts';
 import { type Column, formatNumber } from './table.ts';
 
 type Row = Pick<AgentView, 'lending'>;
-type GpuRow = Partial<Pick<AgentView, 'total' | 'available'>>;
+type ResourceRow = Pick<HostView, 'total' | 'available'>;
 
 /** Returns the column for a table of agents, or none if no agent has anything to lend. */
 export function listLendingColumns(agents: readonly Row[]): Column<Row>[] {
@@ -14,8 +16,17 @@ export function listLendingColumns(agents: readonly Row[]): Column<Row>[] {
   return [{ title: 'CPUS LENT', align: 'right', value }];
 }
 
-export function listGpuColumns(agents: readonly GpuRow[]): Column<GpuRow>[] {
-  const value = ({ available, total }: GpuRow) =>
-    total?.gpus ? `${available?.gpus ?? 0} of ${total.gpus}` : undefined;
-  return agents.some(value) ? [{ title: 'GPUS FREE', align: 'right', value }] : [];
+/** Returns the columns of free and total resources, with GPUs only if there are any. */
+export function listResourceColumns(rows: readonly ResourceRow[]): Column<ResourceRow>[] {
+  const build = (name: 'cpus' | 'mem' | 'gpus', format: (amount: number) => string) => ({
+    title: `${name.toUpperCase()} FREE`,
+    align: 'right' as const,
+    value: ({ available, total }: ResourceRow) =>
+      total?.[name] ? `${format(available?.[name] ?? 0)} of ${format(total[name])}` : undefined,
+  });
+  return [
+    build('cpus', (amount) => formatNumber(amount, 2)),
+    build('mem', formatMebibytes),
+    ...(rows.some(({ total }) => total?.gpus) ? [build('gpus', String)] : []),
+  ];
 }

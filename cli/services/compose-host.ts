@@ -1,6 +1,7 @@
 /** Compares a Compose file with this machine: its agent, and what Compose itself has created here. */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { listAgents } from '../core/agent-lookup.ts';
 import type { Context } from '../core/context.ts';
 import type { ComposeFile } from './compose/compose-file.ts';
 import { send } from './requests.ts';
@@ -34,8 +35,8 @@ async function requireAgent(context: Context, specs: readonly ServiceInput[]): P
   const tied = specs.find(({ constraints }) => constraints !== undefined);
   if (tied === undefined) return;
   const hostname = tied.constraints![0]!.equals;
-  const { agents } = await send(context, 'cluster.state', {});
-  if (agents.some((agent) => agent.hostname === hostname)) return;
+  const agents = await listAgents(context.connection);
+  if (agents.some((agent) => agent.hostname === hostname && agent.state !== 'gone')) return;
   throw new MesozooError(
     'BAD_ARGUMENT',
     `${tied.name} uses a path or a built image of ${hostname}, which has no agent: apply the file on the host where it should run`,

@@ -41,9 +41,9 @@ export function computeAllocation(
     return { nodes, tasks, constraints, resources: computeNodeResources(options, nodes, tasks) };
   };
   const { min, max } = getNodeRange(options);
-  for (let nodes = min; nodes <= Math.min(max, totals.length, limits.ranksPerTask); nodes++) {
+  for (const [nodes, candidates] of listChoices(eligible, min, max)) {
     const allocation = allocateOn(nodes);
-    const fitting = eligible.filter(({ total }) => fits(total as Amounts, allocation.resources));
+    const fitting = candidates.filter(({ total }) => fits(total as Amounts, allocation.resources));
     // The master cannot require equal features, so one of `[a|b]` is chosen here.
     for (const feature of nodes > 1 && matching.length > 0 ? matching : [undefined]) {
       const chosen = fitting.filter(
@@ -74,6 +74,17 @@ export function computeAllocation(
   );
 }
 
+/** Yields each number of nodes with its candidates. Hosts that are down are the last resort. */
+function* listChoices(eligible: readonly AgentEntry[], min: number, max: number) {
+  for (const candidates of [eligible.filter((agent) => !isDown(agent)), eligible])
+    for (let nodes = min; nodes <= Math.min(max, candidates.length, limits.ranksPerTask); nodes++)
+      yield [nodes, candidates] as const;
+}
+
+function isDown({ downSinceMs }: AgentEntry): boolean {
+  return downSinceMs !== undefined;
+}
+
 /**
  * A node list may name only some of a job's nodes. The master cannot require some agents and choose
  * the rest, so the idlest suitable ones are added to the list. Undefined if there are too few.
@@ -86,9 +97,10 @@ function extendNodeList(
 ): Options | undefined {
   const rest = options.all.filter(({ name }) => name !== 'nodelist' && name !== 'nodefile');
   const isListed = ({ agentId }: AgentEntry) => listed.some((one) => one.agentId === agentId);
+  const countIdle = (agent: AgentEntry) => (isDown(agent) ? -1 : (agent.available?.cpus ?? 0));
   const others = selectNodes(new Options(rest), agents, () => undefined)
     .eligible.filter((agent) => !isListed(agent) && fits(agent.total as Amounts, resources))
-    .sort((a, b) => (b.available?.cpus ?? 0) - (a.available?.cpus ?? 0));
+    .sort((a, b) => countIdle(b) - countIdle(a));
   const ids = [...listed, ...others].slice(0, nodes).map(({ agentId }) => agentId);
   if (listed.length === 0 || ids.length < nodes) return undefined;
   return new Options([...rest, { name: 'nodelist', value: ids.join() }]);

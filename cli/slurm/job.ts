@@ -157,6 +157,7 @@ export class Job<Task extends JobTask = TaskView> {
   /** See `explainWaiting`. */
   waitingFor: ExplainReply['waitingFor'];
   quotaSetting: ExplainReply['quotaSetting'];
+  downNodes: ExplainReply['downNodes'];
   dependencies: ExplainReply['dependencies'];
 
   /** The array of an element, which alone knows the element's number. */
@@ -281,6 +282,13 @@ export class Job<Task extends JobTask = TaskView> {
     const { exitCode, signal } = this.attempt ?? {};
     if (signal !== undefined) return `0:${constants.signals[signal as NodeJS.Signals] ?? 0}`;
     return `${exitCode ?? (this.state === 'FAILED' ? 1 : 0)}:0`;
+  }
+
+  /** The reason with its details, as squeue prints it. */
+  get reasonText(): string {
+    const { reason, downNodes } = this;
+    if (reason !== 'ReqNodeNotAvail' || !downNodes) return reason;
+    return `${reason}, UnavailableNodes:${formatHostList(downNodes)}`;
   }
 
   get reason(): string {

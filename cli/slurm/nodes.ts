@@ -21,6 +21,7 @@ export const shortNodeStates = {
   draining: 'drng',
   drained: 'drain',
   down: 'down',
+  unknown: 'unk',
 };
 
 export type Node = ReturnType<typeof toNode>;
@@ -75,7 +76,7 @@ function toNode(agent: AgentEntry) {
     /** Why the node accepts no jobs, or has withdrawn GPUs. */
     reason:
       state === 'down' ? 'Not responding' : (formatAgentReason(agent) ?? (drain && 'Drained')),
-    drainedAtMs: (drain ?? fault)?.sinceMs,
+    drainedAtMs: (drain ?? fault)?.sinceMs ?? agent.downSinceMs,
     features:
       Object.entries(attributes)
         .map((attribute) => attribute.join('='))
@@ -102,10 +103,11 @@ function formatGres({ attributes, total, available, withdrawn }: AgentEntry) {
   };
 }
 
-function toNodeState({ state, attempts, available }: AgentEntry): keyof typeof shortNodeStates {
+function toNodeState(agent: AgentEntry): keyof typeof shortNodeStates {
+  const { state, attempts, available, drain, host, downSinceMs } = agent;
   if (state === 'draining' || state === 'drained') return state;
-  if (state === 'unhealthy') return attempts > 0 ? 'draining' : 'drained';
-  if (state !== 'active') return 'down';
+  if (state === 'unhealthy' || drain) return attempts > 0 ? 'draining' : 'drained';
+  if (state !== 'active') return host && downSinceMs === undefined ? 'unknown' : 'down';
   if (attempts === 0) return 'idle';
   return (available?.cpus ?? 0) < 1 ? 'allocated' : 'mixed';
 }

@@ -106,6 +106,26 @@ tests:
       - expr: count by (job, alertstate) (ALERTS{alertname="MesozooHistoryIncomplete"})
         eval_time: 155m
         exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
+  - name: MesozooHostDown
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_host_state{job="mesozoo",instance="a",host="b",state="drained"}', values: 1x180 }
+      - { series: 'mesozoo_host_state{job="mesozoo",instance="a",host="c",state="down"}', values: _x145 1x35 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooHostDown"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (job, alertstate) (ALERTS{alertname="MesozooHostDown"})
+        eval_time: 155m
+        exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
+  - name: MesozooHostUnhealthy
+    interval: 1m
+    input_series:
+      - { series: 'mesozoo_host_state{job="mesozoo",instance="a",host="b",state="drained"}', values: 1x180 }
+      - { series: 'mesozoo_host_state{job="mesozoo",instance="a",host="c",state="unhealthy"}', values: _x145 1x35 }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="MesozooHostUnhealthy"}', eval_time: 119m, exp_samples: [] }
+      - expr: count by (job, alertstate) (ALERTS{alertname="MesozooHostUnhealthy"})
+        eval_time: 155m
+        exp_samples: [{ labels: '{job="mesozoo",alertstate="firing"}', value: 1 }]
   - name: MesozooAgentUnreachable
     interval: 1m
     input_series:

@@ -75,6 +75,20 @@ groups:
         annotations:
           summary: The leading master warns of an incomplete task history, a skipped record or a missing route.
           runbook: docs/guides/monitoring.md#mesozoohistoryincomplete
+      - alert: MesozooHostDown
+        expr: max by (job, host) (mesozoo_host_state{state="down"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The host {{ $labels.host }} is down.
+          runbook: docs/guides/monitoring.md#mesozoohostdown
+      - alert: MesozooHostUnhealthy
+        expr: max by (job, host) (mesozoo_host_state{state="unhealthy"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The host {{ $labels.host }} cannot start some or all tasks.
+          runbook: docs/guides/monitoring.md#mesozoohostunhealthy
       - alert: MesozooAgentUnreachable
         # The master removes an unreachable agent within a minute, so "for" would hide it.
         expr: max by (job) (max_over_time(mesozoo_agents{state="unreachable"}[15m])) > 0

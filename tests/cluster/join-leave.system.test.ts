@@ -45,9 +45,13 @@ function mesozoo(...args: string[]): Promise<{ code: number; out: string; all: s
   );
 }
 
-async function operator(...args: string[]): Promise<string> {
+function tryOperator(...args: string[]) {
   const url = `nats://client:${getData(operatorHost).loadSecrets().client}@127.0.0.1:${4222 + offsets.get(operatorHost)!}`;
-  const { code, out, all } = await mesozoo('--nats', url, ...args);
+  return mesozoo('--nats', url, ...args);
+}
+
+async function operator(...args: string[]): Promise<string> {
+  const { code, out, all } = await tryOperator(...args);
   expect(code, all).toBe(0);
   return out.trim();
 }
@@ -115,6 +119,7 @@ afterAll(async () => {
 });
 
 test("no port is open before the first invite, and join tokens expire by the cluster's clock", async () => {
+  await expect.poll(listHosts).toMatchObject([{ condition: 'up', coords: [1, 2, 3] }]);
   expect(await acceptsConnections(getPorts('first').join)).toBe(false);
   const token = await invite('--address', '127.0.0.1');
   await invite();
@@ -307,12 +312,29 @@ test(
 );
 
 test(
-  'a host that was removed while it was stopped fails to start',
+  'a stopped host is down until it is drained or removed, and then fails to start',
   async () => {
     expect(await joinAs('absent', await invite())).toMatchObject({ code: 0 });
     const data = ['--data', getData('absent').path];
     await mesozoo('down', ...data);
+    await expect
+      .poll(() => tryOperator('status'), { timeout: 60_000 })
+      .toMatchObject({ code: 4, all: expect.stringContaining('"mesozoo leave absent --now"') });
+    const taskId = await operator(
+      'submit',
+      '-d',
+      ...SMALL,
+      '--no-cwd',
+      '--on',
+      'absent',
+      '--',
+      'true',
+    );
+    expect(await operator('explain', taskId)).toContain('a host that is down (absent)');
+    await operator('agent', 'drain', 'absent');
+    expect(await operator('status')).toMatch(/^absent .* drained /m);
     await operator('leave', '--now', 'absent');
+    expect(await operator('status')).not.toContain('absent');
     expect(await mesozoo('up', '--detach', '--no-link', ...data)).toMatchObject({
       code: 1,
       all: expect.stringContaining('has left its cluster'),

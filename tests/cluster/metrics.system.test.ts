@@ -7,7 +7,9 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { version } from '#runtime/process/version.ts';
+import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { alerts, listMetricNames, panelQueries } from '../operations/monitoring.ts';
 import { createAuthority, type Keys, storePassword } from '../support/certificates.ts';
 import { reservePort } from '../support/nats-server.ts';
@@ -88,6 +90,14 @@ test('every metric in the alert rules and the dashboard is served', async () => 
   // The agent may not have registered yet.
   const createVolume = () => requestJson(client, 'mz.volume.create', { name: 'v', sizeMiB: 1 });
   await expect.poll(createVolume, PATIENT).toMatchObject({ name: 'v' });
+  // This cluster has no supervisor to register its host.
+  const standalone = { name: 'a', address: 'a', coords: [], masters: 2, agents: 0 };
+  const { system } = new DataDirectory(cluster.directory).loadSecrets();
+  await requestJson(client, 'mz.znode.create', {
+    path: treePaths.hostRegistry,
+    data: JSON.stringify({ hosts: [], standalone }),
+    auth: [{ scheme: 'digest', auth: `system:${system}` }],
+  });
   const listMissing = async () => {
     const pages = await Promise.all(ports.map((port) => probe(port, '/metrics')));
     return names.filter((name) => !new RegExp(`^${name}[ {]`, 'm').test(pages.join('\n')));

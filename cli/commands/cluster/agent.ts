@@ -8,17 +8,17 @@ import {
   formatAgentReason,
 } from '#protocol/cluster/agent-api.ts';
 import { formatVolumeName } from '#protocol/cluster/volume-usage.ts';
-import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { formatDuration } from '#protocol/core/format.ts';
 import { findAgent, listAgents } from '../../core/agent-lookup.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
-import { listGpuColumns, listLendingColumns } from '../../format/agent-columns.ts';
+import { listLendingColumns, listResourceColumns } from '../../format/agent-columns.ts';
 import { createAgentFormatter } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { formatNumber, formatTable } from '../../format/table.ts';
+import { formatTable } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
 
 const agentArgument = 'agent name, hostname, id or id prefix';
@@ -219,23 +219,11 @@ function formatAgentsTable(agents: readonly AgentEntry[], now: number): string {
       { title: 'STATE', value: ({ state }) => state },
       {
         title: 'SINCE',
-        value: ({ drain, fault, goneSinceMs }) =>
-          formatTime((drain ?? fault)?.sinceMs ?? goneSinceMs),
+        value: ({ drain, fault, goneSinceMs, downSinceMs }) =>
+          formatTime((drain ?? fault)?.sinceMs ?? goneSinceMs ?? downSinceMs),
       },
       { title: 'UNTIL', value: ({ drain }) => formatDeadline(drain?.untilMs, now) },
-      {
-        title: 'CPUS FREE',
-        align: 'right',
-        value: ({ available, total }) =>
-          total && `${formatNumber(available?.cpus ?? 0, 2)} of ${formatNumber(total.cpus, 2)}`,
-      },
-      {
-        title: 'MEM FREE',
-        align: 'right',
-        value: ({ available, total }) =>
-          total && `${formatMebibytes(available?.mem ?? 0)} of ${formatMebibytes(total.mem)}`,
-      },
-      ...listGpuColumns(agents),
+      ...listResourceColumns(agents),
       ...listLendingColumns(agents),
       { title: 'TASKS', align: 'right', value: ({ attempts }) => attempts },
       ...(agents.some(formatAgentReason) ? [{ title: 'REASON', value: formatAgentReason }] : []),

@@ -10,6 +10,7 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { listResourceColumns } from '../../format/agent-columns.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 
@@ -87,30 +88,33 @@ async function printHosts(context: Context): Promise<number> {
       `a rotation of the secrets is unfinished (${reply.rotation.phase}): run "mesozoo rotate"`,
     );
   if (context.json) context.printJson(reply);
-  else if (hosts.length === 0)
-    context.print('The cluster has one host. Add more with "mesozoo host invite".\n');
   else {
-    context.print(
-      formatTable<HostView>(
-        [
-          { title: 'HOST', value: ({ name }) => name },
-          { title: 'ADDRESS', value: ({ address }) => address },
-          { title: 'STATE', value: ({ state }) => state },
-          { title: 'COORDS', value: ({ coords }) => coords.join(',') || undefined },
-          { title: 'MASTERS', align: 'right', value: ({ masters }) => masters || undefined },
-          { title: 'TASKS', align: 'right', value: ({ tasks }) => tasks },
-          {
-            title: 'AGENTS',
-            value: ({ agents }) => agents.map(getAgentName).join(',') || undefined,
-          },
-        ],
-        hosts,
-      ),
-    );
+    context.print(formatHosts(hosts));
+    if (hosts.length <= 1)
+      context.report('The cluster has one host. Add more with "mesozoo host invite".');
     if (invitations > 0) context.report(`Unused join tokens: ${invitations}`);
     for (const warning of findHostWarnings(hosts)) context.report(warning);
   }
   return exitCodes.ok;
+}
+
+export function formatHosts(hosts: readonly HostView[]): string {
+  return formatTable<HostView>(
+    [
+      { title: 'HOST', value: ({ name }) => name },
+      { title: 'ADDRESS', value: ({ address }) => address },
+      { title: 'STATE', value: ({ state, condition }) => condition ?? state },
+      { title: 'COORDS', value: ({ coords }) => coords.join(',') || undefined },
+      { title: 'MASTERS', align: 'right', value: ({ masters }) => masters || undefined },
+      ...listResourceColumns(hosts),
+      { title: 'TASKS', align: 'right', value: ({ tasks }) => tasks },
+      {
+        title: 'AGENTS',
+        value: ({ agents }) => agents.map(getAgentName).join(',') || undefined,
+      },
+    ],
+    hosts,
+  );
 }
 
 /**

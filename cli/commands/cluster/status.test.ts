@@ -71,7 +71,7 @@ describe('status', () => {
       expect(stdout).toMatch(line);
   });
 
-  test('names a service that lacks instances, without calling the cluster degraded', async () => {
+  test('names a service that is being deployed, without calling the cluster degraded', async () => {
     const cluster = new FakeCluster();
     const web = { name: 'web', state: 'deploying', ready: 0, desired: 2 };
     const db = { name: 'db', state: 'healthy', ready: 1, desired: 1 };
@@ -101,9 +101,11 @@ describe('status', () => {
     });
     cluster.replies['znode.children'] = () => ({ children: [] });
     cluster.replies['service.list'] = () => ({ services: [db, web] });
-    expect((await cluster.run('status')).stderr).toBe(
-      `mesozoo: ${message}; affected services: db is down, web is down\n`,
-    );
+    expect(await cluster.run('status')).toMatchObject({
+      exitCode: 4,
+      stdout: expect.stringContaining('Health: degraded'),
+      stderr: `mesozoo: ${message}; affected services: db is down, web is down\n`,
+    });
   });
 
   test('lists the masters and exits with 1 if none leads', async () => {

@@ -18,13 +18,14 @@ import {
 } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
-import { listGpuColumns, listLendingColumns } from '../../format/agent-columns.ts';
+import { listLendingColumns, listResourceColumns } from '../../format/agent-columns.ts';
 import { createAgentFormatter, formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatPairs, formatPercent, formatTable } from '../../format/table.ts';
 import { formatMessage, formatState as formatServiceState } from '../../services/format.ts';
 import { type ClusterAlert, listAlerts } from '../../services/health.ts';
 import { defineHistory } from '../tasks/history.ts';
+import { formatHosts } from './host.ts';
 import { formatLogFailure, queryProcesses } from './process-query.ts';
 
 /** Long enough for a leader election. */
@@ -48,8 +49,8 @@ the delay from submission to start. TSR is finished ÷ ended tasks. Cpus that ar
 revocable tasks, which count in RU but not in RAR.
 
 Exits with 0 if the cluster is healthy, 4 if it is degraded, 1 if it is unavailable, and 3 without a connection.
-Services that lack instances, images that lack a permission, and lost or nearly full volumes are named, but do not
-change the exit code.
+A host that is down or cannot start tasks degrades it, unless the host is drained, and so does a failing service.
+Images that lack a permission, and lost or nearly full volumes are named, but do not change the exit code.
 
 Examples:
   mesozoo status
@@ -64,10 +65,7 @@ Examples:
       context.connection.owner !== LOCAL_USER
         ? []
         : orUndefined(queryProcesses(context.connection, { onlyFailing: true }, reading));
-    const listing = orUndefined(
-      context.connection.call('service.list', {}, { retryTimeoutMs: 0, deadlineMs: TIMEOUT_MS }),
-    );
-    const status = { ...(await reading), services: (await listing)?.services };
+    const status = await reading;
     const nowMs = context.connection.ports.clock.wallMs();
     if (context.json) context.printJson(status);
     else context.print(formatStatus(status, nowMs, context.coloured));
@@ -83,21 +81,24 @@ Examples:
     if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
     for (const reply of (await failingLogs) ?? [])
       context.report(`mesozoo: ${sanitize(formatLogFailure(reply))}`);
-    // A service's state is its owner's concern, and does not change the cluster's health.
     return healthExitCodes[health.status];
   });
 }
 
 function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {
-  const { agents = [], volumeWarnings = [], volumeAlerts } = state ?? {};
+  const { agents = [], hosts = [], volumeWarnings = [], volumeAlerts } = state ?? {};
   const unreachable = agents
     .filter((one) => one.state === 'unreachable' && !one.drain)
     .map((one) => one.agentId);
   return [
-    ...health.problems.map(({ code, message }) => ({
-      message,
-      covers: code === 'AGENT_UNREACHABLE' ? isCausedBy('agent', ...unreachable) : undefined,
-    })),
+    // `listAlerts` groups the services by their causes.
+    ...health.problems
+      .filter(({ code }) => code !== 'SERVICE_DEGRADED')
+      .map(({ code, message, host }) => {
+        const agentIds = hosts.find(({ name }) => name === host)?.agents ?? unreachable;
+        const covers = code === 'AGENT_UNREACHABLE' ? isCausedBy('agent', ...agentIds) : undefined;
+        return { message, covers };
+      }),
     ...volumeWarnings.map((message, at) => ({
       message: formatMessage(message),
       covers: volumeAlerts && isCausedBy('volume', volumeAlerts[at]!.name),
@@ -106,16 +107,17 @@ function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {
   ];
 }
 
-export function formatStatus(
-  status: AssessedStatus & { readonly services?: readonly ServiceSummary[] },
-  nowMs: number,
-  coloured: boolean,
-): string {
+export function formatStatus(status: AssessedStatus, nowMs: number, coloured: boolean): string {
   const { state, metrics, masters, coords, health, services = [] } = status;
+  const hosts = state?.hosts ?? [];
   return [
     state === undefined ? undefined : formatHeadline(state, nowMs),
     masters.length === 0 ? undefined : formatMasters(masters, state),
     coords.length === 0 ? undefined : formatCoords(coords),
+    // The table of agents says everything about a single host that is up.
+    hosts.length > 1 || hosts.some(({ condition }) => condition !== 'up')
+      ? formatHosts(hosts)
+      : undefined,
     state === undefined ? undefined : formatAgents(state),
     state === undefined ? undefined : formatFrameworks(state),
     state === undefined ? undefined : formatTaskCounts(state, coloured),
@@ -171,19 +173,7 @@ function formatAgents(state: ClusterState): string {
       { title: 'AGENT', value: createAgentFormatter(state.agents) },
       { title: 'HOST', value: (agent) => agent.hostname },
       { title: 'STATE', value: deriveAgentState },
-      {
-        title: 'CPUS FREE',
-        align: 'right',
-        value: (agent) =>
-          `${formatNumber(agent.available.cpus, 2)} of ${formatNumber(agent.total.cpus, 2)}`,
-      },
-      {
-        title: 'MEM FREE',
-        align: 'right',
-        value: (agent) =>
-          `${formatMebibytes(agent.available.mem)} of ${formatMebibytes(agent.total.mem)}`,
-      },
-      ...listGpuColumns(state.agents),
+      ...listResourceColumns(state.agents),
       {
         title: 'USED',
         align: 'right',

@@ -63,7 +63,11 @@ export function describeJob(job: Job): Description {
       QOS: getQos(job),
       ...(job.label('wckey') && { WCKey: job.label('wckey') }),
     },
-    { JobState: job.state, Reason: job.reason, Dependency: formatDependency(job) },
+    {
+      JobState: job.state,
+      Reason: job.reasonText.replaceAll(' ', '_'),
+      Dependency: formatDependency(job),
+    },
     {
       Requeue: Number(request.requeue !== false),
       Restarts: getRestarts(job),

@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { taskView } from '../../testing/fake-cluster.ts';
+import { computeAllocation } from '../allocation.ts';
 import type { SlurmContext } from '../command.ts';
+import { sbatch } from '../commands/sbatch.ts';
 import { sinfo } from '../commands/sinfo.ts';
 import { readOptions } from '../getopt.ts';
 import { Job, toJobState } from '../job.ts';
@@ -80,7 +82,12 @@ const roles = [
 const agents = [
   createAgent('n10', 8),
   createAgent('n9', 4),
-  createAgent('n11', 4, { state: 'drained', drain: { sinceMs: 0 } }),
+  createAgent('n11', 4, {
+    state: 'unreachable',
+    host: 'n11',
+    downSinceMs: 5,
+    drain: { sinceMs: 0 },
+  }),
   createAgent('n12', 4, { state: 'unreachable' }),
 ];
 
@@ -134,4 +141,22 @@ esac`;
   });
   // getent takes such a name for a uid.
   expect(find('600000001')).toEqual({});
+});
+
+test.each([
+  ['-n8', { nodes: 2 }],
+  ['-c8', { nodes: 1 }],
+  ['-N3', { nodes: 3 }],
+  ['-N2 -w a', { constraints: [{ in: ['a', 'b'] }] }],
+])('sbatch %s counts on a host that is down only if it must', (line, expected) => {
+  const down = createAgent('large', 8, { state: 'unreachable', downSinceMs: 0 });
+  const all = [down, createAgent('a', 4), createAgent('b', 4)];
+  const { options } = readOptions(line.split(' '), sbatch);
+  expect(computeAllocation(options, all, () => undefined)).toMatchObject(expected);
+});
+
+test('the reason of a job names the nodes that are down', () => {
+  const job = new Job(taskView({ taskId: 'a', state: 'TASK_QUEUED' }));
+  Object.assign(job, { waitingFor: 'agents', downNodes: ['n1', 'n2'] });
+  expect(job.reasonText).toBe('ReqNodeNotAvail, UnavailableNodes:n[1-2]');
 });

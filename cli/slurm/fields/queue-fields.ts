@@ -106,7 +106,7 @@ export function createQueueFields(cluster: string, formatMemory: FormatMemory): 
         ['q', 'QOS', 'QOS', getQos],
         ['t', 'StateCompact', 'ST', (job) => stateCodes[job.state]],
         ['T', 'State', 'STATE', (job) => job.state],
-        ['r', 'Reason', 'REASON', (job) => job.reason],
+        ['r', 'Reason', 'REASON', (job) => job.reasonText],
         ['R', 'ReasonList', 'NODELIST(REASON)', formatNodesOrReason],
         [
           'p',
@@ -287,7 +287,7 @@ function createDurationField<Row>(
 
 function formatNodesOrReason(job: JobWith): string {
   return ['PENDING', 'FAILED', 'TIMEOUT', 'OUT_OF_MEMORY', 'DEADLINE'].includes(job.state)
-    ? `(${job.reason})`
+    ? `(${job.reasonText})`
     : job.nodeList;
 }
 

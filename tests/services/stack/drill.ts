@@ -83,7 +83,9 @@ export async function runDrill(file: string, variables: Record<string, string>):
   );
 
   await step('kill -9 of the database and of the leading master', async () => {
-    const { state } = await readJson<{ state: ClusterState }>('status');
+    const { state } = JSON.parse(await run('mesozoo status --json 2>/dev/null || [ $? = 4 ]')) as {
+      state: ClusterState;
+    };
     const { children } = new DataDirectory(join(directory, '.mesozoo')).readProcesses();
     const leader = children.find(({ name }) => state.leader.masterId.startsWith(name))!;
     // The working directory identifies the server also if it runs in a container.

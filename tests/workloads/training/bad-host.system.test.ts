@@ -45,7 +45,7 @@ test('a dead GPU fails one job', { timeout: TIMEOUT_MS }, async () => {
   await expect.poll(() => lab.run('mesozoo stats'), POLL).toMatch(/87% +2(\.0)? GiB/);
   // The withdrawn GPU is not free, and no part of the capacity in RAR.
   await expect
-    .poll(() => lab.run('mesozoo status'), POLL)
+    .poll(() => lab.run('mesozoo status; [ $? = 4 ]'), POLL)
     .toMatch(/GPUS FREE[\s\S]* gpu1 .*iB +0 of 4 [\s\S]*RAR .*, gpus 100 %/);
 });
 
@@ -53,7 +53,9 @@ test('a broken host fails its four jobs', { timeout: TIMEOUT_MS }, async () => {
   writeFileSync(lab.getHost('gpu2').path(BROKEN), '');
   await expect.poll(listReasons, POLL).toContain('gpu2 drained /data is missing');
   await expect.poll(countJobs, POLL).toEqual([5, 3, 32]);
-  expect(await lab.run('mesozoo status')).toMatch(/gpu2 +unhealthy .*\/data is missing/);
+  expect(await lab.run('mesozoo status; [ $? = 4 ]')).toMatch(
+    /gpu2 +unhealthy .*\/data is missing/,
+  );
   // It needs every GPU of both hosts.
   await lab.run('scancel $(sbatch --parsable -N2 --gres=gpu:4 --mem=32 --wrap true)');
 });

@@ -95,7 +95,10 @@ export function formatStateDetails({
       : `${since(drain!.sinceMs)}: any of its ${tasks} still running at ${formatTime(drain!.untilMs)} will be requeued.${drain!.acceptsTasks ? ' Tasks whose time limit ends earlier may still start.' : ''}`;
   if (state !== 'unreachable') return `${since(agent.registeredAtMs)}.`;
   if (unreachable?.untilMs === undefined) return `${since(unreachable?.sinceMs)}.`;
+  if (agent.host && attempts === 0) return `${since(unreachable.sinceMs)}.`;
   const affected = attempts === 0 ? '' : `, with ${tasks}`;
+  if (agent.host)
+    return `${since(unreachable.sinceMs)}: its ${tasks} will be given up at ${formatTime(unreachable.untilMs, true)}.`;
   return `${since(unreachable.sinceMs)}: unless it reconnects, it will be removed at ${formatTime(unreachable.untilMs, true)}${affected}.`;
 }
 

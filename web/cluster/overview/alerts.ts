@@ -4,6 +4,7 @@
  */
 
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
+import { listAgentProblems } from '../../../protocol/cluster/health.ts';
 import type { Overview } from '../../../protocol/cluster/overview-api.ts';
 import {
   type AssessedService,
@@ -55,6 +56,7 @@ export const RECENT_FAILURES_QUERY = 'state:failed since:1h';
 const HOUR_MS = 3_600_000;
 /** Maximum number of alerts of one kind. */
 const ALERTS_PER_KIND_MAX = 3;
+const FAULT_TITLES = { host: 'is unhealthy', gpus: 'has a GPU fault' };
 
 export function deriveAlerts({
   overview,
@@ -105,15 +107,27 @@ function getCoordAlerts(members: Members): readonly Alert[] {
 }
 
 function getAgentAlerts(
-  { agents, unavailableAgents, faultyAgents = [], removedAgents }: Overview,
+  { agents, unavailableAgents, faultyAgents = [], downHosts = [], removedAgents }: Overview,
   nowMs: number,
 ): readonly Alert[] {
-  const alerts: Alert[] = [];
+  const alerts = downHosts.map(
+    ({ agents: agentIds, outage }): Alert => ({
+      severity: 'fail',
+      title: capitalize(outage!.summary),
+      text: `Tasks that need it wait. ${toSentence(outage!.remedy)}`,
+      sinceMs: outage!.sinceMs,
+      action: ['View agents', buildHref('agents', '', { state: 'unreachable' })],
+      covers: isCausedBy('agent', ...agentIds),
+    }),
+  );
+  // The list of hosts knows whether the silence of their agents is a fault.
+  const others = unavailableAgents.filter(({ host, state }) => !host || state !== 'unreachable');
   const { unreachable = 0, active = 0, registering = 0 } = agents;
   const reachableIds: string[] = [...unavailableAgents, ...faultyAgents]
     .filter(({ state }) => state !== 'unreachable')
     .map(({ agentId }) => agentId);
-  if (unreachable > ALERTS_PER_KIND_MAX)
+  const areMany = unreachable > ALERTS_PER_KIND_MAX && others.length === unavailableAgents.length;
+  if (areMany || downHosts.length > ALERTS_PER_KIND_MAX)
     alerts.push({
       severity: 'fail',
       title: `${formatNumber(unreachable)} agents are unreachable`,
@@ -121,9 +135,9 @@ function getAgentAlerts(
       action: ['View agents', buildHref('agents', '', { state: 'unreachable' })],
       covers: ({ cause }) => cause.kind === 'agent' && !reachableIds.includes(cause.name),
     });
-  for (const row of unavailableAgents) {
+  for (const row of others) {
     const isUnreachable = row.state === 'unreachable';
-    if (isUnreachable && unreachable > ALERTS_PER_KIND_MAX) continue;
+    if (isUnreachable && areMany) continue;
     alerts.push({
       severity: isUnreachable ? 'fail' : 'warn',
       title: `${getAgentName(row.agentId)} ${isUnreachable ? 'is unreachable' : 'is draining'}`,
@@ -133,14 +147,14 @@ function getAgentAlerts(
       covers: isCausedBy('agent', row.agentId),
     });
   }
-  for (const { agentId, hostname, fault } of faultyAgents.filter(
+  for (const { agentId, hostname, fault, launchProblems } of faultyAgents.filter(
     ({ state }) => state !== 'unreachable',
   ))
     alerts.push({
-      severity: fault!.scope === 'host' ? 'fail' : 'warn',
-      title: `${getAgentName(agentId)} ${fault!.scope === 'host' ? 'is unhealthy' : 'has a GPU fault'}`,
-      text: `On ${hostname}: ${fault!.reason}`,
-      sinceMs: fault!.sinceMs,
+      severity: fault?.scope === 'host' ? 'fail' : 'warn',
+      title: `${getAgentName(agentId)} ${fault ? FAULT_TITLES[fault.scope] : 'cannot start some tasks'}`,
+      text: `On ${hostname}: ${listAgentProblems({ fault, launchProblems }).join('; ')}`,
+      sinceMs: fault?.sinceMs,
       action: ['View agent', buildHref('agents', agentId)],
       covers: isCausedBy('agent', agentId),
     });
@@ -221,10 +235,12 @@ function getServiceAlerts(incidents: readonly Incident[]): readonly Alert[] {
   });
 }
 
+function capitalize(text: string): string {
+  return text.replace(/^./, (letter) => letter.toUpperCase());
+}
+
 function toIncidentAlert(incident: Incident): Alert {
-  const title = replaceIds(formatIncident(incident), []).replace(/^./, (letter) =>
-    letter.toUpperCase(),
-  );
+  const title = capitalize(replaceIds(formatIncident(incident), []));
   if (incident.service === undefined) return { severity: 'warn', title, text: '' };
   const { name, owner, ready, desired, condition } = incident.service;
   return {
