@@ -13,6 +13,7 @@ import { observeTraffic } from './checkers/quorum/traffic.ts';
 import type { FaultTargets } from './faults/kinds/context.ts';
 import { LoadCycle } from './faults/load-cycle.ts';
 import { type Profile, toleratesDelays } from './faults/profile.ts';
+import { makeHostsClient } from './host-list.ts';
 import { LivenessPhase } from './liveness/phase.ts';
 import { type CoordNode, makeCoordNode } from './nodes/coord.ts';
 import { placeOnHosts } from './nodes/hosts.ts';
@@ -138,6 +139,9 @@ export class Cluster {
     const tasks = this.add(new TaskWorkload({ world, logOracle, profile, loadCycle }));
     this.tasks = tasks;
     const { launches, processes, agents } = tasks;
+    // In the other runs, the agents count as started by hand.
+    if (!profile.day && world.random.fork('joined').chance(0.5))
+      nodes.push(makeHostsClient(world, agents));
     if (profile.framework)
       this.framework = this.add(
         new FrameworkWorkload({

@@ -3,6 +3,17 @@ import type { Mutant } from '../core/mutant.ts';
 
 export const masterMutants: readonly Mutant[] = [
   {
+    name: 'absent-host-forgotten',
+    description: 'A new leader does not know the resources of a host that is down.',
+    edits: [
+      {
+        file: 'actors/master/state/host-list.ts',
+        find: 'this.znodes.put(name, record);',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'launch-forgotten-before-acknowledgement',
     description: 'The master forgets a launch whose final status is not acknowledged.',
     edits: [

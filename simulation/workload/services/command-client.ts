@@ -12,7 +12,7 @@ export interface Command {
   readonly request: object;
   /** The errors that the command may get. Any other one stops the client. */
   readonly refusals?: readonly ErrorCode[];
-  readonly onAcknowledged?: () => void;
+  readonly onAcknowledged?: (reply: object) => void;
 }
 
 const REPLY_TIMEOUT_MS = 2000;
@@ -51,7 +51,7 @@ export class CommandClient implements Actor {
     const { endpoint, request, refusals } = queue[0]!;
     const payload = encode(request, 'json');
     this.requests!.request(`${CLUSTER}.${endpoint}`, payload, REPLY_TIMEOUT_MS, (outcome) => {
-      if (outcome.kind === 'reply') queue.shift()!.onAcknowledged?.();
+      if (outcome.kind === 'reply') queue.shift()!.onAcknowledged?.(outcome.value);
       else if (outcome.kind === 'error' && !retryableCodes.has(outcome.error.code)) {
         if (!refusals?.includes(outcome.error.code)) throw outcome.error;
         queue.shift();
