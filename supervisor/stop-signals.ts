@@ -44,9 +44,8 @@ export function onStopSignal(
 }
 
 function chooseTaskPolicy(signal: NodeJS.Signals): TaskStopPolicy {
-  // A shutdown arrives as the unit's signal, or as SIGTERM or SIGHUP for a cluster without a unit.
-  if (signal !== 'SIGINT' && isHostStopping()) return 'requeueTasks';
-  return signal === KEEP_TASKS_SIGNAL ? 'keepTasks' : 'killTasks';
+  // The unit sends the same signal for its restart and for the host's shutdown.
+  return signal === KEEP_TASKS_SIGNAL && !isHostStopping() ? 'keepTasks' : 'requeueTasks';
 }
 
 /** Calls `onError` for every uncaught exception and unhandled rejection. */

@@ -23,7 +23,6 @@ import {
   listAgents,
   reportStopped,
   reportStoppedTasks,
-  reportTaskCompletions,
 } from './children/task-cleanup.ts';
 import { Cluster } from './cluster/cluster.ts';
 import { ClusterMonitor } from './cluster/monitor.ts';
@@ -102,7 +101,7 @@ export class Supervisor {
   private logins: LoginManager | undefined;
   private tree: TreeSession | undefined;
   private isStopping = false;
-  private taskPolicy: TaskStopPolicy = 'killTasks';
+  private taskPolicy: TaskStopPolicy = 'requeueTasks';
   private zooCfgPath: string | undefined;
   /** Aborts the wait for readiness; set only during that wait. */
   private failStartup: ((error: MesozooError) => void) | undefined;
@@ -378,10 +377,7 @@ export class Supervisor {
     const { cluster, reporter } = this;
     if (cluster !== undefined) {
       const sinceMs = Date.now();
-      if (this.connection !== undefined) reportTaskCompletions(reporter, this.connection.transport);
       const stopped = cluster.stop(async (kind, count) => {
-        if (kind === 'master' && this.taskPolicy === 'killTasks')
-          reportStoppedTasks(reporter, this.data, listAgents(this.data), sinceMs);
         if (kind === 'coord') this.tree?.client.close();
         if (kind === 'nats') await this.disconnect();
         reporter.progress(
@@ -392,6 +388,7 @@ export class Supervisor {
       this.recorder.clear();
       if (this.taskPolicy === 'keepTasks')
         reporter.line('    tasks keep running; the next start recovers them');
+      else reportStoppedTasks(reporter, this.data, listAgents(this.data), sinceMs);
       reportStopped(reporter, this.data, sinceMs, formatPath(this.data.path));
     }
     this.logins?.close();
@@ -416,7 +413,7 @@ export class Supervisor {
         resolve();
       };
       onStopSignal(this.reporter, this.follower, stop);
-      void this.host.whenLeft.then(() => stop('killTasks'));
+      void this.host.whenLeft.then(() => stop('requeueTasks'));
       onUncaught((error) => {
         if (this.isStopping) this.reporter.error(error.stack ?? String(error));
         this.isStopping = true;

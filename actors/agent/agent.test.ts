@@ -6,7 +6,7 @@ import { AgentWorld, launchMessage, master } from './testing/world.ts';
 const exited = (exitCode: number) => ({ kind: 'exited', exitCode }) as const;
 
 describe('a shutdown that ends the tasks', () => {
-  const ending = { tasksAtStop: () => 'end' as const };
+  const ending = { tasksAtStop: () => 'requeue' as const };
 
   it('kills the tasks, reports their statuses, and announces that it is leaving', () => {
     const world = AgentWorld.registered(ending);

@@ -5,7 +5,7 @@ import { closeSync, existsSync, globSync, openSync, readFileSync } from 'node:fs
 import { basename, join } from 'node:path';
 import { connect, type NatsConnection, NatsError } from 'nats';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
-import { END_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { pause, requestJson } from '#tests/cluster/harness.ts';
 import { registerInterruptCleanup } from '#tests/cluster/interrupt-cleanup.ts';
@@ -28,7 +28,7 @@ export class MeasuredCluster {
     this.data = new DataDirectory(join(release.directory, 'data'));
     this.stop = registerInterruptCleanup(async () => {
       const exits = [...this.copies].map((copy) => once(copy, 'exit'));
-      for (const copy of this.copies) copy.kill(END_TASKS_SIGNAL);
+      for (const copy of this.copies) copy.kill(REQUEUE_TASKS_SIGNAL);
       await Promise.all(exits);
       await client.close();
       await release.stop();

@@ -224,7 +224,7 @@ function linkIfInteractive({ link }: UpOptions): CommandLocation | undefined {
 export function addDown(program: Command): void {
   program
     .command('down')
-    .description('stop a local cluster: its running tasks, agents, masters, coords and NATS')
+    .description("stop this host's agents, masters, coords and NATS, and requeue its tasks")
     .option('--data <dir>', 'data directory (default: .mesozoo)')
     .option('--now', 'do not wait for services: no drain, no order, and SIGKILL after 3 s')
     .option('--not-at-boot', 'also remove the systemd unit that "up --at-boot" installed')

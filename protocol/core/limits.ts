@@ -221,8 +221,8 @@ export const limits = {
   tasksLive: 200_000,
   dependenciesPerTask: 10_000,
   /**
-   * Attempts of one task that may be lost with their hosts without counting as failures. Limited
-   * because the task may be the cause.
+   * Losses that a task may itself have caused. After so many, a kill for the host's lack of memory
+   * is a failure, and the loss of its wrapper delays it.
    */
   lossesPerTask: 5,
   /** Tasks in one job file. Use an array for more. */

@@ -323,11 +323,11 @@ const schemas = {
       healthTimeoutSeconds: integer.min(1).max(600).default(30),
       ports: portRanges.optional(),
       resources: customResources.default({}),
-      /** With `cleanup`, the agent kills the tasks of its previous run and exits. */
+      /** With `cleanup`, the agent requeues the tasks of its previous run and exits. */
       recover: z.enum(['reconnect', 'cleanup']).default('reconnect'),
       /**
        * What happens to tasks on SIGTERM. Use `requeue` if they would die with the agent, as in a
-       * container.
+       * container. `end` is an older name for it.
        */
       tasksAtStop: z.enum(['keep', 'requeue', 'end']).default('keep'),
       /** The number of agents that share this host's detected resources. */

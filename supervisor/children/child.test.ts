@@ -160,7 +160,7 @@ describe('an orphan', () => {
     const agent = shell(script, 'agent-1');
     await until(() => readFileSync(agent.log, 'utf8') === 'up\n');
     const orphans = [{ name: 'agent-1', ...(agent.child.identity as ProcessIdentity) }];
-    await stopOrphans(orphans, 'killTasks', { agent: 20_000, master: 0, coord: 0, nats: 0 });
+    await stopOrphans(orphans, 'requeueTasks', { agent: 20_000, master: 0, coord: 0, nats: 0 });
     expect(readFileSync(agent.log, 'utf8')).toBe('up\nended\n');
     const { stopGraceMaxMs, stopAcknowledgeMs } = defaultAgentTiming;
     expect(stopGraceMs.agent).toBeGreaterThan(stopGraceMaxMs + 2 * stopAcknowledgeMs);

@@ -8,7 +8,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { END_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import type { ChildRecord, DataDirectory, ProcessesRecord } from '../config/data-directory.ts';
 import { getCommandName } from '../core/paths.ts';
@@ -91,11 +91,11 @@ function readChildName(data: DataDirectory, pid: number): string | undefined {
 /** Stops agents, masters, coords and NATS, in this order. Resolves when all have exited. A grace period begins again while `isBusy`. */
 export async function stopOrphans(
   children: readonly ChildRecord[],
-  agents: 'keepTasks' | 'killTasks',
+  agents: 'keepTasks' | 'requeueTasks',
   graceMs: Readonly<Record<ChildKind, number>> = stopGraceMs,
   isBusy = () => false,
 ): Promise<void> {
-  const agentSignal = agents === 'keepTasks' ? 'SIGKILL' : END_TASKS_SIGNAL;
+  const agentSignal = agents === 'keepTasks' ? 'SIGKILL' : REQUEUE_TASKS_SIGNAL;
   for (const kind of childKinds) {
     const ofKind = children.filter(({ name }) => name.startsWith(kind));
     await Promise.all(

@@ -37,7 +37,7 @@ async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<v
     const orphans = findChildren(data);
     if (orphans.length > 0) {
       reporter.progress(`stopping ${orphans.map(({ name }) => name).join(', ')}`);
-      await stopOrphans(orphans, 'killTasks', stopGraceMs, () => areInstancesStopping(data));
+      await stopOrphans(orphans, 'requeueTasks', stopGraceMs, () => areInstancesStopping(data));
     }
     const agents = listAgents(data);
     const hadTasks = await cleanUpTasks(data, agents);

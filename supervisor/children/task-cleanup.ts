@@ -1,20 +1,13 @@
 /**
- * Tasks outlive their agent. This module kills the tasks of agents that are no longer running, and
+ * Tasks outlive their agent. This module requeues the tasks of agents that are no longer running, and
  * reports tasks that a stop has ended.
  */
 
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
-import type { Transport } from '#actors/ports/actor.ts';
-import { decode } from '#protocol/core/codec.ts';
-import { createSubjects } from '#protocol/nats/subjects.ts';
 import { formatForcedKill } from '#protocol/services/stop-policy.ts';
-import { isFinal } from '#protocol/tasks/task-states.ts';
-import type { TaskEvent } from '#protocol/tasks/task-views.ts';
-import { formatStateName, formatTaskLabel } from '#protocol/tasks/text/task-label.ts';
 import { readShutdownReport } from '#runtime/agent/host/shutdown-report.ts';
 import { spawnWithLog } from '#runtime/basics/log-file.ts';
-import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { buildKeyringEnv } from '../config/keyring.ts';
@@ -57,7 +50,7 @@ export async function cleanUpTasks(
 }
 
 /**
- * Kills the tasks of agents from a previous start with more than `count` agents, since no agent
+ * Requeues the tasks of agents from a previous start with more than `count` agents, since no agent
  * would recover them.
  */
 export async function cleanUpRetiredAgents(
@@ -74,18 +67,6 @@ export async function cleanUpRetiredAgents(
   );
   const sinceMs = Date.now();
   if (await cleanUpTasks(data, retired)) reportStoppedTasks(reporter, data, retired, sinceMs);
-}
-
-/** Reports every task that reaches a final state from now on, whichever user owns it. */
-export function reportTaskCompletions(reporter: Reporter, transport: Transport): void {
-  for (const subjects of [createSubjects(DEFAULT_CLUSTER), createSubjects(DEFAULT_CLUSTER, '*')])
-    transport.subscribe(subjects.taskEvents('*'), ({ payload }) => {
-      const { name, taskId, number, state } = decode(payload).value as unknown as TaskEvent;
-      if (isFinal(state))
-        reporter.line(
-          `    task ${formatTaskLabel({ taskId, number, name })} ${formatStateName(state)}`,
-        );
-    });
 }
 
 /** Reports how many tasks these agents have stopped since the wall-clock time `sinceMs`. */
@@ -105,6 +86,10 @@ export function reportStoppedTasks(
   reporter.line(
     `    ${stoppedCount} running ${stoppedCount === 1 ? 'task was' : 'tasks were'} stopped`,
   );
+  if (stoppedCount > 0)
+    reporter.line(
+      '    tasks without --no-requeue start again, on another host or after the next start; "mesozoo kill TASK" cancels one',
+    );
 }
 
 /** Reports the end of a stop, and names each instance that has needed SIGKILL since `sinceMs`. */

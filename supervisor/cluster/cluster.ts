@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import type { SessionCredentials } from '#actors/client/contract.ts';
 import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
 import { getPortShare } from '#runtime/agent/host/host-resources.ts';
-import { END_TASKS_SIGNAL, REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
 import { toVariables } from '#runtime/nats/login/address.ts';
 import { readSessionFile } from '#runtime/process/session-file.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
@@ -45,12 +45,6 @@ export const ports = {
 
 /** The longest delay of a timer, in place of none: agents wait for their instances. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
-
-const agentSignals = {
-  keepTasks: 'SIGTERM',
-  killTasks: END_TASKS_SIGNAL,
-  requeueTasks: REQUEUE_TASKS_SIGNAL,
-} as const;
 
 export interface ClusterEvents {
   onExit(exit: ChildExit): void;
@@ -212,19 +206,20 @@ export class Cluster {
    */
   async stop(
     beforeStage: (kind: ChildKind, count: number) => Promise<void> | void,
-    tasks: TaskStopPolicy = 'killTasks',
+    tasks: TaskStopPolicy = 'requeueTasks',
   ): Promise<void> {
     this.isStopping = true;
     for (const kind of childKinds) {
       const children = this.children.filter((entry) => entry.kind === kind);
       if (children.length === 0) continue;
       await beforeStage(kind, children.length);
-      const signal = kind === 'agent' ? agentSignals[tasks] : 'SIGTERM';
+      const requeues = kind === 'agent' && tasks === 'requeueTasks';
+      const signal = requeues ? REQUEUE_TASKS_SIGNAL : 'SIGTERM';
       const exited = Promise.all(children.map(({ child }) => child.stop(TIMER_MAX_MS, signal)));
       await awaitExit(this.options.data, exited, stopGraceMs[kind], () => {
         for (const { child } of children) child.signal('SIGKILL');
       });
-      if (signal !== END_TASKS_SIGNAL) continue;
+      if (!requeues) continue;
       await cleanUpTasks(
         this.options.data,
         children.map(({ child }) => child.name),

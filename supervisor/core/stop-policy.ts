@@ -14,7 +14,7 @@ export type ChildKind = keyof typeof stopGraceMs;
 export const childKinds: readonly ChildKind[] = ['agent', 'master', 'coord', 'nats'];
 
 /** With `keepTasks`, tasks keep running and the next agent process adopts them (agent recovery). */
-export type TaskStopPolicy = 'keepTasks' | 'killTasks' | 'requeueTasks';
+export type TaskStopPolicy = 'keepTasks' | 'requeueTasks';
 
 /** Stops a supervisor and its children but leaves tasks running, for an upgrade. */
 export const KEEP_TASKS_SIGNAL = 'SIGQUIT';

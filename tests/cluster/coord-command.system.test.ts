@@ -33,7 +33,7 @@ beforeEach(async () => {
 afterEach(async () => {
   const { supervisor } = data.readProcesses();
   if (supervisor !== undefined) signalProcess(supervisor, 'SIGKILL');
-  await stopOrphans(findOrphans(data.readProcesses()), 'killTasks');
+  await stopOrphans(findOrphans(data.readProcesses()), 'requeueTasks');
   rmSync(directory, { recursive: true, force: true });
 });
 

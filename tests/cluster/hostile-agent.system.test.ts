@@ -68,7 +68,7 @@ beforeAll(async () => {
       MESOZOO_HOSTNAME: 'far',
       MESOZOO_PORT: String(farPort),
       MESOZOO_HTTP_ANONYMOUS: 'none',
-      MESOZOO_TASKS_AT_STOP: 'end',
+      MESOZOO_TASKS_AT_STOP: 'requeue',
     },
   });
   client = await cluster.client();

@@ -61,7 +61,7 @@ afterEach(async () => {
   const data = new DataDirectory(directory);
   const { supervisor, children } = data.readProcesses();
   if (supervisor !== undefined) signalProcess(supervisor, 'SIGKILL');
-  await stopOrphans(findOrphans({ children }), 'killTasks');
+  await stopOrphans(findOrphans({ children }), 'requeueTasks');
   rmSync(directory, { recursive: true, force: true });
 });
 

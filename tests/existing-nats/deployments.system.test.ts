@@ -157,7 +157,7 @@ test('operator mode with a private CA and TLS first, a restart, and a further ag
       MESOZOO_CA: ca,
       MESOZOO_TLS_FIRST: '1',
       MESOZOO_SYSTEM_SECRET: data.loadSecrets().system,
-      MESOZOO_TASKS_AT_STOP: 'end',
+      MESOZOO_TASKS_AT_STOP: 'requeue',
     },
   });
   const exited = once(agent, 'exit');

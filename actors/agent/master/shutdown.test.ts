@@ -47,7 +47,7 @@ it('a shutdown that requeues reports its tasks as lost with their host', () => {
 });
 
 it('an instance that no master retires gets its full grace period, and a batch task 3 s', () => {
-  const world = AgentWorld.registered({ tasksAtStop: () => 'end' });
+  const world = AgentWorld.registered({ tasksAtStop: () => 'requeue' });
   world.launch('db.1', { killGraceMs: 60_000, info: { command: DB_COMMAND } });
   world.launch('batch.1', { killGraceMs: 60_000 });
   const { onSignal } = world.processes;
@@ -97,7 +97,7 @@ function stopBesideDependent(owner: string, timeLeftMs = Infinity, killGraceMs =
     isHurried: () => false,
     readTimeLeftMs: () => timeLeftMs,
   };
-  const world = AgentWorld.registered({ tasksAtStop: () => 'end', hostShutdown });
+  const world = AgentWorld.registered({ tasksAtStop: () => 'requeue', hostShutdown });
   world.launch('db.1', { killGraceMs, info: { command: DB_COMMAND } });
   world.stop();
   return world;
@@ -196,7 +196,7 @@ it.each([
 });
 
 it('an attempt that was being killed when the host shut down stays killed', () => {
-  const { world, last } = running({ tasksAtStop: () => 'end' });
+  const { world, last } = running({ tasksAtStop: () => 'requeue' });
   world.processes.signal = () => undefined;
   world.stop();
   world.run(100);

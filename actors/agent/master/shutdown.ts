@@ -24,7 +24,7 @@ export interface ShutdownReport {
 const requeued: Verdict = {
   state: 'TASK_LOST',
   reason: 'REASON_AGENT_RESTARTED',
-  message: 'The agent was stopped, and its tasks cannot keep running without it',
+  message: 'The agent was stopped',
 };
 
 export interface ShutdownDeps extends Pick<InstanceStopperDeps, 'catalog' | 'host' | 'asksMaster'> {
@@ -111,8 +111,7 @@ export class Shutdown {
   }
 
   private stop(attempt: Attempt, graceMs: number): void {
-    const isRequeued = this.tasks === 'requeue' && !attempt.lifecycle.matches('checkpointing');
-    const verdict = isRequeued ? requeued : undefined;
+    const verdict = attempt.lifecycle.matches('checkpointing') ? undefined : requeued;
     this.deps.attempts.runner.stop(attempt, 'agentShutdown', graceMs, verdict);
   }
 

@@ -159,9 +159,7 @@ export function toTerminalStatus(
     return {
       state: 'TASK_KILLED',
       reason: 'REASON_TASK_KILLED',
-      message: explain(
-        stopping.cause === 'agentShutdown' ? 'The agent was stopped' : `Command ${formatExit(end)}`,
-      ),
+      message: explain(`Command ${formatExit(end)}`),
       ...details,
     };
   if (end.duringShutdown)

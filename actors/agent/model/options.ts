@@ -13,9 +13,9 @@ import type { Uptime, UptimeRecord } from './run-time.ts';
 
 /**
  * What happens to tasks when the agent shuts down. `keep`: they keep running, and the next agent
- * process recovers them. `requeue`: they are killed and rescheduled. `end`: they are killed.
+ * process recovers them. `requeue`: they are killed and rescheduled.
  */
-export type TasksAtStop = 'keep' | 'requeue' | 'end';
+export type TasksAtStop = 'keep' | 'requeue';
 
 export interface AgentOptions {
   readonly cluster: string;

@@ -32,7 +32,7 @@ export function addLeave(program: Command, deps: CommandDeps): void {
       .description('remove a host from the cluster after its tasks have ended'),
   )
     .argument('[host]', 'host name, for operators (default: this host)')
-    .option('--now', 'do not wait for running tasks; they are lost')
+    .option('--now', 'do not wait for running tasks; they are requeued')
     .option('--no-rotate', "keep the cluster's secrets, although the named host had them")
     .option('--data <dir>', "this host's data directory (default: .mesozoo)")
     .addHelpText(

@@ -1,5 +1,5 @@
 /**
- * Decides when an agent process ends its tasks and shuts down: on a signal, or at once with
+ * Decides when an agent process requeues its tasks and shuts down: on a signal, or at once with
  * `--recover cleanup`.
  */
 import { setTimeout as pause } from 'node:timers/promises';
@@ -10,7 +10,7 @@ import { isHostStopping } from '../../basics/host-state.ts';
 import type { ConnectedTransport } from '../../nats/nats.ts';
 import { connectRole } from '../../nats/role-connection.ts';
 import type { ProcessConfig } from '../../process/config.ts';
-import { END_TASKS_SIGNAL, REQUEUE_TASKS_SIGNAL } from './shutdown-report.ts';
+import { REQUEUE_TASKS_SIGNAL } from './shutdown-report.ts';
 
 const CONNECT_MS = 1_000;
 /** Gives executors time to report the attempts that had already exited. */
@@ -22,12 +22,11 @@ export class ShutdownTrigger {
   readonly onlyCleansUp: boolean;
   private readonly config: ProcessConfig<'agent'>;
   private isOffline = false;
-  private wasSignalled = false;
 
   constructor(config: ProcessConfig<'agent'>) {
     this.config = config;
     this.onlyCleansUp = config.recover === 'cleanup';
-    this.tasks = this.onlyCleansUp ? 'end' : config.tasksAtStop;
+    this.tasks = this.onlyCleansUp || config.tasksAtStop !== 'keep' ? 'requeue' : 'keep';
   }
 
   /**
@@ -56,20 +55,19 @@ export class ShutdownTrigger {
     }
   }
 
-  /** Call when the agent begins to stop. An ordinary signal or a cleanup may be part of the host's shutdown. */
+  /** Call when the agent begins to stop. An ordinary signal may be part of the host's shutdown. */
   chooseTasks(): TasksAtStop {
-    if (!this.wasSignalled && isHostStopping()) this.tasks = 'requeue';
+    if (this.tasks === 'keep' && isHostStopping()) this.tasks = 'requeue';
     return this.tasks;
   }
 
-  /** Resolves with the cause once the agent should end its tasks. */
+  /** Resolves with the cause once the agent should requeue its tasks. */
   async waitForTrigger(isRegistered: () => boolean): Promise<string> {
     if (!this.onlyCleansUp) {
       const signal = await new Promise<string>((resolve) =>
-        process.on(END_TASKS_SIGNAL, resolve).on(REQUEUE_TASKS_SIGNAL, resolve),
+        process.on('SIGUSR2', resolve).on(REQUEUE_TASKS_SIGNAL, resolve),
       );
-      this.wasSignalled = true;
-      this.tasks = signal === END_TASKS_SIGNAL ? 'end' : 'requeue';
+      this.tasks = 'requeue';
       return signal;
     }
     let polls = 0;

@@ -5,6 +5,7 @@
  */
 import type { Logger } from '#actors/ports/actor.ts';
 import type { ProcessEnd } from '#actors/ports/processes.ts';
+import { readStat } from '../linux/proc.ts';
 import type { ProcessTable } from '../linux/process-table.ts';
 import { sendSignal } from '../linux/signals.ts';
 import { type ExitRecord, hasGrace, readEnd, readRelayPid } from '../sandbox/runs.ts';
@@ -85,12 +86,13 @@ export class AdoptedProcessPoller {
   private isRunning(entry: Watched): boolean {
     if (entry.exitRecord !== undefined) return false;
     const { tree } = entry;
-    const { run, wrapperPid } = tree.started;
+    const { run, wrapperPid, startTime } = tree.started;
     entry.wasRunning = tree.leader() !== undefined;
     if (entry.wasRunning || tree.findPredating(readRelayPid(run))) return true;
     // The order matters: a wrapper writes its exit record before it exits.
     const hasWrapper = tree.findPredating(wrapperPid) !== undefined;
-    const isRebooted = !tree.isOfThisBoot();
+    // A host that is a container keeps the kernel's boot id, but gets a new first process.
+    const isRebooted = !tree.isOfThisBoot() || (readStat(1)?.startTime ?? 0) > startTime;
     const end = { kind: 'vanished', ...(isRebooted && { duringShutdown: isRebooted }) } as const;
     entry.exitRecord =
       readEnd(run, isRebooted) ?? (hasWrapper ? undefined : { end, isClean: false });

@@ -14,8 +14,6 @@ import type { StoredAttempt, StoredTask } from './stored-task.ts';
 
 /** Allows for the drift and the rounding of an agent's clock. */
 const CLOCK_TOLERANCE = 0.99;
-/** "Requeued automatically, up to five times". */
-const FREE_LOSSES = 5;
 
 const failures: readonly TaskReason[] = ['REASON_COMMAND_EXITED', 'REASON_COMMAND_SIGNALLED'];
 const losses: readonly TaskReason[] = [
@@ -31,6 +29,9 @@ type Ranks = readonly (VirtualProcess | undefined)[];
 
 const getExitCode = (process: VirtualProcess | undefined) =>
   process?.end?.kind === 'exited' ? process.end.exitCode : undefined;
+
+const isLostAfterStart = (rank: { state: string; startedAtMs?: number | undefined }) =>
+  rank.state === 'TASK_LOST' && rank.startedAtMs !== undefined;
 
 /** Yields the contradictions in the outcome of an attempt, which has just been committed. */
 export function* validateOutcome(
@@ -50,6 +51,8 @@ export function* validateOutcome(
       ? decisive.every((process) => getExitCode(process) === 0)
       : isReasonTrue(facts, task, reason, ranks);
   if (!isTrue) yield `${summary}, which nothing explains`;
+  if (state === 'TASK_FINISHED' && task.node.attempt?.ranks?.some(isLostAfterStart))
+    yield `${summary}, although a rank was lost with its host`;
   // The reason of a gang or of a requeued task may hide that an agent was removed.
   const mayBeAbandoned =
     ranks.length > 1 || reason === 'REASON_REQUEUED' || reason === 'REASON_AGENT_REMOVED';
@@ -124,8 +127,7 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     ['REASON_MAX_COMPLETION_TIME_REACHED'],
     attempts.filter(({ isRevocable }) => !isRevocable),
   );
-  const used =
-    count(failures) + timeouts + Math.max(0, count(losses) - (isRequeued ? FREE_LOSSES : 0));
+  const used = count(failures) + timeouts + (isRequeued ? 0 : count(losses));
   // An eviction counts without `requeue`, but the launch that a stopping agent rejects never does.
   const started = attempts.filter(({ rankIds }) =>
     rankIds.every((rank) => facts.processes.has(rank)),

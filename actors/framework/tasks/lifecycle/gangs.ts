@@ -12,7 +12,7 @@ import type { TaskEventType } from '../model/chart.ts';
 import type { Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { killLaunches } from './launches.ts';
-import { isLive, recordReport, toDetails, toTaskEvent } from './statuses.ts';
+import { isLive, isLostWithAgent, recordReport, toDetails, toTaskEvent } from './statuses.ts';
 import type { TaskLifecycle } from './task-lifecycle.ts';
 
 export interface GangControllerDeps {
@@ -120,12 +120,19 @@ export class GangController {
 }
 
 /**
- * Whether a rank that was lost with its host replaces the first failure. The other ranks fail when
- * they lose their connections to it, long before its host is back to report the loss.
+ * Whether a rank that was lost with its host replaces the end of another, which may be reported
+ * long before it. That rank may have failed without its peer, waited for it until the time limit,
+ * or run the rest of a script without its step.
  */
 function explainsFailure(task: Task, { firstFailure }: Gang, status: TaskStatus): boolean {
-  const hasExited = firstFailure?.details.reason?.startsWith('REASON_COMMAND_') === true;
-  return hasExited && toTaskEvent(task, status) === 'AGENT_LOST';
+  const { event, details } = firstFailure!;
+  const mayBeConsequence =
+    event === 'ATTEMPT_FINISHED' ||
+    details.reason === 'REASON_MAX_COMPLETION_TIME_REACHED' ||
+    details.reason?.startsWith('REASON_COMMAND_') === true;
+  return (
+    mayBeConsequence && (isLostWithAgent(status) || toTaskEvent(task, status) === 'AGENT_LOST')
+  );
 }
 
 /** Sums the ranks' usage. Memory is an upper bound, because their peaks need not coincide. */

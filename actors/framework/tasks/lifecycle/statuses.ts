@@ -38,9 +38,10 @@ export function toTaskEvent(
   { request, chart, losses = 0 }: Task,
   { state, reason, exit_code: exitCode, killed_within_allocation: isWithinAllocation }: TaskStatus,
 ): TaskEventType {
-  const mayRequeueLoss = request.requeue !== false && losses < limits.lossesPerTask;
+  const mayRequeue = request.requeue !== false;
   // Its host has failed the task, so its exit code says nothing about it.
-  if (isWithinAllocation && mayRequeueLoss && !chart.context.killRequested) return 'AGENT_LOST';
+  const isVictim = isWithinAllocation && losses < limits.lossesPerTask;
+  if (isVictim && mayRequeue && !chart.context.killRequested) return 'AGENT_LOST';
   if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))
     return 'ATTEMPT_FAILED_PERMANENTLY';
   const isRejected = reason !== undefined && refusalReasons.includes(reason);
@@ -48,14 +49,16 @@ export function toTaskEvent(
   if (state === 'TASK_LOST' && (isRejected || reason === 'REASON_TASK_UNKNOWN'))
     return 'ATTEMPT_REFUSED';
   const isEvicted = reason === 'REASON_AGENT_DRAINING' || reason === 'REASON_CONTAINER_PREEMPTED';
-  if (state === 'TASK_KILLED' && isEvicted && request.requeue !== false) return 'ATTEMPT_DRAINED';
+  if (state === 'TASK_KILLED' && isEvicted && mayRequeue) return 'ATTEMPT_DRAINED';
   // Mesos reports a failed health check as TASK_KILLED. Treat it as a failure, so that the task can
   // be retried.
   if (state === 'TASK_KILLED' && reason === HEALTH_REASON) return 'ATTEMPT_FAILED';
-  const isLostWithAgent =
-    state === 'TASK_LOST' && reason !== undefined && agentLossReasons.includes(reason);
-  if (isLostWithAgent && mayRequeueLoss) return 'AGENT_LOST';
+  if (isLostWithAgent({ state, reason }) && mayRequeue) return 'AGENT_LOST';
   return eventsByState[state]!;
+}
+
+export function isLostWithAgent({ state, reason }: Pick<TaskStatus, 'state' | 'reason'>): boolean {
+  return state === 'TASK_LOST' && reason !== undefined && agentLossReasons.includes(reason);
 }
 
 /** Builds a status that does not come from a launch. */

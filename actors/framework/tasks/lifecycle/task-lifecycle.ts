@@ -10,6 +10,7 @@ import { InspectedCollection } from '#actors/core/inspected-collection.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Inspection } from '#actors/ports/inspection.ts';
 import { taskMachine } from '#machines/scheduling/task.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
@@ -38,9 +39,9 @@ import { TimerQueue } from './timer-queue.ts';
 
 /** The delay before a rejected attempt is retried, so that an agent that rejects every launch causes no busy loop. */
 const REJECTION_BACKOFF_MS = 500;
-/** The first delay after a host has run out of memory. Five of them add up to 20 minutes. */
-const MEMORY_BACKOFF_MS = 10_000;
-const MEMORY_BACKOFF_FACTOR = 3;
+/** The first delay of `countLoss`. Five of them add up to 20 minutes. */
+const LOSS_BACKOFF_MS = 10_000;
+const LOSS_BACKOFF_FACTOR = 3;
 
 export interface LifecycleDeps {
   readonly slicer: CommitSlicer;
@@ -110,7 +111,6 @@ export class TaskLifecycle implements TaskTransitions {
     const before = task.chart;
     const { next, actions } = taskChart.advance(before, event);
     task.chart = next;
-    if (event === 'AGENT_LOST') task.losses = (task.losses ?? 0) + 1;
     // Neither a rejected launch nor a prefetched attempt that was taken back has run.
     const hasRun = before.isActive && event !== 'ATTEMPT_REFUSED' && task.attempt !== undefined;
     const isRestart = hasRun && !next.isActive && !next.isFinal;
@@ -128,8 +128,7 @@ export class TaskLifecycle implements TaskTransitions {
       this.arrays.park(task);
       this.arrays.advance(task.element.array);
     }
-    if (event === 'AGENT_LOST' && details.memoryKill !== undefined && next.value === 'queued')
-      this.postponeForMemory(task, details);
+    if (event === 'AGENT_LOST') this.countLoss(task, details);
     if (isRestart || next.isFinal) this.leases.onHolderStopped(task);
     this.dependencies.propagate();
   }
@@ -273,9 +272,18 @@ export class TaskLifecycle implements TaskTransitions {
     );
   }
 
-  /** What exhausted the host may still run, and would use up the task's requeues within seconds. */
-  private postponeForMemory(task: Task, details: TransitionDetails): void {
-    const delayMs = MEMORY_BACKOFF_MS * MEMORY_BACKOFF_FACTOR ** (task.losses! - 1);
+  /**
+   * Delays a task whose loss may repeat at once: what exhausted the host's memory may still run,
+   * and a task that keeps losing its wrapper may be killing it.
+   */
+  private countLoss(task: Task, details: TransitionDetails): void {
+    const isForMemory = details.memoryKill !== undefined;
+    if (!isForMemory && details.reason !== 'REASON_EXIT_UNKNOWN') return;
+    task.losses = (task.losses ?? 0) + 1;
+    const delays = isForMemory ? task.losses : task.losses - limits.lossesPerTask;
+    if (delays < 1 || task.chart.value !== 'queued') return;
+    const exponent = Math.min(delays, limits.lossesPerTask) - 1;
+    const delayMs = LOSS_BACKOFF_MS * LOSS_BACKOFF_FACTOR ** exponent;
     task.request = recordChanges(task, {
       beginAtMs: Math.ceil(this.deps.clock.wallMs() + delayMs),
     });
