@@ -1,8 +1,8 @@
 /**
  * Exec: an additional command inside a running attempt, for a health check or `mesozoo exec`. It is
- * not checkpointed, and ends with the attempt or with the agent process.
+ * not checkpointed, and ends with the attempt or, unless it is resumable, with the agent process.
  */
-import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { Resumption, TerminalSize } from '#protocol/agents/attachment.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import type { LaunchFailure, LaunchSpec, Pipe, PipeHandlers } from './processes.ts';
 
@@ -17,6 +17,7 @@ export interface ExecSpec {
   readonly isSilent?: boolean;
   /** The command is part of the task's definition, and so may contain references `${{ … }}`. */
   readonly isCheck?: boolean;
+  readonly resumption?: Resumption | undefined;
 }
 
 /**
@@ -44,15 +45,17 @@ export interface ExecProcess extends Pipe {
    * Signals the command and its descendants. The signal is deferred while the command is starting.
    */
   signal(signal: TaskSignal): void;
+  /** Leaves a resumable command running. Absent if the runtime cannot resume one. */
+  detach?(): void;
 }
 
 /** Derives the spec for `Processes.execInTask` from the attempt's launch spec. */
 export function toExecLaunchSpec(
   own: LaunchSpec,
-  { argv, env, terminal, isSilent }: ExecSpec,
+  { argv, env, terminal, isSilent, resumption }: ExecSpec,
 ): LaunchSpec {
   const input = isSilent ? undefined : (terminal ?? 'stream');
-  return { ...own, argv, env: { ...own.env, ...env }, input };
+  return { ...own, argv, env: { ...own.env, ...env }, input, resumption };
 }
 
 const nothing = () => undefined;

@@ -3,7 +3,7 @@
  * and by `simulation/processes/`.
  */
 
-import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { Resumption, TerminalSize } from '#protocol/agents/attachment.ts';
 import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { OutputName, ProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
@@ -27,6 +27,11 @@ export interface Pipe {
   /** Stops reading until `resume`. */
   pause(): void;
   resume(): void;
+}
+
+export interface InputPipe extends Pipe {
+  /** How much previous agent processes have written, if one has opened the stream. */
+  readonly earlierBytes?: number | undefined;
 }
 
 /** Always called asynchronously. */
@@ -100,6 +105,8 @@ export interface LaunchSpec extends ProcessSettings {
    * Default: empty stdin.
    */
   readonly input?: 'stream' | TerminalSize;
+  /** For `execInTask`. */
+  readonly resumption?: Resumption | undefined;
 }
 
 /** Identifies a process despite pid reuse. Plain data that can be checkpointed. */
@@ -247,10 +254,10 @@ export interface Processes {
     length: number,
   ): { readonly bytes: Uint8Array; readonly size: number; readonly from?: number } | undefined;
   /**
-   * Opens the command's stdin. A stream can be opened once per launch, a terminal at any time.
-   * Undefined if the command has no input, or if a previous agent process has written to it.
+   * Opens the command's stdin. A stream can be opened once per agent process, a terminal at any time.
+   * Undefined if the command has no input, or if it is unknown how much of it was written.
    */
-  openInput(sandbox: string, handlers: PipeHandlers): Pipe | undefined;
+  openInput(sandbox: string, handlers: PipeHandlers): InputPipe | undefined;
   /**
    * Whether one of the command's processes is the peer of this connection. May take milliseconds.
    */

@@ -21,6 +21,8 @@ export interface ByteChannelOptions {
    * peer already has are skipped.
    */
   readonly joins?: boolean;
+  /** Without `joins`: the peer's offset of our first byte. */
+  readonly firstOffset?: number;
   readonly sendMessage: (message: ChannelMessage) => void;
   /** Called once, when both ends have received everything or one end has gone. */
   readonly onClose: () => void;
@@ -49,7 +51,8 @@ export class ByteChannel {
   private ticksWithoutProgress = 0;
   private allSent: boolean;
 
-  private received = 0;
+  /** The offset of the next byte for the pipe. May be set together with `pipe`. */
+  received = 0;
   private allReceived: boolean;
 
   constructor(options: ByteChannelOptions) {
@@ -132,7 +135,7 @@ export class ByteChannel {
   }
 
   private onAck({ upTo, window }: ChannelMessages['ack']): void {
-    this.base ??= this.options.joins === true ? upTo : 0;
+    this.base ??= this.options.joins === true ? upTo : (this.options.firstOffset ?? 0);
     const arrived = upTo - this.base;
     // A stale acknowledgement that a newer one has overtaken.
     if (arrived < this.acknowledged) return;

@@ -70,7 +70,11 @@ async function runSlurmCommand(
     platform,
     commandLine: [name, ...words],
     clusterVariables: getClusterVariables(command, platform.env),
-    connect: (options) => (connecting ??= connectCommand(platform, command, name, options)),
+    connect: (options) =>
+      (connecting ??= connectCommand(platform, command, name, options).catch((error) => {
+        connecting = undefined;
+        throw error;
+      })),
     print(lines) {
       platform.stdout.write(lines.map((line) => `${line}\n`).join(''));
     },

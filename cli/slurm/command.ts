@@ -28,7 +28,7 @@ export interface SlurmContext {
   /** Environment variables that point commands inside a job at this command's cluster. */
   readonly clusterVariables: Readonly<Record<string, string>>;
   /**
-   * Connects on the first call and returns the same connection afterwards. It is closed when the
+   * Connects unless an earlier call has succeeded. The connection is closed when the
    * command ends.
    */
   connect(options?: CommandConnectOptions): Promise<Connection>;

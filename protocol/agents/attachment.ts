@@ -9,6 +9,7 @@
 import {
   bytes,
   type Check,
+  type Checked,
   createMessageReader,
   flag,
   integer,
@@ -51,6 +52,19 @@ export interface TerminalSize {
   readonly rows: number;
 }
 
+/**
+ * Makes an exec command outlive its session and its agent: only `leave`, a revocation or the task's
+ * end kills it. A later session with the same `id` continues it. The numbers are the offsets in its
+ * streams at which this session's channels begin.
+ */
+const resumption = record({
+  id: refine(text(32), (id) => /^[0-9a-f]{32}$/.test(id)),
+  stdin: integer(),
+  stdout: integer(),
+  stderr: integer(),
+});
+export type Resumption = Checked<typeof resumption>;
+
 const channelMessages = {
   /** `end` marks EOF after these bytes. */
   data: { channel, offset: integer(), data: bytes, end: flag },
@@ -74,6 +88,9 @@ const clientMessages = {
     size: optional(terminalSize),
     /** The client's silence does not count while a network partition may be its cause. */
     survivesPartitions: optional(flag),
+    resumption: optional(resumption),
+    /** The client can repeat acknowledged input, which a restarted agent may not have passed on. */
+    replaysInput: optional(flag),
   },
   /** Opens a connection to a port on the agent's host. */
   connect: { channel, port: within(1, 65_535) },
@@ -82,17 +99,17 @@ const clientMessages = {
 
 /**
  * `none`: the task has no stdin. `ended`: stdin is closed. `replaced`: another client writes to it.
- * `lost`: the agent was restarted and does not know how much had arrived.
+ * `lost`: the agent was restarted and the input cannot be continued.
  */
 const inputStates = ['none', 'open', 'ended', 'replaced', 'lost'] as const;
 export type InputState = (typeof inputStates)[number];
 
 const agentMessages = {
   ...channelMessages,
-  agentHeartbeat: { input: oneOf<InputState>([...inputStates]) },
+  agentHeartbeat: { input: oneOf<InputState>([...inputStates]), isResumable: optional(flag) },
   /** Ends a `task.exec`, after all output. One of the two fields is set. */
   exited: { exitCode: optional(integer()), failure: optional(text(64 * 1024)) },
-  /** Ends a `task.attach` because the client has lost its permission. */
+  /** Ends a `task.attach` whose client has lost its permission, or a resumable exec's session. */
   revoked: { reason: text(1024) },
 };
 

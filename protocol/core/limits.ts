@@ -367,8 +367,8 @@ export const limits = {
    * escaping.
    */
   execOutputBytes: 64 * 1024,
-  /** Concurrent `exec` commands on one agent; each may buffer three flow-control windows. */
-  execsPerAgent: 128,
+  /** Concurrent `exec` commands on one agent. srun needs one for each task on another node. */
+  execsPerAgent: 1024,
   /**
    * Completed tasks that an agent shows over HTTP, and exit statuses of nested containers that it
    * keeps.

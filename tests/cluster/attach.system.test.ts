@@ -133,16 +133,16 @@ describe('piped stdin', () => {
   );
 
   it(
-    'fails the task with an explanation when the agent restarts in the middle of it',
+    'goes on when the agent restarts in the middle of it',
     async () => {
-      const run = mesozoo('pipe', 'submit', '--', 'cat; echo the end');
+      const run = mesozoo('pipe', 'submit', '--', 'dd bs=1 count=10');
       run.type('half');
       await run.waitForOutput('half');
       await cluster.kill('agent-1');
       cluster.start('agent-1');
-      expect(await run.exit).not.toBe(0);
-      expect(run.output).toContain('its agent restarted');
-      expect(run.output).not.toContain('the end');
+      run.type(', rest');
+      expect(await run.exit).toBe(0);
+      expect(run.output).toContain('half, rest');
     },
     TIMEOUT_MS,
   );

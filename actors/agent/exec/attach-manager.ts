@@ -36,6 +36,8 @@ interface Input {
   state: Exclude<InputState, 'replaced'>;
   channel?: ByteChannel;
   writer?: AttachSession;
+  /** A previous agent process may have acknowledged more than it has passed on. */
+  needsReplay?: boolean;
 }
 
 export class AttachManager {
@@ -67,7 +69,7 @@ export class AttachManager {
       attemptId,
       toSessionUser(user, attempt.task?.owner),
       {
-        heartbeat: (wantsInput, isFirst) => this.onHeartbeat(client, wantsInput, isFirst),
+        heartbeat: (message, isFirst) => this.onHeartbeat(client, message, isFirst),
         signal: (signal) =>
           attempts.running(attemptId) && attempts.runner.forwardSignal(attempt, signal),
         resize: (size) => {
@@ -92,8 +94,16 @@ export class AttachManager {
     for (const client of this.clients) client.close();
   }
 
-  private onHeartbeat(client: AttachSession, wantsInput: boolean, isFirst: boolean): void {
+  private onHeartbeat(
+    client: AttachSession,
+    { input: wantsInput, replaysInput }: AttachedClientMessages['clientHeartbeat'],
+    isFirst: boolean,
+  ): void {
     const input = wantsInput ? this.getInput(client.attemptId) : undefined;
+    if (input?.needsReplay && !replaysInput) {
+      client.send({ type: 'agentHeartbeat', input: 'lost' });
+      return;
+    }
     if (isFirst && input !== undefined) input.writer = client;
     const isWriter = input?.writer === client;
     const state = input?.state ?? 'none';
@@ -153,7 +163,10 @@ export class AttachManager {
         input.state = 'ended';
       },
     });
-    channel.pipe = processes.openInput(attemptId, channel.handlers);
+    const pipe = processes.openInput(attemptId, channel.handlers);
+    channel.pipe = pipe;
+    channel.received = pipe?.earlierBytes ?? 0;
+    input.needsReplay = pipe?.earlierBytes !== undefined;
     if (channel.pipe === undefined) input.state = 'lost';
     else input.channel = channel;
     this.timer ??= this.deps.clock.after(ATTACH_HEARTBEAT_MS, () => this.tickInputs());

@@ -36,12 +36,13 @@ export interface AttachSessionDeps extends Pick<Ports, 'clock' | 'random' | 'log
 /** What a client is attached to: a task's own command, or an exec command. */
 export interface AttachTarget extends Pick<Console, 'signal' | 'resize'> {
   /** Must answer with `agentHeartbeat`. The first call precedes any signal or resize. */
-  heartbeat(wantsInput: boolean, isFirst: boolean): void;
+  heartbeat(message: AttachedClientMessages['clientHeartbeat'], isFirst: boolean): void;
   /** Receives requests for connections, and messages for channels that the session does not own. */
   receive?(message: ChannelMessage | AttachedClientMessages['connect']): void;
   /** Tells the client why the session is about to end. */
   revoked(reason: string): void;
-  closed(): void;
+  /** `mayReturn`: the client has neither left nor been expelled. */
+  closed(mayReturn: boolean): void;
 }
 
 export class AttachSession {
@@ -105,11 +106,11 @@ export class AttachSession {
   }
 
   /** Must be called only once. The target may still send while it is told. */
-  close(): void {
+  close(mayReturn = false): void {
     this.timer.cancel();
     this.subscription.unsubscribe();
     this.endAuthorization();
-    this.target.closed();
+    this.target.closed(mayReturn);
     this.inbox = undefined;
   }
 
@@ -132,18 +133,14 @@ export class AttachSession {
     else this.target.receive?.(message);
   }
 
-  private onHeartbeat({
-    inbox,
-    input,
-    size,
-    interrupts,
-    survivesPartitions = false,
-  }: AttachedClientMessages['clientHeartbeat']): void {
+  private onHeartbeat(message: AttachedClientMessages['clientHeartbeat']): void {
+    const { inbox, size, interrupts, survivesPartitions = false, resumption } = message;
     if (!isInbox(inbox, this.deps.transport.replyPrefixes)) return;
     const isFirst = this.inbox === undefined;
     this.inbox = inbox;
-    this.survivesPartitions = survivesPartitions;
-    this.target.heartbeat(input, isFirst);
+    // The next session of a resumable command has to wait for the end of this one.
+    this.survivesPartitions = survivesPartitions && resumption === undefined;
+    this.target.heartbeat(message, isFirst);
     if (interrupts > this.interrupts) this.target.signal('SIGINT');
     this.interrupts = Math.max(this.interrupts, interrupts);
     if (size && (size.columns !== this.size?.columns || size.rows !== this.size.rows))
@@ -156,7 +153,7 @@ export class AttachSession {
     this.silentMs += ATTACH_HEARTBEAT_MS;
     if (this.survivesPartitions && this.deps.execSessions.isPartitioned(this.attemptId))
       this.timeoutMs = this.silentMs + RECONNECT_TIMEOUT_MS;
-    if (this.silentMs > this.timeoutMs) this.close();
+    if (this.silentMs > this.timeoutMs) this.close(true);
     // Retransmissions into a partition would only fill buffers.
     else if (this.silentMs <= ATTACH_TIMEOUT_MS)
       for (const channel of this.channels.values()) channel.tick();

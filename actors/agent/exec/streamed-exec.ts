@@ -1,6 +1,6 @@
 /**
  * An exec command with its one attached client. The command starts at the client's first heartbeat,
- * and is killed when the session ends.
+ * and is killed when the session ends, unless it is resumable.
  */
 import { INPUT_CHANNEL, OUTPUT_CHANNELS } from '#protocol/agents/attachment.ts';
 import type { SessionUser } from '#protocol/auth/user-api.ts';
@@ -27,13 +27,18 @@ export class StreamedExec {
   private readonly full = new Set<number>();
   private command: ExecProcess | undefined;
   private end: ExecExit | undefined;
+  private isResumable = false;
 
   constructor(deps: StreamedExecDeps, { attemptId, user, spec, onClosed }: Options) {
     this.session = new AttachSession(deps, attemptId, user, {
-      heartbeat: (wantsInput, isFirst) => {
-        if (isFirst) this.start(deps, spec, wantsInput);
+      heartbeat: ({ input: wantsInput, resumption }, isFirst) => {
+        if (isFirst) this.start(deps, { ...spec, resumption }, wantsInput);
         const input = this.session.channels.get(INPUT_CHANNEL);
-        this.session.send({ type: 'agentHeartbeat', input: input ? 'open' : 'ended' });
+        this.session.send({
+          type: 'agentHeartbeat',
+          input: input ? 'open' : 'ended',
+          ...(this.isResumable && { isResumable: true }),
+        });
         input?.sendAck();
         this.sendExit();
       },
@@ -41,8 +46,9 @@ export class StreamedExec {
       resize: (size) => spec.terminal && this.command?.resize(size),
       revoked: (reason) =>
         this.session.send({ type: 'exited', failure: `${reason}, which ends the command` }),
-      closed: () => {
-        this.command?.destroy();
+      closed: (mayReturn) => {
+        if (mayReturn && this.isResumable) this.command!.detach!();
+        else this.command?.destroy();
         onClosed();
       },
     });
@@ -50,11 +56,10 @@ export class StreamedExec {
   }
 
   destroy(): void {
-    this.session.send({
-      type: 'exited',
-      failure: 'the agent was stopped, and has ended the command',
-    });
-    this.session.close();
+    const reason = 'the agent was stopped';
+    if (this.isResumable) this.session.send({ type: 'revoked', reason });
+    else this.session.send({ type: 'exited', failure: `${reason}, and has ended the command` });
+    this.session.close(true);
   }
 
   private start({ attempts }: StreamedExecDeps, spec: ExecSpec, hasInput: boolean): void {
@@ -77,6 +82,7 @@ export class StreamedExec {
         for (const output of Object.values(outputs)) output.handlers.ended();
       },
     });
+    this.isResumable = spec.resumption !== undefined && this.command.detach !== undefined;
     if (hasInput)
       session.openChannel(INPUT_CHANNEL, 'in', () => this.sendExit()).pipe = this.command;
     else if (spec.terminal === undefined) this.command.end();

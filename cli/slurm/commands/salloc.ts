@@ -5,6 +5,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ExecResult } from '#protocol/tasks/exec-api.ts';
 import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
@@ -32,6 +33,7 @@ import { buildEntryRequest, JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
 import { omitParentVariables, submitJob } from '../request/submission.ts';
 import { buildLimitLines, OPEN_FILES_VARIABLE, readOwnLimits } from '../resource-limits.ts';
 import type { Environment } from '../steps/current-job.ts';
+import { waitOutOutage } from '../steps/resumable-exec.ts';
 import { validateStepOptions } from '../steps/step-options.ts';
 import { signalName } from '../values.ts';
 
@@ -147,7 +149,7 @@ async function buildEnvironment(call: SlurmContext, { taskId }: TaskView): Promi
   const { env } = call.platform;
   const print = 'print "$_=$ENV{$_}\\0" for grep /^SLURM_/, keys %ENV';
   const request = buildEntryRequest(taskId, ['perl', '-e', print]);
-  const reply = await requestTask(call, 'task.exec', request, { idempotent: true });
+  const reply = await waitOutOutage(call, () => requestTask(call, 'task.exec', request));
   const { stdout, stderr, exitCode } = reply as ExecResult;
   if (exitCode !== 0)
     throw new MesozooError('LAUNCH_FAILED', `the job's variables cannot be read: ${stderr.trim()}`);
@@ -177,8 +179,10 @@ async function release(call: SlurmContext, { taskId }: TaskView, exitCode: numbe
   const how = { streams: [], untilEnd: true, signal: following.signal };
   const ended = followTask(await call.connect(), taskId, how, {}).catch(() => undefined);
   // The job may end, and thereby kill the exec command, before that has replied.
-  requestTask(call, 'task.exec', request, { idempotent: true }).catch(() => undefined);
-  const late = once(AbortSignal.timeout(RELEASE_SECONDS * 1000), 'abort').then(() => undefined);
+  const send = async () => following.signal.aborted || requestTask(call, 'task.exec', request);
+  const late = waitOutOutage(call, send)
+    .catch(() => undefined)
+    .then(() => pause(RELEASE_SECONDS * 1000, undefined, { ref: false }));
   const task = await Promise.race([ended, late]);
   following.abort();
   if (task === undefined) await cancelJob(call, taskId);

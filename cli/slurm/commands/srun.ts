@@ -34,6 +34,7 @@ import { omitParentVariables, submitJob } from '../request/submission.ts';
 import { readOwnLimits } from '../resource-limits.ts';
 import { type CurrentJob, readCurrentJob } from '../steps/current-job.ts';
 import { PASSED_SIGNALS } from '../steps/local-task.ts';
+import { killCommands, waitOutOutage } from '../steps/resumable-exec.ts';
 import { formatEnd } from '../steps/run-tasks.ts';
 import { type Caller, runStep } from '../steps/step.ts';
 import { planCommands, validateStepOptions } from '../steps/step-options.ts';
@@ -59,7 +60,7 @@ export const srun: SlurmCommand = {
     overlap E|preserve-env prolog= pty quit-on-interrupt r|relative= task-epilog= task-prolog= u|unbuffered W|wait=`,
   // Those from serve-steps on are not Slurm's: they select the internal roles of this command.
   ignored: `${IGNORED_JOB_OPTIONS} accel-bind= cpu-bind= cpu_bind= msg-timeout= slurmd-debug= T|threads= serve-steps
-    run-request run-gang serve-pmix= probe-pmix`,
+    run-request run-gang serve-pmix= probe-pmix kill-commands`,
   refused: {
     ...REFUSED_JOB_OPTIONS,
     'bcast? bcast-exclude= compress? send-libs?':
@@ -81,6 +82,7 @@ export const srun: SlurmCommand = {
       call.print([(await import('../pmix/library.ts')).loadLibrary(env).getVersion()]);
       return 0;
     }
+    if (options.has('kill-commands')) return killCommands(call, words);
     if (options.has('run-gang'))
       return (await import('../request/mpi-gang.ts')).runGang(env, words);
     const job = env[JOB_DIRECTORY_VARIABLE] === undefined ? undefined : readCurrentJob(env);
@@ -116,10 +118,10 @@ async function listMpiTypes(call: SlurmContext): Promise<number> {
 /** Returns the job of salloc. Variables from a job of another cluster, or of Slurm, do not count. */
 async function findAllocation(call: SlurmContext): Promise<string | undefined> {
   const { SLURM_JOB_ID, SLURM_JOBID, SLURM_CLUSTER_NAME } = call.platform.env;
-  const { cluster } = await call.connect();
-  return (SLURM_CLUSTER_NAME ?? cluster) === cluster
-    ? SLURM_JOB_ID || SLURM_JOBID || undefined
-    : undefined;
+  const jobId = SLURM_JOB_ID || SLURM_JOBID;
+  if (!jobId) return undefined;
+  const { cluster } = await waitOutOutage(call, () => call.connect());
+  return (SLURM_CLUSTER_NAME ?? cluster) === cluster ? jobId : undefined;
 }
 
 function runStepHere(

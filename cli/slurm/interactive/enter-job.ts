@@ -8,13 +8,14 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { createContext } from '../../core/context.ts';
-import { requestExec, runExecSession } from '../../tasks/attached/exec.ts';
+import { runExecSession } from '../../tasks/attached/exec.ts';
 import { commandsDirectory, failUsage, type SlurmContext } from '../command.ts';
 import { type Option, Options } from '../getopt.ts';
 import type { Job } from '../job.ts';
 import { findJobs, parseJobId } from '../jobs.ts';
 import { buildEntryRequest, ENTER_VARIABLE, JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
 import type { Environment } from '../steps/current-job.ts';
+import { requestResumableExec, waitOutOutage } from '../steps/resumable-exec.ts';
 import type { Caller } from '../steps/step.ts';
 
 interface StepRequest {
@@ -37,7 +38,8 @@ export async function runStepInJob(
   words: readonly string[],
   caller: Caller,
 ): Promise<number> {
-  const { task } = await findRunningJob(call, jobId);
+  const find = () => findRunningJob(call, jobId);
+  const { task } = await (caller.env.SLURM_JOB_ID ? waitOutOutage(call, find) : find());
   const isOtherJob = (caller.env.SLURM_JOB_ID ?? jobId) !== jobId;
   const env = filterVariables(
     caller.env,
@@ -49,7 +51,7 @@ export async function runStepInJob(
     failUsage('the command and its environment are too large: unset some variables');
   const context = createContext(call.platform, await call.connect(), false);
   const size = options.has('pty') ? context.terminal?.size() : undefined;
-  const target = await requestExec(context, {
+  const target = await requestResumableExec(call, {
     ...buildEntryRequest(task.taskId, ['srun', '--run-request'], packed),
     stream: true,
     terminal: size,
@@ -58,7 +60,6 @@ export async function runStepInJob(
     interactive: size !== undefined || context.piped !== undefined,
     size,
     forwardsInterrupt: true,
-    survivesPartitions: true,
   });
   if (failure === undefined) return exitCode;
   throw new MesozooError('LAUNCH_FAILED', `Job step aborted in job ${jobId}: ${failure}`);

@@ -16,11 +16,11 @@ test("only a client with the job's secret is served", async () => {
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  expect(await verifyToken(connectDirectly(jobWith('wrong'), '127.0.0.1', port), 'hello')).toBe(
-    false,
-  );
+  expect(
+    await verifyToken(connectDirectly(jobWith('wrong'), { host: '127.0.0.1', port }), 'hello'),
+  ).toBe(false);
   expect(served).toBe(0);
-  expect(await verifyToken(connectDirectly(jobWith('right'), '127.0.0.1', port), 'hello')).toBe(
-    true,
-  );
+  expect(
+    await verifyToken(connectDirectly(jobWith('right'), { host: '127.0.0.1', port }), 'hello'),
+  ).toBe(true);
 });

@@ -4,7 +4,7 @@
  * through the cluster, and by MPI gangs.
  */
 import type { Server, Socket } from 'node:net';
-import { connect, createServer } from 'node:tls';
+import { type ConnectionOptions, connect, createServer } from 'node:tls';
 import { type CurrentJob, deriveToken } from './current-job.ts';
 
 const HANDSHAKE_MS = 10_000;
@@ -25,11 +25,13 @@ export function createDirectServer(job: CurrentJob, serve: (socket: Socket) => v
 }
 
 /** No certificate is trusted, so only a peer with the pre-shared key completes the handshake. */
-export function connectDirectly(job: CurrentJob, host: string, port: number): Socket {
+export function connectDirectly(
+  job: CurrentJob,
+  peer: Pick<ConnectionOptions, 'host' | 'port' | 'socket'>,
+): Socket {
   return connect({
     ...SETTINGS,
-    host,
-    port,
+    ...peer,
     ca: [],
     pskCallback: () => ({ psk: deriveKey(job), identity: 'srun' }),
     checkServerIdentity: () => undefined,

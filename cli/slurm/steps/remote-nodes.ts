@@ -1,40 +1,33 @@
 /**
- * Runs a step's tasks on the job's other nodes. Connections use port forwarding through the
- * cluster, like `mesozoo forward`, so nodes need not reach each other. Without a login they use
- * direct.ts.
+ * Runs a step's tasks on the job's other nodes. Connections pass through the cluster (relay.ts),
+ * so nodes need not reach each other. Without a login they use direct.ts.
  */
 import { lookup } from 'node:dns/promises';
-import { connect, type Socket } from 'node:net';
-import { Writable } from 'node:stream';
-import { setTimeout as pause } from 'node:timers/promises';
+import { type Duplex, Writable } from 'node:stream';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
-import { PortForwarder } from '../../tasks/attached/forwarding.ts';
-import type { SlurmContext } from '../command.ts';
+import { requestTask, type SlurmContext } from '../command.ts';
 import { FAILED_STATUS } from '../pmi/server.ts';
 import { type CurrentJob, deriveToken, type Environment } from './current-job.ts';
 import { connectDirectly } from './direct.ts';
 import type { OutputHandler, PmiHandlers, StepTask, TaskEnd, TaskSpec } from './local-task.ts';
+import { connectThroughAgent } from './relay.ts';
+import { OUTAGE_TIMEOUT_MS, pauseBeforeRetry, waitOutOutage } from './resumable-exec.ts';
 import { onMessage, sendMessage, verifyToken } from './wire.ts';
 
-/** The batch script may start before the step servers of the other nodes, or during a partition. */
-const CONNECT_TIMEOUT_MS = 310_000;
-/** A step server is usually only milliseconds late, so the delay grows with the time waited. */
-const RETRY_MS_MIN = 10;
-const RETRY_MS_MAX = 100;
 const LOST = 'lost the connection to its node';
 
 /** A route to one port of a node. */
 interface Route {
   readonly port: number;
-  connect(): Socket;
+  connect(): Duplex | Promise<Duplex>;
 }
 
 export class RemoteNodes {
   private readonly call: SlurmContext;
   private readonly job: CurrentJob;
-  private readonly forwarders: PortForwarder[] = [];
+  private readonly sockets: Duplex[] = [];
   private task: Promise<TaskView> | undefined;
 
   constructor(call: SlurmContext, job: CurrentJob) {
@@ -43,7 +36,7 @@ export class RemoteNodes {
   }
 
   /** Opens one authenticated connection per task. Rejects with MesozooError. */
-  async connect(node: number, tasks: number): Promise<Socket[]> {
+  async connect(node: number, tasks: number): Promise<Duplex[]> {
     const { job } = this;
     let reason = "the job's step server is not listening";
     const failed = (text: string) => {
@@ -53,14 +46,15 @@ export class RemoteNodes {
     const open = async () => {
       for (
         const startedMs = performance.now();
-        performance.now() < startedMs + CONNECT_TIMEOUT_MS;
-        await pause(getRetryDelayMs(performance.now() - startedMs))
+        performance.now() < startedMs + OUTAGE_TIMEOUT_MS;
+        await pauseBeforeRetry(startedMs)
       )
         for (const route of routes) {
-          const socket = route.connect();
+          const socket = await route.connect();
           if (!(await verifyToken(socket, deriveToken(job, `node ${node} port ${route.port}`))))
             continue;
           socket.write(deriveToken(job, 'srun'));
+          this.sockets.push(socket);
           return socket;
         }
       throw new MesozooError(
@@ -72,7 +66,7 @@ export class RemoteNodes {
   }
 
   close(): void {
-    for (const forwarder of this.forwarders) forwarder.close();
+    for (const socket of this.sockets) socket.destroy();
   }
 
   private async findRoutes(node: number, failed: (reason: string) => void): Promise<Route[]> {
@@ -80,52 +74,35 @@ export class RemoteNodes {
     const host = job.hostnames[node]!;
     if (job.directPorts === undefined) return this.forwardPorts(node, failed);
     // A gang has a login if it has its submitter's environment, and then needs no name service.
-    if (!(await lookup(host).catch(() => undefined))) {
-      const routes = await this.forwardPorts(node, failed).catch(() => undefined);
-      if (routes !== undefined) return routes;
-    }
+    const isResolved = await lookup(host).catch(() => undefined);
+    if (!isResolved && (await this.call.connect().catch(() => undefined)))
+      return this.forwardPorts(node, failed);
     return [...(parseIndices(job.directPorts[node]!) ?? [])].map((port) => ({
       port,
-      connect: () => connectDirectly(job, host, port).on('error', ({ message }) => failed(message)),
+      connect: () =>
+        connectDirectly(job, { host, port }).on('error', ({ message }) => failed(message)),
     }));
   }
 
   private async forwardPorts(node: number, failed: (reason: string) => void): Promise<Route[]> {
     const { call, job } = this;
-    const connection = await call.connect();
-    this.task ??= connection.call(
-      'task.get',
-      { taskId: job.taskId },
-      { retryTimeoutMs: CONNECT_TIMEOUT_MS },
-    );
+    const { taskId } = job;
+    this.task ??= waitOutOutage(call, () => requestTask(call, 'task.get', { taskId }));
     const ranges = (await this.task).attempt?.ranks?.[node]?.resources.ports ?? [];
-    const forwarder = new PortForwarder(connection, job.taskId, node, failed, {
-      survivesPartitions: true,
-    });
-    void forwarder.denied.then(({ message }) => failed(message));
-    this.forwarders.push(forwarder);
-    const routes: Route[] = [];
-    for (const [first, last] of ranges)
-      for (let port = first; port <= last; port++) {
-        const local = await forwarder.listen('127.0.0.1', { local: 0, remote: port });
-        routes.push({
-          port,
-          connect: () =>
-            job.directPorts === undefined
-              ? connect({ port: local, host: '127.0.0.1', noDelay: true })
-              : connectDirectly(job, '127.0.0.1', local),
-        });
-      }
-    return routes;
+    const ports = [...(parseIndices(ranges.map((range) => range.join('-')).join()) ?? [])];
+    return ports.map((port) => ({
+      port,
+      async connect() {
+        const ordered = [...new Set([port, ...ports])];
+        const socket = await connectThroughAgent(call, { taskId, rank: node }, ordered, failed);
+        return job.directPorts === undefined ? socket : connectDirectly(job, { socket });
+      },
+    }));
   }
 }
 
-function getRetryDelayMs(waitedMs: number): number {
-  return Math.min(RETRY_MS_MIN + waitedMs / 5, RETRY_MS_MAX);
-}
-
 /** Resolves with the reason why the node cannot serve PMIx, if there is one. Closes the socket. */
-export function probeRemoteLibrary(socket: Socket, env: Environment): Promise<string | undefined> {
+export function probeRemoteLibrary(socket: Duplex, env: Environment): Promise<string | undefined> {
   return new Promise<string | undefined>((resolve) => {
     socket.on('close', () =>
       resolve('it does not answer: upgrade it, or start the program with mpirun inside a job'),
@@ -137,7 +114,7 @@ export function probeRemoteLibrary(socket: Socket, env: Environment): Promise<st
 
 /** The caller closes the task when all tasks of the step have ended. */
 export function startRemoteTask(
-  socket: Socket,
+  socket: Duplex,
   spec: TaskSpec,
   output: OutputHandler,
   { onPmi, onPmix }: PmiHandlers,

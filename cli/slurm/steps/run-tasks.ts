@@ -1,6 +1,6 @@
 /** Starts the tasks of a step, connects their streams, and passes signals to them until all end. */
 
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { signalTexts } from '#protocol/mesos/status-format.ts';
 import { fromWaitStatus } from '#protocol/mesos/wait-status.ts';
 import { getSignalName } from '#runtime/agent/linux/signals.ts';
@@ -30,7 +30,7 @@ export interface PlannedTask {
   readonly spec: TaskSpec;
   readonly descriptors: Descriptors;
   /** Undefined on the local node. */
-  readonly socket: Socket | undefined;
+  readonly socket: Duplex | undefined;
 }
 
 /** `planned` and the resulting `ends` are in rank order. `label` is the step's id: `12.0`. */

@@ -11,6 +11,7 @@ import { OPEN_FILES_VARIABLE } from '../resource-limits.ts';
 import { type CurrentJob, deriveToken, type Environment, readCurrentJob } from './current-job.ts';
 import { createDirectServer } from './direct.ts';
 import { PASSED_SIGNALS, type StepTask, startLocalTask } from './local-task.ts';
+import { OUTAGE_TIMEOUT_MS } from './resumable-exec.ts';
 import { onMessage, sendMessage, verifyToken } from './wire.ts';
 
 /** Variables that keep the value from this node's agent instead of the one from srun's node. */
@@ -52,7 +53,9 @@ export async function serveSteps(env: Environment): Promise<number> {
 
 async function serve(socket: Socket, job: CurrentJob, nodeEnv: Environment): Promise<void> {
   socket.write(deriveToken(job, `node ${job.node} port ${socket.localPort}`));
-  if (!(await verifyToken(socket, deriveToken(job, 'srun')))) return;
+  // srun relies on the connection from now on, although an outage may delay its token.
+  if (!(await verifyToken(socket.unref(), deriveToken(job, 'srun'), OUTAGE_TIMEOUT_MS))) return;
+  socket.ref();
   let task: StepTask | undefined;
   socket.on('close', () => {
     task?.close();

@@ -3,8 +3,8 @@
  * highest exit code.
  */
 import { spawnSync } from 'node:child_process';
-import type { Socket } from 'node:net';
 import { basename, resolve } from 'node:path';
+import type { Duplex } from 'node:stream';
 import { patternValues } from '#protocol/tasks/spec/file-patterns.ts';
 import { MPICH_VARIABLES, PMI_VARIABLES } from '#protocol/tasks/spec/mpi.ts';
 import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
@@ -46,7 +46,7 @@ interface Step {
   readonly commands: readonly (readonly string[])[];
   /** These two have an entry for each share of the layout. The local node has no connections. */
   readonly placements: readonly Placement[];
-  readonly sockets: readonly (readonly Socket[])[];
+  readonly sockets: readonly (readonly Duplex[])[];
 }
 
 /** No task starts until all nodes are connected and all files are open. */

@@ -4,9 +4,9 @@
  * connect to the port or listen on it. JSON lines follow.
  */
 import { timingSafeEqual } from 'node:crypto';
-import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import { createInterface } from 'node:readline';
+import type { Duplex } from 'node:stream';
 import {
   anyNumber,
   anyText,
@@ -65,12 +65,12 @@ const isMessage = union<Message>('type', {
 });
 
 /** Resolves when the message has been written, or the write has failed. */
-export function sendMessage(socket: Socket, message: Message): Promise<unknown> {
+export function sendMessage(socket: Duplex, message: Message): Promise<unknown> {
   return new Promise((resolve) => socket.write(`${JSON.stringify(message)}\n`, resolve));
 }
 
 /** Closes the socket at an invalid line, such as the last one of a broken connection. */
-export function onMessage(socket: Socket, handler: (message: Message) => void): void {
+export function onMessage(socket: Duplex, handler: (message: Message) => void): void {
   createInterface({ input: socket })
     .on('error', () => socket.destroy())
     .on('line', (line) => {
@@ -81,9 +81,13 @@ export function onMessage(socket: Socket, handler: (message: Message) => void): 
 }
 
 /** Resolves with whether the peer sends this token first. If not, closes the socket. */
-export function verifyToken(socket: Socket, token: string): Promise<boolean> {
+export function verifyToken(
+  socket: Duplex,
+  token: string,
+  timeoutMs = HANDSHAKE_MS,
+): Promise<boolean> {
   return new Promise((resolve) => {
-    const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS).unref();
+    const timer = setTimeout(() => socket.destroy(), timeoutMs).unref();
     const read = () => {
       const received = socket.read(token.length) as Buffer | null;
       if (received === null) return;

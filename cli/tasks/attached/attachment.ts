@@ -15,6 +15,7 @@ import {
   type ExecEnd,
   INPUT_CHANNEL,
   type InputState,
+  type Resumption,
   readFromAgent,
   type TerminalSize,
 } from '#protocol/agents/attachment.ts';
@@ -25,14 +26,15 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
 import { probeAgent } from './probe-agent.ts';
 
 export interface AttachmentOptions {
-  /** Both ends wait through a network partition, for as long as the attempt does. */
-  readonly survivesPartitions?: boolean | undefined;
+  /** With this, the attachment also waits through a partition, for as long as the attempt does. */
+  readonly resumption?: Resumption | undefined;
+  readonly replaysInput?: boolean;
   readonly rank?: number | undefined;
   /** Whether this client writes to the task's stdin. */
   readonly input?: boolean;
   readonly size?: TerminalSize | undefined;
   /** Called with the state of the task's stdin at each heartbeat of the agent. */
-  onInputState?(input: InputState): void;
+  onInputState?(input: InputState, isResumable?: boolean): void;
   /** Called when the command of an exec session exits. */
   exited?(end: ExecEnd): void;
   /**
@@ -141,9 +143,10 @@ export class Attachment {
     if (!this.isClosed) this.connection.ports.transport.publish(this.subject, pack(message));
   }
 
-  close(): void {
+  /** Without `leaves`, the agent is not told. */
+  close(leaves = true): void {
     if (this.isClosed) return;
-    this.say({ type: 'leave' });
+    if (leaves) this.say({ type: 'leave' });
     this.isClosed = true;
     this.timer?.cancel();
     this.probeTimer?.cancel();
@@ -160,7 +163,8 @@ export class Attachment {
       input,
       interrupts,
       ...(size !== undefined && { size }),
-      ...(options.survivesPartitions && { survivesPartitions: true }),
+      ...(options.resumption && { resumption: options.resumption, survivesPartitions: true }),
+      ...(options.replaysInput && { replaysInput: true }),
     });
   }
 
@@ -168,7 +172,7 @@ export class Attachment {
     const { clock } = this.connection.ports;
     this.timer = clock.after(ATTACH_HEARTBEAT_MS, () => {
       const isSilent = this.isSilent();
-      if (isSilent && !this.options.survivesPartitions) {
+      if (isSilent && !this.options.resumption) {
         this.handleLoss();
         return;
       }
@@ -201,14 +205,15 @@ export class Attachment {
   private receive(message: AttachedAgentMessage): void {
     if (this.isClosed) return;
     this.lastReceivedAtMs = this.connection.ports.clock.monotonicMs();
-    if (message.type === 'agentHeartbeat') this.options.onInputState?.(message.input);
+    if (message.type === 'agentHeartbeat')
+      this.options.onInputState?.(message.input, message.isResumable);
     else if (message.type === 'exited') this.options.exited?.(message);
     else if (message.type === 'revoked') this.handleLoss(message.reason);
     else this.dispatch(message);
   }
 
   private handleLoss(reason?: string): void {
-    this.close();
+    this.close(this.options.resumption === undefined);
     this.options.lost?.(reason);
   }
 

@@ -20,7 +20,6 @@ export class PortForwarder {
   private readonly taskId: string;
   private readonly rank: number;
   private readonly onError: (text: string) => void;
-  private readonly survivesPartitions: boolean;
   private readonly servers: Server[] = [];
   private readonly sockets = new Set<Socket>();
   private attaching: Promise<Attachment> | undefined;
@@ -30,13 +29,11 @@ export class PortForwarder {
     taskId: string,
     rank: number,
     onError: (text: string) => void,
-    { survivesPartitions = false } = {},
   ) {
     this.connection = connection;
     this.taskId = taskId;
     this.rank = rank;
     this.onError = onError;
-    this.survivesPartitions = survivesPartitions;
     this.denied = new Promise((resolve) => {
       this.deny = resolve;
     });
@@ -91,7 +88,6 @@ export class PortForwarder {
   private getAttachment(): Promise<Attachment> {
     this.attaching ??= attach(this.connection, this.taskId, {
       rank: this.rank,
-      survivesPartitions: this.survivesPartitions,
       lost: (reason) => {
         this.attaching = undefined;
         if (reason !== undefined) this.deny(new MesozooError('NOT_ALLOWED', reason));

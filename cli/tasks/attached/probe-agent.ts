@@ -1,5 +1,5 @@
 /** Finds out through the master why the agent of an attachment is silent. */
-import { MesozooError } from '#protocol/core/errors.ts';
+import { isTransient, MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { hasNoOutput } from '../stream.ts';
 
@@ -20,6 +20,6 @@ export async function probeAgent(
     return 'reachable';
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
-    return hasNoOutput(error) ? 'unreachable' : 'ended';
+    return isTransient(error) || hasNoOutput(error) ? 'unreachable' : 'ended';
   }
 }

@@ -1,9 +1,8 @@
 /**
  * Forwards one input source to the stdin of a task's current attempt. Input is buffered up to a
- * limit, so that it can be replayed from the start if the task is retried.
+ * limit, so that it can be replayed if the task is retried or its agent restarts.
  */
 
-import { NULL_PIPE } from '#actors/ports/exec.ts';
 import { ByteChannel } from '#actors/shared/byte-channel.ts';
 import { INPUT_CHANNEL, type InputState, type TerminalSize } from '#protocol/agents/attachment.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -11,6 +10,7 @@ import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { InputSource } from '../../core/context.ts';
 import { type Attachment, attach } from './attachment.ts';
+import { ReplayedInput } from './replayed-input.ts';
 
 /** The limit of the replay buffer. */
 const REPLAY_BYTES_MAX = 16 * 1024 * 1024;
@@ -45,13 +45,9 @@ export interface TaskInputOptions {
 export class TaskInput {
   private readonly options: TaskInputOptions;
   private attachment: Attachment | undefined;
-  private channel: ByteChannel | undefined;
-  /** The attempt that `channel` belongs to. */
-  private attemptId: string | undefined;
-  private replayBuffer: Uint8Array[] | undefined = [];
-  private replayBytes = 0;
-  private hasStarted = false;
-  private hasEnded = false;
+  private readonly input: ReplayedInput;
+  /** The last attachment that has carried input. */
+  private opened: Attachment | undefined;
   private isAttaching = false;
   private isClosed = false;
   private size: TerminalSize | undefined;
@@ -61,6 +57,7 @@ export class TaskInput {
   constructor(options: TaskInputOptions) {
     this.options = options;
     this.size = options.size;
+    this.input = new ReplayedInput(options.source, options.joins ? 0 : REPLAY_BYTES_MAX);
   }
 
   /** Call on each state change of the task. */
@@ -101,6 +98,7 @@ export class TaskInput {
         const attachment = await attach(connection, taskId, {
           rank,
           input: true,
+          replaysInput: !this.options.joins,
           size: redraws ? this.size && shrink(this.size) : this.size,
           onInputState: (state) => this.onInputState(state),
           lost: () => void this.attach(),
@@ -137,63 +135,42 @@ export class TaskInput {
     else if (state === 'lost') {
       this.close();
       onBroken('its agent restarted while it was reading stdin, so part of the input is lost');
-    } else if (!this.hasEnded && this.attachment?.attemptId === this.attemptId) source.pause();
+    } else if (!this.input.hasEnded && this.attachment?.attemptId === this.opened?.attemptId)
+      source.pause();
   }
 
   /** Connects the source to the current attempt, after replaying buffered input. */
   private open(): void {
     const { attachment } = this;
-    if (attachment === undefined) return;
-    if (this.channel !== undefined && this.attemptId === attachment.attemptId) {
-      attachment.setChannel(INPUT_CHANNEL, this.channel);
+    if (attachment === undefined || attachment === this.opened) return;
+    const { source, joins, onBroken } = this.options;
+    const { firstOffset } = this.input;
+    const isSameAttempt = attachment.attemptId === this.opened?.attemptId;
+    // A restarted agent counts a terminal's input from zero, so that gets a new channel.
+    if (joins && isSameAttempt && this.size === undefined) {
+      attachment.setChannel(INPUT_CHANNEL, this.input.channel!);
       return;
     }
-    const { source, joins, onBroken } = this.options;
-    if (this.replayBuffer === undefined && !joins) {
+    if (firstOffset > 0 && !joins && !isSameAttempt) {
       this.close();
       onBroken(
         `it is being retried, but its input exceeded the ${REPLAY_BYTES_MAX / 1024 / 1024} MiB that can be replayed`,
       );
       return;
     }
-    this.attemptId = attachment.attemptId;
+    this.opened = attachment;
     const channel = new ByteChannel({
       channel: INPUT_CHANNEL,
       direction: 'out',
       joins,
+      firstOffset,
       sendMessage: (message) => this.attachment?.say(message),
       onClose: () => {
-        if (!this.hasEnded) source.pause(); // the task has closed its stdin
+        if (!this.input.hasEnded) source.pause(); // the task has closed its stdin
       },
     });
-    channel.pipe = {
-      ...NULL_PIPE,
-      pause: () => source.pause(),
-      resume: () => source.resume(),
-    };
-    this.channel = channel;
     attachment.setChannel(INPUT_CHANNEL, channel);
-    if (this.hasStarted) source.resume();
-    for (const bytes of this.replayBuffer ?? []) channel.handlers.data(bytes);
-    if (this.hasEnded) channel.handlers.ended();
-    if (this.hasStarted) return;
-    this.hasStarted = true;
-    source.start({
-      data: (bytes) => {
-        if (!joins) this.bufferForReplay(bytes);
-        this.channel?.handlers.data(bytes);
-      },
-      ended: () => {
-        this.hasEnded = true;
-        this.channel?.handlers.ended();
-      },
-    });
-  }
-
-  private bufferForReplay(bytes: Uint8Array): void {
-    this.replayBytes += bytes.length;
-    if (this.replayBytes > REPLAY_BYTES_MAX) this.replayBuffer = undefined;
-    this.replayBuffer?.push(bytes);
+    this.input.connect(channel);
   }
 
   private pause(ms: number): Promise<void> {

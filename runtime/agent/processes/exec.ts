@@ -2,11 +2,15 @@
  * The agent's side of an exec command, which runs inside a running task. exec.pl describes the
  * protocol.
  */
-import type { Socket } from 'node:net';
+import { once } from 'node:events';
+import { closeSync, existsSync, openSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
 import type { ExecExit, ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
-import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { Resumption, TerminalSize } from '#protocol/agents/attachment.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import { getRecordPath } from '../sandbox/layout.ts';
 import { encodeMessage, forkAs } from '../wrapper/launcher.ts';
 import { encodeRequest, type WrapperRequest } from '../wrapper/request.ts';
 
@@ -16,6 +20,12 @@ export interface ExecRequest {
   readonly request: WrapperRequest;
   /** The owner of the command's terminal. */
   readonly uid: number | undefined;
+}
+
+/** The task in which a command runs. An error of either function is the command's failure. */
+interface ExecTask {
+  getRun(): string;
+  buildRequest(): Promise<ExecRequest>;
 }
 
 export class WrapperExecProcess implements ExecProcess {
@@ -31,12 +41,14 @@ export class WrapperExecProcess implements ExecProcess {
   private result: ExecExit = { failure: 'its wrapper was killed' };
   private isPaused = false;
   private isKilled = false;
+  private isResumable = false;
+  private hasEnded = false;
+  private isDetached = false;
 
-  /** If `request` rejects, its error is reported as the command's failure. */
-  constructor(request: Promise<ExecRequest>, input: LaunchSpec['input'], handlers: ExecHandlers) {
+  constructor(task: ExecTask, spec: LaunchSpec, handlers: ExecHandlers) {
     this.handlers = handlers;
-    this.takesInput = input !== undefined;
-    this.start(request, input).catch(({ message }: Error) => handlers.ended({ failure: message }));
+    this.takesInput = spec.input !== undefined;
+    this.start(task, spec).catch(({ message }: Error) => handlers.ended({ failure: message }));
   }
 
   write(bytes: Uint8Array): void {
@@ -73,25 +85,33 @@ export class WrapperExecProcess implements ExecProcess {
 
   destroy(): void {
     this.isKilled = true;
+    this.send('kill');
     this.socket?.resume().end();
   }
 
-  private async start(pending: Promise<ExecRequest>, input: LaunchSpec['input']): Promise<void> {
-    const { request, uid = '' } = await pending;
-    const streams =
-      typeof input === 'object'
-        ? ['terminal', input.rows, input.columns, uid]
-        : [input ? 'pipes' : 'none'];
-    const socket = await forkAs(['exec', ...streams.map(String)]);
+  detach(): void {
+    this.isDetached = true;
+    this.socket?.destroy();
+  }
+
+  private async start(task: ExecTask, spec: LaunchSpec): Promise<void> {
+    const resumed = spec.resumption && (await resumeWrapper(task.getRun(), spec.resumption));
+    const socket = resumed ?? (await startWrapper(await task.buildRequest(), spec));
+    this.isResumable = spec.resumption !== undefined;
     this.socket = socket;
     socket.on('data', (bytes: Buffer) => this.onData(bytes));
-    socket.on('close', () => this.handlers.ended(this.result));
-    socket.write(encodeRequest(request));
+    socket.on('close', () => this.reportEnd());
     if (this.size !== undefined) this.resize(this.size);
     for (const signal of this.earlySignals) this.signal(signal);
     if (this.isPaused) this.pause();
     if (this.isKilled) this.destroy();
+    else if (this.isDetached) this.detach();
     this.sendInput();
+  }
+
+  private reportEnd(): void {
+    if (!this.hasEnded) this.handlers.ended(this.result);
+    this.hasEnded = true;
   }
 
   private sendInput(): void {
@@ -122,7 +142,9 @@ export class WrapperExecProcess implements ExecProcess {
     else {
       const text = body.toString().trimEnd();
       this.result = letter === 'x' ? { exitCode: Number(text) } : { failure: text };
-      this.socket!.destroy();
+      // The wrapper keeps the result until the client has it.
+      if (this.isResumable) this.reportEnd();
+      else this.socket!.destroy();
     }
   }
 
@@ -132,5 +154,41 @@ export class WrapperExecProcess implements ExecProcess {
     this.waitingBytes -= taken.length;
     this.sendInput();
     if (this.waitingBytes === 0) this.handlers.drained();
+  }
+}
+
+async function startWrapper(
+  { request, uid = '' }: ExecRequest,
+  { input, resumption }: LaunchSpec,
+): Promise<Socket> {
+  const streams =
+    typeof input === 'object'
+      ? ['terminal', input.rows, input.columns, uid]
+      : [input ? 'pipes' : 'none'];
+  const socket = await forkAs(['exec', resumption?.id ?? '', ...streams.map(String)]);
+  socket.write(encodeRequest(request));
+  return socket;
+}
+
+/** Resolves with undefined if the command has yet to start. */
+async function resumeWrapper(
+  run: string,
+  { id, stdin, stdout, stderr }: Resumption,
+): Promise<Socket | undefined> {
+  const directory = getRecordPath(run, 'execs');
+  if (stdin + stdout + stderr === 0 && !existsSync(`${directory}/${id}`)) return undefined;
+  // The whole path may be too long for the address of a socket.
+  const descriptor = openSync(directory, 'r');
+  try {
+    const socket = connect(`/proc/self/fd/${descriptor}/${id}`);
+    // 'close' follows every later error.
+    socket.on('error', () => undefined);
+    await once(socket, 'connect');
+    socket.write(encodeMessage([stdin, stdout, stderr].map(String)));
+    return socket;
+  } catch (cause) {
+    throw new MesozooError('LAUNCH_FAILED', 'its wrapper was killed', { cause });
+  } finally {
+    closeSync(descriptor);
   }
 }

@@ -127,16 +127,18 @@ describe('a stream', () => {
     expect(await endOf(await launch('exit 5'))).toMatchObject(exited(5));
   });
 
-  it('does not end when its agent dies, and the next agent cannot append to it', async () => {
+  it('does not end when its agent dies, and the next agent continues it', async () => {
     const identity = await launch('cat; echo ended');
     const pipe = processes.openInput('task.1', heard().handlers)!;
     pipe.write(text('half'));
     await until(() => output() === 'half');
     pipe.destroy();
     const next = open();
-    expect(next.openInput('task.1', heard().handlers)).toBeUndefined();
-    await new Promise((done) => setTimeout(done, 100));
-    expect(output()).toBe('half');
+    const continued = next.openInput('task.1', heard().handlers)!;
+    expect(continued.earlierBytes).toBe(4);
+    continued.write(text(' and '));
+    continued.end();
+    await until(() => output() === 'half and ended\n');
     next.signal(identity, 'SIGKILL');
   });
 

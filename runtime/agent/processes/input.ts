@@ -6,9 +6,12 @@
 import { closeSync, constants, existsSync, openSync, writeFileSync } from 'node:fs';
 import { connect, Socket } from 'node:net';
 import { join } from 'node:path';
-import type { Pipe, PipeHandlers } from '#actors/ports/processes.ts';
+import { NULL_PIPE } from '#actors/ports/exec.ts';
+import type { InputPipe, Pipe, PipeHandlers } from '#actors/ports/processes.ts';
+import { tryReadText } from '../../basics/try-read.ts';
 import { wrapSocketAsPipe } from '../../net/pipe.ts';
 import { readEnd } from '../sandbox/runs.ts';
+import { InputWriter } from './input-writer.ts';
 
 const { O_RDWR, O_WRONLY, O_NONBLOCK } = constants;
 const RETRY_MS = 10;
@@ -17,17 +20,21 @@ const RETRY_MS = 10;
  * Returns undefined if the command has no input, or if another agent process has already written an
  * unknown part of it.
  */
-export function openInput(run: string, handlers: PipeHandlers): Pipe | undefined {
+export function openInput(run: string, handlers: PipeHandlers): InputPipe | undefined {
   const path = join(run, 'input');
   if (!existsSync(path)) return undefined;
   // Only a terminal has no `input-end`; it accepts any number of successive writers.
   if (!existsSync(join(run, 'input-end')))
     return wrapSocketAsPipe(createWriteSocket(openSync(path, O_RDWR | O_NONBLOCK)), handlers);
-  if (!claim(run, 'input-begun')) {
-    if (!existsSync(join(run, 'input-ended'))) return undefined;
+  if (existsSync(join(run, 'input-ended'))) {
     signalEndOfInput(run);
     return createClosedPipe(handlers);
   }
+  const record = join(run, 'input-begun');
+  const earlierBytes = claim(run, 'input-begun')
+    ? undefined
+    : Number.parseInt(tryReadText(record) ?? '', 10);
+  if (Number.isNaN(earlierBytes)) return undefined;
   let descriptor: number;
   try {
     descriptor = openSync(path, O_WRONLY | O_NONBLOCK);
@@ -35,12 +42,8 @@ export function openInput(run: string, handlers: PipeHandlers): Pipe | undefined
     if ((error as NodeJS.ErrnoException).code !== 'ENXIO') throw error;
     return createClosedPipe(handlers); // the reader is gone
   }
-  const socket = createWriteSocket(descriptor);
-  // Signal the end of input once the kernel has accepted all data and this side is closed.
-  socket.on('close', () => {
-    if (socket.writableFinished && claim(run, 'input-ended')) signalEndOfInput(run);
-  });
-  return wrapSocketAsPipe(socket, handlers);
+  const onWritten = () => claim(run, 'input-ended') && signalEndOfInput(run);
+  return new InputWriter({ descriptor, record, earlierBytes, handlers, onWritten });
 }
 
 export function connectTo(port: number, handlers: PipeHandlers): Pipe {
@@ -77,14 +80,6 @@ function signalEndOfInput(run: string): void {
 }
 
 function createClosedPipe(handlers: PipeHandlers): Pipe {
-  const nothing = () => undefined;
   setImmediate(() => handlers.closed());
-  return {
-    waitingBytes: 0,
-    write: nothing,
-    end: nothing,
-    destroy: nothing,
-    pause: nothing,
-    resume: nothing,
-  };
+  return NULL_PIPE;
 }

@@ -10,9 +10,9 @@ import { join, resolve } from 'node:path';
 import type { Logger, TcpEnds } from '#actors/ports/actor.ts';
 import type { ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
 import type {
+  InputPipe,
   LaunchFailure,
   LaunchSpec,
-  Pipe,
   PipeHandlers,
   ProcessEnd,
   Processes,
@@ -211,7 +211,7 @@ export class LinuxProcesses implements Processes {
   readonly readOutput: Processes['readOutput'] = (sandbox, stream, offset, length) =>
     readOutputFile(join(getWorkDirectory(this.getSandboxPath(sandbox)), stream), offset, length);
 
-  openInput(sandbox: string, handlers: PipeHandlers): Pipe | undefined {
+  openInput(sandbox: string, handlers: PipeHandlers): InputPipe | undefined {
     const started = findStarted(this.getSandboxPath(sandbox));
     return started && openInput(started.run, handlers);
   }
@@ -245,7 +245,11 @@ export class LinuxProcesses implements Processes {
   }
 
   execInTask(spec: LaunchSpec, handlers: ExecHandlers): ExecProcess {
-    const command: ExecProcess = new WrapperExecProcess(this.buildExecRequest(spec), spec.input, {
+    const task = {
+      getRun: () => this.getRunningTree(spec.sandbox).started.run,
+      buildRequest: () => this.buildExecRequest(spec),
+    };
+    const command: ExecProcess = new WrapperExecProcess(task, spec, {
       ...handlers,
       ended: (end) => {
         this.execCommands.delete(command);

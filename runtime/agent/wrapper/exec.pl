@@ -1,11 +1,14 @@
 # Part of wrapper.pl: runs an exec command inside a running task. Unlike a task, it leaves nothing on disk, and is killed
 # with all its descendants as soon as the agent closes the socket or dies. ../processes/exec.ts is the client.
 #
-# After the request, the agent sends `input HEX` (the next only after `t`), `end`, `size ROWS COLUMNS` and
+# After the request, the agent sends `input HEX` (the next only after `t`), `end`, `kill`, `size ROWS COLUMNS` and
 # `signal NAME`. Each reply is a letter, a 32-bit length, and that many bytes:
 #   o, e   output on stdout, on stderr
 #   t      the input was consumed
 #   x, f   the final reply: the exit status, or why the command could not be started
+#
+# A command with an ID is resumable: only `kill` or the task's end kills it. Without an agent, the wrapper waits at the
+# socket `execs/ID` of the task's run. The first message there has the client's offsets in stdin, stdout and stderr.
 use strict;
 our (%NUMBER, $agent);
 
@@ -15,24 +18,65 @@ my ($CHUNK_BYTES, $FINAL_CHUNKS_MAX) = (65536, 64);
 my $POLL_SECONDS = 0.2;
 my $START_SECONDS = 5;
 my ($stdin, $pty_master, %outputs, $input, $replies);
+my ($AF_UNIX, $SOCK_STREAM, $BACKLOG) = (1, 1, 128);
+# More than can be on its way to the client: a channel's window, and the buffers of the socket and the agent.
+my $REPLAY_BYTES = 4 << 20;
+# `%offset` counts the bytes of each stream (i, o, e) that have passed, and `%recent` has the last ones of the outputs.
+my ($listener, $records, $socket_path, %offset, %recent, $repeated_input_bytes);
 
 # `$streams` is `none`, `pipes` or `terminal`.
 sub run_exec {
-  my ($streams, @terminal) = @_;
+  my ($id, $streams, @terminal) = @_;
   my $request = read_request() or exit;
   $SIG{$_} = sub { } for qw(CHLD PIPE);
-  my ($pid, $error_reader) = eval { start_exec($request, $streams, @terminal) };
+  my ($pid, $error_reader) = eval {
+    listen_for_agents($request, $id) if length $id;
+    start_exec($request, $streams, @terminal);
+  };
   my $reason = $@;
   my $status = $pid && relay_until_exit($pid, $error_reader);
   kill_remaining();
   for my $letter (keys %outputs) { read_output($letter) or last for 1 .. $FINAL_CHUNKS_MAX }
   sysread $error_reader, $reason, 1024 if $pid;
-  queue_reply(length $reason ? (f => $reason) : (x => $status));
   $SIG{CHLD} = 'DEFAULT';
-  send $agent, $replies, 0;
-  # Let the agent close first: writing input to a closed socket would discard the replies that it has not read yet.
-  1 while sysread $agent, $input, $CHUNK_BYTES;
+  do {
+    queue_reply(length $reason ? (f => $reason) : (x => $status));
+    send $agent, $replies, 0;
+    # Let the agent close first: writing input to a closed socket would discard the replies that it has not read yet.
+    while (my ($kind) = read_message()) { undef $listener if $kind eq 'kill' }
+  } while await_agent();
+  unlink $socket_path if $socket_path;
   exit;
+}
+
+sub listen_for_agents {
+  my ($request, $id) = @_;
+  $records = $request->{records};
+  mkdir "${records}execs", 0700;
+  my $socket;
+  # The whole path may be too long for the address of a socket.
+  chdir "${records}execs" and socket $socket, $AF_UNIX, $SOCK_STREAM, 0 and bind $socket, pack 'S Z*', $AF_UNIX, $id
+    and listen $socket, $BACKLOG or die "${records}execs: $!\n";
+  ($listener, $socket_path) = ($socket, "${records}execs/$id");
+}
+
+# Returns whether the command goes on with a new agent. Meanwhile it blocks once its output has filled a pipe.
+sub await_agent {
+  while ($listener and -S $socket_path and not -l "${records}exit") {
+    select(my $readable = fd_set($listener), undef, undef, $POLL_SECONDS) > 0 or next;
+    accept $agent, $listener or next;
+    my %wanted;
+    (@wanted{qw(i o e)} = read_message()) or next;
+    ($input, $replies, $repeated_input_bytes) = ('', '', $offset{i} - $wanted{i});
+    my %missing = map { $_, $offset{$_} - $wanted{$_} } qw(o e);
+    last if $repeated_input_bytes < 0 or grep { $missing{$_} < 0 or $missing{$_} > length $recent{$_} } qw(o e);
+    for my $letter (grep { $missing{$_} } qw(o e)) {
+      queue_reply($letter, $_) for unpack "(a$CHUNK_BYTES)*", substr $recent{$letter}, -$missing{$letter};
+    }
+    return 1;
+  }
+  undef $listener;
+  return 0;
 }
 
 sub start_exec {
@@ -78,8 +122,13 @@ sub relay_until_exit {
 sub handle_message {
   my ($command, $error_reader) = @_;
   local $SIG{CHLD} = 'DEFAULT';    # a handler would interrupt the read
-  my ($kind, @details) = read_message() or return 0;
-  if ($kind eq 'input') { $input = pack 'H*', $details[0] }
+  my ($kind, @details) = read_message() or return await_agent();
+  if ($kind eq 'kill') { undef $listener }
+  elsif ($kind eq 'input') {
+    $input = pack 'H*', $details[0];
+    $repeated_input_bytes -= length substr $input, 0, $repeated_input_bytes, '';
+    queue_reply(t => '') unless length $input;
+  }
   elsif ($kind eq 'size') { ioctl $pty_master, $NUMBER{TIOCSWINSZ}, my $size = pack 'S4', @details if $pty_master }
   elsif ($kind eq 'signal') {
     # Wait for the pipe to close on exec: before that, the command has no process group and would ignore the signal.
@@ -94,8 +143,8 @@ sub handle_message {
 
 # Drops the input if the command has closed its side.
 sub pass_input {
-  my $written = syswrite $stdin, $input;
-  substr $input, 0, $written // ($! == $EAGAIN ? 0 : length $input), '';
+  my $written = $stdin ? syswrite $stdin, $input : length $input;
+  $offset{i} += length substr $input, 0, $written // ($! == $EAGAIN ? 0 : length $input), '';
   queue_reply(t => '') unless length $input;
 }
 
@@ -104,6 +153,10 @@ sub read_output {
   my $count = sysread $outputs{$letter}, my $bytes, $CHUNK_BYTES;
   if ($count) { queue_reply($letter, $bytes) }
   elsif (defined $count or $! != $EAGAIN) { delete $outputs{$letter} }
+  return $count unless $count and $listener;
+  $offset{$letter} += $count;
+  $recent{$letter} .= $bytes;
+  $recent{$letter} = substr $recent{$letter}, -$REPLAY_BYTES if length $recent{$letter} > 1.5 * $REPLAY_BYTES;
   return $count;
 }
 

@@ -7,7 +7,7 @@
 #   wrapper
 #   stream.sh RUN                       a wrapper inside that shell script
 #   terminal.sh RUN ROWS COLUMNS UID    the same, with a new terminal
-#   exec STREAMS [ROWS COLUMNS UID]     a wrapper for one command inside a running task (exec.pl)
+#   exec ID STREAMS [ROWS COLUMNS UID]  a wrapper for one command inside a running task (exec.pl)
 #   program SECONDS DIRECTORY ARGV...   runs a program; replies with stdout and stderr, then NUL and the status
 use strict;
 our (%NUMBER, $HERE, $agent);

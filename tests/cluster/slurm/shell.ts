@@ -24,7 +24,7 @@ export function createSlurmShell({
 }: {
   cpusPerNode: number;
   gpusPerNode?: number;
-}): (script: string) => Promise<string[]> {
+}) {
   let cluster: TestCluster;
   const shell = async (script: string) => {
     const cwd = mkdtempSync(join(cluster.directory, 'work-'));
@@ -60,5 +60,5 @@ export function createSlurmShell({
     await shell('sinfo');
   }, 180_000);
   afterAll(() => shell('scancel --me --signal KILL').finally(() => cluster.stop()));
-  return shell;
+  return Object.assign(shell, { getCluster: () => cluster });
 }

@@ -137,3 +137,55 @@ END
     expect(lines).toEqual(['0: set', '1: 1 0', '2: 2 1']);
   });
 });
+
+describe('when agents stop', { timeout: 300_000 }, () => {
+  const pidOf = (...names: string[]) =>
+    names.map((name) => shell.getCluster().pidOf(name)).join(' ');
+
+  it('steps keep their input, output and exit status', async () => {
+    const lines = await shell(`cat >task <<'END'
+#!/bin/bash
+pmi() { [ -z "$PMI_FD" ] || { echo "cmd=$1" >&$PMI_FD; read -r <&$PMI_FD; }; }
+pmi 'init pmi_version=1 pmi_subversion=1'
+seq 300000; touch ready.$1.$SLURM_PROCID; seq 300001 600000
+until [ -e stopped ]; do sleep 0.1; done
+pmi barrier_in; pmi finalize
+cat; exit 7
+END
+      chmod +x task; seq 600001 1400000 >in
+      check() { name=$1; shift; "$@" <in >$name 2>$name.err || echo $? >$name.code; }
+      check batch sbatch -QW -N2 -o /dev/null --wrap 'srun -i in -o batch%t ./task batch' &
+      check entered salloc -Q -N2 srun -n1 -N1 -r1 ./task entered &
+      check alone srun ./task alone &
+      await test -e ready.batch.0 -a -e ready.batch.1 -a -e ready.entered.0 -a -e ready.alone.0
+      kill -9 ${pidOf('agent-1', 'master-1', 'nats')}; kill ${pidOf('agent-2')}
+      touch stopped; wait
+      for file in batch0 batch1 entered alone; do seq 1400000 | cmp - $file || cat *.err; done
+      cat *.code`);
+    expect(lines).toEqual(['7', '7', '7']);
+  });
+
+  it('a step starts once its node is back, and ends with a killed srun', async () => {
+    const lines = await shell(`sbatch -QW -N2 -o out <<'END' || echo failed
+#!/bin/bash
+kill -9 ${pidOf('agent-1', 'agent-2', 'nats')}
+srun -N1 -n1 -r1 sh -c 'echo $$ >pid; exec sleep 600' &
+until [ -s pid ]; do kill -0 $! || exit; sleep 0.1; done
+kill -9 $!
+while [ -e /proc/$(cat pid) ]; do sleep 0.1; done; echo ended
+END
+      tail -1 out`);
+    expect(lines).toEqual(['ended']);
+  });
+
+  it('a job is requeued with its other node, although its script goes on to succeed', async () => {
+    const lines = await shell(`sbatch -QW -N2 -o out <<'END' || echo failed
+#!/bin/bash
+[ -z "$SLURM_RESTART_COUNT" ] || exec srun echo again
+srun -N1 -n1 -r1 bash -c 'trap "exit 0" TERM; agents=(- ${pidOf('agent-1', 'agent-2')})
+  kill -USR2 \${agents[\${SLURMD_NODENAME##*.}]}; sleep 600 & wait'
+END
+      cat out`);
+    expect(lines).toEqual(['again', 'again']);
+  });
+});
