@@ -14,7 +14,7 @@ describe('a shutdown that ends the tasks', () => {
     const stopped = world.stop();
     world.run(100);
     expect(stopped.done).toBe(true);
-    expect(world.states('a.1')).toEqual(['TASK_RUNNING', 'TASK_KILLING', 'TASK_KILLED']);
+    expect(world.states('a.1')).toEqual(['TASK_RUNNING', 'TASK_KILLING', 'TASK_LOST']);
     expect(world.sent.at(-1)?.message).toMatchObject({ type: 'leaving', epoch: 10 });
     world.restart();
     expect(world.messages('register').at(-1)?.attempts).toEqual([]);
@@ -32,7 +32,7 @@ describe('a shutdown that ends the tasks', () => {
     expect(stopped.done).toBe(false);
     world.run(300);
     expect(stopped.done).toBe(true);
-    expect(world.states('a.1').at(-1)).toBe('TASK_KILLED');
+    expect(world.states('a.1').at(-1)).toBe('TASK_LOST');
   });
 
   it('waits only briefly for acknowledgements, and resends the updates at the next start', () => {

@@ -119,6 +119,37 @@ describe('a gang', () => {
     expect(cluster.get(id)).toMatchObject({ state: 'TASK_FINISHED', exitCode: 0 });
   });
 
+  test.each([
+    [true, { state: 'TASK_STAGING', attempts: 2 }],
+    [false, { state: 'TASK_LOST', attempts: 1 }],
+  ])('with requeue %s is lost with a rank, although the first has finished', (requeue, end) => {
+    const { cluster, start } = withAgents();
+    const { id, ranks } = start({
+      ...threeRanks,
+      requeue,
+      gang: { ranks: 3, endsWithFirst: true },
+    });
+    ranks[0]!.agent.finish(ranks[0]!.attemptId);
+    ranks[1]!.agent.status(ranks[1]!.attemptId, 'TASK_LOST', { reason: 'REASON_AGENT_RESTARTED' });
+    cluster.run(500);
+    expect(cluster.get(id)).toMatchObject(end);
+  });
+
+  test.each([
+    ['1.2.0', true, 1],
+    ['1.2.0', false, 0],
+    ['1.3.0', true, 0],
+  ])('of Slurm, when an agent of %s restarts, with requeue %s', (version, requeue, kills) => {
+    const { cluster, master, agents, start } = withAgents();
+    for (const agent of agents) agent.version = version;
+    cluster.failOver(master);
+    const gang = { ranks: 3, endsWithFirst: true };
+    const { ranks } = start({ ...threeRanks, requeue, gang, keepsReport: true });
+    ranks[1]!.agent.send({ type: 'leaving', epoch: ranks[1]!.agent.epoch, restarts: true });
+    cluster.run(50);
+    expect(ranks[0]!.agent.killed).toHaveLength(kills);
+  });
+
   test('delivers a signal to every rank while it runs', () => {
     const { cluster, start } = withAgents();
     const signal = (taskId: string) => cluster.ask('task.signal', { taskId, signal: 'SIGUSR1' });

@@ -92,14 +92,26 @@ describe('times', () => {
 });
 
 describe('requeueing', () => {
-  test('an attempt that is lost with its host does not count, up to five times', () => {
+  test('an attempt that is lost with its host never counts', () => {
+    const { cluster, agent, settled } = started();
+    let losses = 0;
+    agent.onLaunch = ({ attemptId }) =>
+      ++losses > 12
+        ? agent.finish(attemptId)
+        : agent.status(attemptId, 'TASK_LOST', { reason: 'REASON_AGENT_RESTARTED' });
+    const taskId = cluster.submit({ name: 'n' });
+    cluster.run(5_000);
+    expect(settled(taskId)).toMatchObject({ state: 'TASK_FINISHED', attempts: 13 });
+  });
+
+  test('a task that keeps losing its wrapper is delayed', () => {
     const { cluster, agent, settled } = started();
     agent.onLaunch = ({ attemptId }) =>
       agent.status(attemptId, 'TASK_LOST', { reason: 'REASON_EXIT_UNKNOWN' });
     const ids = [undefined, false].map((requeue) => cluster.submit({ name: 'n', requeue }));
     cluster.run(5_000);
     expect(ids.map(settled)).toMatchObject([
-      { state: 'TASK_LOST', attempts: 6 },
+      { state: 'TASK_BLOCKED', attempts: 6 },
       { state: 'TASK_LOST', attempts: 1 },
     ]);
   });

@@ -367,8 +367,10 @@ export const limits = {
    * escaping.
    */
   execOutputBytes: 64 * 1024,
-  /** Concurrent `exec` commands on one agent. srun needs one for each task on another node. */
-  execsPerAgent: 1024,
+  /** Concurrent `exec` commands on one agent, apart from those that stream over NATS. */
+  execsPerAgent: 128,
+  /** Each may buffer three flow-control windows. srun needs one for each task on another node. */
+  streamedExecsPerAgent: 1024,
   /**
    * Completed tasks that an agent shows over HTTP, and exit statuses of nested containers that it
    * keeps.

@@ -108,7 +108,8 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           timing: { starvationMs: STARVATION_MS, ...world.tuning.agentTiming },
           uptime: () => ({ bootId: taskProcesses.bootId, ms: world.nowMs }),
           digest: SYSTEM_DIGEST,
-          tasksAtStop: () => (shutdown?.agents.has(name) ? 'requeue' : 'keep'),
+          tasksAtStop: () =>
+            shutdown?.agents.has(name) || shutdown?.drawsRequeue() ? 'requeue' : 'keep',
           hostShutdown: shutdown?.attach(name, proxy),
         }),
     }),

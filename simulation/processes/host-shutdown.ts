@@ -3,8 +3,10 @@ import type { HostShutdown, StoppingInstance } from '#actors/ports/host-shutdown
 import type { SimulatedProxy } from './proxy.ts';
 
 export class SimulatedShutdown {
-  /** The names of the agents whose next stop ends their tasks. */
+  /** The names of the agents whose next stop requeues their tasks. */
   readonly agents = new Set<string>();
+  /** Asked at every other stop. */
+  drawsRequeue = () => false;
   private readonly agentCount: number;
   private readonly published = new Map<string, readonly StoppingInstance[]>();
 

@@ -60,6 +60,7 @@ export class TaskRecords {
   /** By session id: the earliest virtual time at which a session that holds leases may expire. */
   readonly sessionEndsMs = new Map<string, number>();
   hasDrained = false;
+  hasRequeuedAtStop = false;
   /** Whether a user has sent a request whose size can split a commit into several multis. */
   hasLargeRequest = false;
   /** By task id. The calls about an element are filed under its array. */

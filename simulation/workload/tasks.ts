@@ -155,6 +155,12 @@ export class TaskWorkload implements Workload {
     }
     const clockErrors = masters.map(({ name }) => drawClockError(world, name));
     this.shutdown = new SimulatedShutdown(profile.agents);
+    const stops = world.random.fork('stops that requeue');
+    this.shutdown.drawsRequeue = () => {
+      const requeues = this.isAlone && stops.chance(0.3);
+      this.records.hasRequeuedAtStop ||= requeues;
+      return requeues;
+    };
     const agents = numbers(profile.agents).map(
       (number): AgentNode =>
         makeAgentNode({

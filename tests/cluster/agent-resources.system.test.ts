@@ -48,8 +48,8 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-async function submit(name: string, command: string, resources = {}) {
-  const request = { name, command, resources, cwd: directory, idempotencyKey: name };
+async function submit(name: string, command: string, resources = {}, requeue = true) {
+  const request = { name, command, resources, requeue, cwd: directory, idempotencyKey: name };
   const submitted = () => requestJson(client, 'mz.task.submit', request, 10_000);
   const taskId = await vi.waitFor(async () => {
     const reply = await submitted();
@@ -166,14 +166,14 @@ it.each([
 ])(
   "a cleanup without %s kills a dead agent's tasks, and the restarted agent reports them",
   async (name, env) => {
-    const { view } = await submit(name, `echo $$ > ${name}; exec sleep 300`);
+    const { view } = await submit(name, `echo $$ > ${name}; exec sleep 300`, {}, false);
     await eventually(fileReader(name)).toMatch(/\n/);
     await cluster.kill('agent-1');
     await cleanUpTasks(new DataDirectory(cluster.directory), ['agent-1'], env);
     await eventually(() => isGone(readStat(Number(fileReader(name)())))).toBe(true);
     cluster.start('agent-1');
     await eventually(view).toMatchObject({
-      state: 'TASK_KILLED',
+      state: 'TASK_LOST',
       message: 'The agent was stopped',
     });
   },

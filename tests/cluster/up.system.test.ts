@@ -154,7 +154,7 @@ describe('mesozoo up', () => {
       run.child.kill('SIGINT');
       expect(await run.exit).toBe(0);
       expect(run.output).toMatch(
-        /stopping 1 agent\n[\s\S]*\(long\) killed[\s\S]*stopping 2 masters[\s\S]*stopping 3 coords[\s\S]*stopping NATS[\s\S]*✓ stopped/,
+        /stopping 1 agent\n[\s\S]*stopping 2 masters[\s\S]*stopping 3 coords[\s\S]*stopping NATS[\s\S]*start again[\s\S]*✓ stopped/,
       );
       expect(children.filter(isAlive)).toEqual([]);
     },
@@ -303,7 +303,7 @@ describe('mesozoo up', () => {
       const { supervisor, children } = data.readProcesses();
       expect(supervisor !== undefined && isAlive(supervisor)).toBe(true);
       expect(await request('mz.cluster.state', {})).toMatchObject({ cluster: 'mz' });
-      await submitSleep();
+      const taskId = await submitSleep();
       const down = mesozoo('down', '--data', directory);
       expect(await down.exit).toBe(0);
       expect(down.output).toContain('1 running task was stopped');
@@ -312,6 +312,10 @@ describe('mesozoo up', () => {
       const again = mesozoo('down', '--data', directory);
       expect(await again.exit).toBe(0);
       expect(again.output).toContain('Nothing is running');
+      expect(await up('--detach', '--no-example', '--coords', '1', '--agents', '1').exit).toBe(0);
+      await expect
+        .poll(() => request('mz.task.get', { taskId }), { timeout: TIMEOUT_MS })
+        .toMatchObject({ state: 'TASK_RUNNING', attempts: 2 });
     },
     TIMEOUT_MS,
   );

@@ -6,7 +6,7 @@ const guest = useGuest();
 const SMALL = '--coords 1 --masters 1 --no-example';
 const SUBMIT = 'mesozoo submit --cpus 0.1';
 const EXCEED = `${SUBMIT} --mem 32 -- dd if=/dev/zero of=/dev/null bs=100M count=1`;
-const SLEEP = `${SUBMIT} --detach --mem 50 -- sleep 9999`;
+const SLEEP = `${SUBMIT} --detach --mem 50 --no-requeue -- sleep 9999`;
 const MANAGER = 'user@1000.service';
 const awaitAgent = () => guest.waitUntil('anna', `${SUBMIT} -- true`);
 /** Runs a command as anna, but without a login session of hers. */

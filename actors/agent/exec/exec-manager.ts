@@ -13,7 +13,8 @@ import { StreamedExec, type StreamedExecDeps } from './streamed-exec.ts';
 
 /** For deduplication. A duplicate message follows its original closely. */
 const REQUESTS_REMEMBERED = 1024;
-const TOO_MANY = `its agent already runs ${limits.execsPerAgent} exec commands: end some of them`;
+const formatTooMany = (count: number) =>
+  `its agent already runs ${count} exec commands: end some of them`;
 
 type ExecMessage = MasterMessages['exec'];
 type Reply = (reply: Omit<AgentMessages['executed'], 'type' | 'agentId' | 'requestId'>) => void;
@@ -21,6 +22,7 @@ type Reply = (reply: Omit<AgentMessages['executed'], 'type' | 'agentId' | 'reque
 export class ExecManager {
   private readonly deps: StreamedExecDeps;
   private readonly open = new Set<{ destroy(): void }>();
+  private readonly streamed = new Set<StreamedExec>();
   private readonly seen: string[] = [];
 
   constructor(deps: StreamedExecDeps) {
@@ -35,8 +37,10 @@ export class ExecManager {
     if (this.seen.includes(key)) return;
     if (this.seen.push(key) > REQUESTS_REMEMBERED) this.seen.shift();
     const attempt = attempts.running(attemptId);
+    const { size } = buffered ? this.open : this.streamed;
+    const sizeMax = buffered ? limits.execsPerAgent : limits.streamedExecsPerAgent;
     if (attempt === undefined) reply({});
-    else if (this.open.size >= limits.execsPerAgent) reply({ failure: TOO_MANY });
+    else if (size >= sizeMax) reply({ failure: formatTooMany(size) });
     else if (buffered === undefined) this.stream(attempt, message, reply);
     else this.runBuffered(attempt, message, buffered, reply);
   }
@@ -47,7 +51,7 @@ export class ExecManager {
   start(attempt: Attempt, spec: ExecSpec, handlers: ExecHandlers): ExecProcess {
     const { attempts, log } = this.deps;
     if (this.open.size >= limits.execsPerAgent)
-      throw new MesozooError('TOO_MANY_REQUESTS', TOO_MANY);
+      throw new MesozooError('TOO_MANY_REQUESTS', formatTooMany(this.open.size));
     log.info('exec started', { attemptId: attempt.attemptId, program: spec.argv[0] });
     const command = attempts.runner.execInTask(attempt, spec, {
       ...handlers,
@@ -61,7 +65,7 @@ export class ExecManager {
   }
 
   stop(): void {
-    for (const exec of this.open) exec.destroy();
+    for (const exec of [...this.open, ...this.streamed]) exec.destroy();
   }
 
   private stream(attempt: Attempt, message: ExecMessage, reply: Reply): void {
@@ -71,9 +75,9 @@ export class ExecManager {
       attemptId,
       user: toSessionUser(message.user, attempt.task?.owner),
       spec: { argv, env, terminal },
-      onClosed: () => this.open.delete(exec),
+      onClosed: () => this.streamed.delete(exec),
     });
-    this.open.add(exec);
+    this.streamed.add(exec);
     reply({ token: exec.session.token });
   }
 

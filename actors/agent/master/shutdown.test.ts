@@ -56,7 +56,7 @@ it('an instance that no master retires gets its full grace period, and a batch t
   world.run(60_000);
   expect(world.messages('draining').at(-1)).toMatchObject({ instances: ['db.1'] });
   expect([world.states('batch.1').at(-1), world.states('db.1').at(-1)]).toEqual([
-    'TASK_KILLED',
+    'TASK_LOST',
     'TASK_KILLING',
   ]);
   world.run(10_000);

@@ -98,7 +98,11 @@ function isReasonTrue(
       return wasCalled('task.requeue');
     case 'REASON_AGENT_RESTARTED':
       // An agent whose host shuts down stops its tasks.
-      return !facts.isAlone || isReasonTrue(facts, task, 'REASON_EXIT_UNKNOWN', ranks);
+      return (
+        !facts.isAlone ||
+        facts.records.hasRequeuedAtStop ||
+        isReasonTrue(facts, task, 'REASON_EXIT_UNKNOWN', ranks)
+      );
     case 'REASON_EXIT_UNKNOWN':
       return ranks.some((process) => process === undefined || process.end?.kind === 'vanished');
     case 'REASON_ATTEMPT_UNKNOWN':
