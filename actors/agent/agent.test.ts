@@ -46,7 +46,7 @@ describe('a shutdown that ends the tasks', () => {
     expect(stopped.done).toBe(true);
     world.restart();
     expect(world.messages('register').at(-1)?.attempts).toMatchObject([
-      { attemptId: 'a.1', state: 'TASK_KILLED' },
+      { attemptId: 'a.1', state: 'TASK_LOST' },
     ]);
   });
 

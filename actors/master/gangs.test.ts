@@ -11,8 +11,7 @@ const threeRanks: Partial<SubmitInput> & { name: string } = {
   resources: { cpus: 2 },
 };
 
-function withAgents(count = 3) {
-  const cluster = new SmallCluster();
+function withAgents(count = 3, cluster = new SmallCluster()) {
   const master = cluster.master('m1');
   cluster.lead(master);
   const agents = Array.from({ length: count }, (_, index) => cluster.agent(`a${index}`, master));
@@ -140,7 +139,7 @@ describe('a gang', () => {
     ['1.2.0', false, 0],
     ['1.3.0', true, 0],
   ])('of Slurm, when an agent of %s restarts, with requeue %s', (version, requeue, kills) => {
-    const { cluster, master, agents, start } = withAgents();
+    const { cluster, master, agents, start } = withAgents(3, new SmallCluster('1.2'));
     for (const agent of agents) agent.version = version;
     cluster.failOver(master);
     const gang = { ranks: 3, endsWithFirst: true };

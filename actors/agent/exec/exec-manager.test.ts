@@ -76,7 +76,8 @@ it('a streamed command waits for a slow client, which gets the exit code after a
 
 it('a command beyond the limit is rejected until others have ended', () => {
   const { world, exec, answer } = running();
-  for (let count = 0; count <= limits.execsPerAgent; count++) exec({ requestId: `${count}` });
+  for (let count = 0; count <= limits.streamedExecsPerAgent; count++)
+    exec({ requestId: `${count}` });
   expect(answer().failure).toMatch(/end some/);
   world.run(12_000);
   exec({ requestId: 'later' });

@@ -123,7 +123,7 @@ it.each([
 
 it.each([
   ['ada', 'TASK_RUNNING'],
-  ['eve', 'TASK_KILLED'],
+  ['eve', 'TASK_LOST'],
 ])("after two minutes, ada's service with a slow dependent of %s is in %s", (owner, state) => {
   const world = stopBesideDependent(owner);
   world.run(110_000);
@@ -198,6 +198,7 @@ it.each([
 it('an attempt that was being killed when the host shut down stays killed', () => {
   const { world, last } = running({ tasksAtStop: () => 'requeue' });
   world.processes.signal = () => undefined;
+  world.kill('a.1', 30_000);
   world.stop();
   world.run(100);
   world.processes.end('a.1', { kind: 'signalled', signal: 'SIGTERM', duringShutdown: true });

@@ -28,7 +28,7 @@ print or last while sysread $from, $_, 65536;`;
 const RUN_PERL = 'exec /usr/bin/env -i PATH="/usr/bin:/bin:$PATH" perl -e "$0" "$@"';
 
 /** Connects to the first of the node's `ports`. `failed` gets the reason if the connection breaks. */
-export async function connectThroughAgent(
+export async function openRelay(
   call: SlurmContext,
   node: { readonly taskId: string; readonly rank: number },
   ports: readonly number[],

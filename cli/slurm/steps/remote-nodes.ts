@@ -3,16 +3,18 @@
  * so nodes need not reach each other. Without a login they use direct.ts.
  */
 import { lookup } from 'node:dns/promises';
+import { Socket } from 'node:net';
 import { type Duplex, Writable } from 'node:stream';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { requestTask, type SlurmContext } from '../command.ts';
 import { FAILED_STATUS } from '../pmi/server.ts';
+import { watchLocalAddress } from './address-watch.ts';
 import { type CurrentJob, deriveToken, type Environment } from './current-job.ts';
 import { connectDirectly } from './direct.ts';
 import type { OutputHandler, PmiHandlers, StepTask, TaskEnd, TaskSpec } from './local-task.ts';
-import { connectThroughAgent } from './relay.ts';
+import { openRelay } from './relay.ts';
 import { OUTAGE_TIMEOUT_MS, pauseBeforeRetry, waitOutOutage } from './resumable-exec.ts';
 import { onMessage, sendMessage, verifyToken } from './wire.ts';
 
@@ -55,6 +57,7 @@ export class RemoteNodes {
             continue;
           socket.write(deriveToken(job, 'srun'));
           this.sockets.push(socket);
+          if (socket instanceof Socket) void watchLocalAddress(socket, job.taskId);
           return socket;
         }
       throw new MesozooError(
@@ -94,7 +97,7 @@ export class RemoteNodes {
       port,
       async connect() {
         const ordered = [...new Set([port, ...ports])];
-        const socket = await connectThroughAgent(call, { taskId, rank: node }, ordered, failed);
+        const socket = await openRelay(call, { taskId, rank: node }, ordered, failed);
         return job.directPorts === undefined ? socket : connectDirectly(job, { socket });
       },
     }));

@@ -24,7 +24,7 @@ while read -r command; do set -- "$@" "$command"; done; exec "$0" --kill-command
 
 let cleaner: Writable | undefined;
 
-/** Repeats `action` while NATS, the leader or the job's agent is away. */
+/** Repeats `action` while NATS, the leader or the job's agent is away, or the sandbox's disk is full. */
 export async function waitOutOutage<Result>(
   call: SlurmContext,
   action: () => Promise<Result>,
@@ -44,7 +44,7 @@ export async function waitOutOutage<Result>(
 
 function isOutage(error: unknown): error is Error {
   if (error instanceof MesozooError) return isTransient(error) || OUTAGE_CODES.includes(error.code);
-  return error instanceof NoConnectionError;
+  return error instanceof NoConnectionError || (error as NodeJS.ErrnoException).code === 'ENOSPC';
 }
 
 /** A node is usually only milliseconds late, so the delay grows with the time waited. */

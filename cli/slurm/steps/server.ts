@@ -8,6 +8,7 @@ import { createServer, type Socket } from 'node:net';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { probeLibrary } from '../pmix/server-process.ts';
 import { OPEN_FILES_VARIABLE } from '../resource-limits.ts';
+import { watchLocalAddress } from './address-watch.ts';
 import { type CurrentJob, deriveToken, type Environment, readCurrentJob } from './current-job.ts';
 import { createDirectServer } from './direct.ts';
 import { PASSED_SIGNALS, type StepTask, startLocalTask } from './local-task.ts';
@@ -56,6 +57,7 @@ async function serve(socket: Socket, job: CurrentJob, nodeEnv: Environment): Pro
   // srun relies on the connection from now on, although an outage may delay its token.
   if (!(await verifyToken(socket.unref(), deriveToken(job, 'srun'), OUTAGE_TIMEOUT_MS))) return;
   socket.ref();
+  if (job.directPorts !== undefined) void watchLocalAddress(socket, job.taskId);
   let task: StepTask | undefined;
   socket.on('close', () => {
     task?.close();

@@ -24,6 +24,7 @@ import { PMI_DESCRIPTOR } from './local-task.ts';
 import { acquireResources, type Placement, placeOverlapping } from './locks.ts';
 import { recordEnd, recordStart } from './recorder.ts';
 import { probeRemoteLibrary, RemoteNodes } from './remote-nodes.ts';
+import { waitOutOutage } from './resumable-exec.ts';
 import { type PlannedTask, runTasks, toExitCode } from './run-tasks.ts';
 import { planCommands, readImmediateMs } from './step-options.ts';
 import { buildStepVariables, findOwnAddress } from './step-variables.ts';
@@ -117,12 +118,13 @@ async function requirePmix(
 
 async function runRecorded(call: SlurmContext, step: Step, name: string): Promise<number> {
   const { job, options, layout, placements } = step;
-  const record = await recordStart(job, {
+  const start = {
     name,
     nodes: placements.map(({ node }) => node),
     shares: layout.shares,
     limitSeconds: options.read('time', limitSeconds) ?? 0,
-  });
+  };
+  const record = await waitOutOutage(call, () => recordStart(job, start));
   let result = { ends: [{ status: FAILED_STATUS }], timedOut: false };
   try {
     const tasks = planTasks(step, record.id);

@@ -1,0 +1,47 @@
+/**
+ * A direct connection hangs for good when a host gets a new address, and its peer cannot tell that
+ * from a partition. So the end that has lost its address requeues the job.
+ */
+import { once } from 'node:events';
+import { createServer, type Socket } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import { AGENT_URL_VARIABLE, TASK_TOKEN_VARIABLE } from '#protocol/agents/task-relay.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+
+const POLL_MS = 5_000;
+const ONCE = { retryTimeoutMs: 0 };
+
+/** Watches until the socket closes. Exits the process if the job has `--no-requeue`. */
+export async function watchLocalAddress(socket: Socket, taskId: string): Promise<void> {
+  const { [AGENT_URL_VARIABLE]: url, [TASK_TOKEN_VARIABLE]: token } = process.env;
+  const address = socket.localAddress;
+  while (url && token && address && !socket.destroyed) {
+    await pause(POLL_MS, undefined, { ref: false });
+    if (!(await isRemoved(address))) continue;
+    const error = new MesozooError('UNAVAILABLE', `this node no longer has the address ${address}`);
+    const { connectThroughAgent } = await import('#runtime/net/agent-connection.ts');
+    const agent = connectThroughAgent(
+      { url, token, cluster: DEFAULT_CLUSTER, owner: LOCAL_USER },
+      error,
+    );
+    const task = await agent.call('task.get', { taskId }, ONCE).catch(() => undefined);
+    // A host that has only lost its link gets the address back before it reaches a master.
+    if (task === undefined || socket.destroyed || !(await isRemoved(address))) continue;
+    process.stderr.write(`srun: error: ${error.message}\n`);
+    if (task.request.requeue === false) process.exit(1);
+    if (await agent.call('task.requeue', { taskId }, ONCE).catch(() => undefined)) return;
+  }
+}
+
+async function isRemoved(address: string): Promise<boolean> {
+  const server = createServer();
+  try {
+    await once(server.listen(0, address), 'listening');
+    server.close();
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EADDRNOTAVAIL';
+  }
+}
