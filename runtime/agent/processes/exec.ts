@@ -158,12 +158,12 @@ export class WrapperExecProcess implements ExecProcess {
 }
 
 async function startWrapper(
-  { request, uid = '' }: ExecRequest,
+  { request, uid }: ExecRequest,
   { input, resumption }: LaunchSpec,
 ): Promise<Socket> {
   const streams =
     typeof input === 'object'
-      ? ['terminal', input.rows, input.columns, uid]
+      ? ['terminal', input.rows, input.columns, uid ?? '']
       : [input ? 'pipes' : 'none'];
   const socket = await forkAs(['exec', resumption?.id ?? '', ...streams.map(String)]);
   socket.write(encodeRequest(request));
