@@ -3,6 +3,17 @@ import type { Mutant } from '../core/mutant.ts';
 
 export const agentMutants: readonly Mutant[] = [
   {
+    name: 'stop-cancels-tasks',
+    description: 'An agent that stops reports its tasks as killed, so they are not requeued.',
+    edits: [
+      {
+        file: 'actors/agent/master/shutdown.ts',
+        find: '? undefined : requeued;',
+        replace: '? undefined : undefined;',
+      },
+    ],
+  },
+  {
     name: 'stale-epoch-accepted',
     description: 'The agent obeys a deposed master.',
     edits: [
