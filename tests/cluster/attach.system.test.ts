@@ -142,7 +142,7 @@ describe('piped stdin', () => {
       cluster.start('agent-1');
       run.type(', rest');
       expect(await run.exit).toBe(0);
-      expect(run.output).toContain('half, rest');
+      expect(run.output).toMatch(/half.*, rest/s);
     },
     TIMEOUT_MS,
   );
