@@ -221,8 +221,8 @@ export const limits = {
   tasksLive: 200_000,
   dependenciesPerTask: 10_000,
   /**
-   * Attempts of one task that may be lost with their hosts without counting as failures. Limited
-   * because the task may be the cause.
+   * Losses that a task may itself have caused. After so many, a kill for the host's lack of memory
+   * is a failure, and the loss of its wrapper delays it.
    */
   lossesPerTask: 5,
   /** Tasks in one job file. Use an array for more. */
@@ -367,8 +367,10 @@ export const limits = {
    * escaping.
    */
   execOutputBytes: 64 * 1024,
-  /** Concurrent `exec` commands on one agent; each may buffer three flow-control windows. */
+  /** Concurrent `exec` commands on one agent, apart from those that stream over NATS. */
   execsPerAgent: 128,
+  /** Each may buffer three flow-control windows. srun needs one for each task on another node. */
+  streamedExecsPerAgent: 1024,
   /**
    * Completed tasks that an agent shows over HTTP, and exit statuses of nested containers that it
    * keeps.

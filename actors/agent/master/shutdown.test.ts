@@ -47,7 +47,7 @@ it('a shutdown that requeues reports its tasks as lost with their host', () => {
 });
 
 it('an instance that no master retires gets its full grace period, and a batch task 3 s', () => {
-  const world = AgentWorld.registered({ tasksAtStop: () => 'end' });
+  const world = AgentWorld.registered({ tasksAtStop: () => 'requeue' });
   world.launch('db.1', { killGraceMs: 60_000, info: { command: DB_COMMAND } });
   world.launch('batch.1', { killGraceMs: 60_000 });
   const { onSignal } = world.processes;
@@ -56,7 +56,7 @@ it('an instance that no master retires gets its full grace period, and a batch t
   world.run(60_000);
   expect(world.messages('draining').at(-1)).toMatchObject({ instances: ['db.1'] });
   expect([world.states('batch.1').at(-1), world.states('db.1').at(-1)]).toEqual([
-    'TASK_KILLED',
+    'TASK_LOST',
     'TASK_KILLING',
   ]);
   world.run(10_000);
@@ -97,7 +97,7 @@ function stopBesideDependent(owner: string, timeLeftMs = Infinity, killGraceMs =
     isHurried: () => false,
     readTimeLeftMs: () => timeLeftMs,
   };
-  const world = AgentWorld.registered({ tasksAtStop: () => 'end', hostShutdown });
+  const world = AgentWorld.registered({ tasksAtStop: () => 'requeue', hostShutdown });
   world.launch('db.1', { killGraceMs, info: { command: DB_COMMAND } });
   world.stop();
   return world;
@@ -123,7 +123,7 @@ it.each([
 
 it.each([
   ['ada', 'TASK_RUNNING'],
-  ['eve', 'TASK_KILLED'],
+  ['eve', 'TASK_LOST'],
 ])("after two minutes, ada's service with a slow dependent of %s is in %s", (owner, state) => {
   const world = stopBesideDependent(owner);
   world.run(110_000);
@@ -196,8 +196,9 @@ it.each([
 });
 
 it('an attempt that was being killed when the host shut down stays killed', () => {
-  const { world, last } = running({ tasksAtStop: () => 'end' });
+  const { world, last } = running({ tasksAtStop: () => 'requeue' });
   world.processes.signal = () => undefined;
+  world.kill('a.1', 30_000);
   world.stop();
   world.run(100);
   world.processes.end('a.1', { kind: 'signalled', signal: 'SIGTERM', duringShutdown: true });
