@@ -133,7 +133,10 @@ async function selectRelease(command: Command, args: readonly string[]): Promise
   if (command.name() === 'join' || !command.options.some(({ long }) => long === '--data')) return;
   const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
   const { switchToCurrentRelease } = await import('#supervisor/upgrade/handover.ts');
-  switchToCurrentRelease(resolveDataDirectory(command.opts()), args);
+  const data = resolveDataDirectory(command.opts());
+  // The other release may have another default.
+  const location = command.opts().data || args.includes('--') ? [] : ['--data', data.path];
+  switchToCurrentRelease(data, [...args, ...location]);
 }
 
 /**

@@ -6,7 +6,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
-import { readCredentials, resolveCredentialsPath } from '#runtime/auth/credentials.ts';
 import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import type { ConnectedTransport } from '#runtime/nats/nats.ts';
 import { EXIT_INTERNAL, EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
@@ -35,10 +34,11 @@ import {
   type DataDirectory,
   type Secrets,
 } from './config/data-directory.ts';
-import { leaveExternalNats, readExternalNats } from './config/external-nats.ts';
+import { readExternalNats } from './config/external-nats.ts';
 import { buildKeyringEnv, getKeyring } from './config/keyring.ts';
 import { assertClientPortsFree } from './config/member-ports.ts';
 import { buildChildEnv, type UpOptions } from './config/options.ts';
+import type { Settings } from './config/settings.ts';
 import { readZooCfgFile } from './config/zoo-cfg-file.ts';
 import { SupervisorInspection } from './core/inspection.ts';
 import { formatPath } from './core/paths.ts';
@@ -66,8 +66,8 @@ export interface SupervisorDeps {
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly contexts: ClientContexts;
-  /** The `up` command line with which the supervisor replaces itself in an upgrade. */
-  readonly args: readonly string[];
+  /** What the supervisor hands to its successor in an upgrade. */
+  readonly settings: Settings;
 }
 
 /** The started cluster, as passed to the `onReady` callback. */
@@ -107,7 +107,7 @@ export class Supervisor {
   /** Aborts the wait for readiness; set only during that wait. */
   private failStartup: ((error: MesozooError) => void) | undefined;
 
-  constructor({ options, data, reporter, contexts, args }: SupervisorDeps) {
+  constructor({ options, data, reporter, contexts, settings }: SupervisorDeps) {
     this.options = options;
     this.data = data;
     this.reporter = reporter;
@@ -117,7 +117,7 @@ export class Supervisor {
     this.upgrader = new HostUpgrader({
       data,
       reporter,
-      args,
+      settings,
       host: this.host,
       stopping: this.stopping.signal,
       cluster: () => this.cluster!,
@@ -178,9 +178,6 @@ export class Supervisor {
     const { options, data, reporter, host } = this;
     const zooCfg = options.zooCfg === undefined ? undefined : readZooCfgFile(options.zooCfg);
     for (const warning of zooCfg?.warnings ?? []) reporter.progress(warning);
-    const credentials = options.credentials && resolveCredentialsPath(options.credentials);
-    // Validate the file now; otherwise every master and agent would exit because of it.
-    if (credentials) readCredentials(credentials);
     // Refuses the data of another release before anything is written.
     data.readCluster();
     await (handover === undefined ? lockForSupervisor(data) : lockDirectory(data.path));
@@ -230,7 +227,6 @@ export class Supervisor {
           MESOZOO_HOST_CERT: getTlsPaths(data).cert,
           ...(readAgentOnlyEnv(data) ?? buildKeyringEnv(data)),
           ...buildChildEnv(options),
-          ...(credentials && { MESOZOO_CREDENTIALS: credentials }),
         },
       },
       {
@@ -242,7 +238,6 @@ export class Supervisor {
     );
     if (server !== undefined && secrets !== undefined) {
       if (handover === undefined) await assertPortFree(cluster.natsPort);
-      leaveExternalNats(data, cluster.natsUrl, reporter);
       await cluster.configureNats('servers', buildServersSection(this.serverLogins!));
       this.logins = new LoginManager({ data, cluster, secrets, reporter, anonymous });
       await this.logins.open(socket);

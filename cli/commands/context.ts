@@ -19,6 +19,7 @@ import {
   contextName,
   parseConfig,
 } from '../core/config/config-schema.ts';
+import { findDefaultContext } from '../core/config/local-cluster.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { getOption, resolveClusterOptions } from '../core/options.ts';
 import type { CommandDeps } from '../core/run-command.ts';
@@ -96,7 +97,7 @@ Examples:
     add('ls', 'list contexts; * marks the current one', ['ls', 'ls --json'], (file, _, command) => {
       const rows = Object.entries(file.config.contexts).map(([name, entry]) => ({
         ...toContextRow(name, entry),
-        current: name === file.config.current,
+        current: name === findDefaultContext(file.config),
       }));
       if (rows.length === 0 && getOption(command, 'json') !== true)
         stderr.write('There are no contexts. Add one with: mesozoo context add NAME --nats URL\n');

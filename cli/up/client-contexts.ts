@@ -8,7 +8,7 @@ import {
   type Enrollment,
   getTlsPaths,
 } from '#supervisor/hosts/model/enrollment.ts';
-import { formatNatsUrls, isLoopback } from '#supervisor/hosts/model/ports.ts';
+import { formatNatsUrls } from '#supervisor/hosts/model/ports.ts';
 import { readConfigFile, writeConfigFile } from '../core/config/config-file.ts';
 import type { Config } from '../core/config/config-schema.ts';
 
@@ -19,16 +19,15 @@ export const clientContexts: ClientContexts = {
 };
 
 /**
- * Adds a context named after the host. It becomes the current one unless there already is one, or
- * the cluster is on loopback. Rejects with BAD_ARGUMENT.
+ * Adds a context named after the host. It does not become the current one, because other hosts may
+ * share the file; see `findDefaultContext`. Rejects with BAD_ARGUMENT.
  */
 function addContext(data: DataDirectory, enrollment: Enrollment): Promise<void> {
   const { name, servers } = enrollment;
   const context = { nats: formatNatsUrls(servers).split(','), tls: { ca: getTlsPaths(data).ca } };
-  const defaultContext = isLoopback(enrollment.address) ? undefined : name;
-  return editConfig(enrollment, ({ current = defaultContext, contexts }) => ({
-    ...(current !== undefined && { current }),
-    contexts: { ...contexts, [name]: context },
+  return editConfig(enrollment, (config) => ({
+    ...config,
+    contexts: { ...config.contexts, [name]: context },
   }));
 }
 

@@ -8,12 +8,17 @@ import { version } from '#runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
 import { enterServerScope } from '#supervisor/boot/server-scope.ts';
 import { removeShutdownUnit, startShutdownUnit } from '#supervisor/boot/shutdown-unit.ts';
+import { assertNoSupervisor } from '#supervisor/children/orphans.ts';
 import { stopCluster } from '#supervisor/children/stop-cluster.ts';
 import { readClientAddress } from '#supervisor/config/external-nats.ts';
-import { resolveDataDirectory, type UpOptions } from '#supervisor/config/options.ts';
+import {
+  type RawOptions,
+  resolveDataDirectory,
+  type UpOptions,
+} from '#supervisor/config/options.ts';
 import { resumeReplacement } from '#supervisor/config/replacement.ts';
-import { isAlive } from '#supervisor/core/process-identity.ts';
-import { resolveUpOptions } from '#supervisor/hosts/up-options.ts';
+import { findOtherHost } from '#supervisor/core/default-data.ts';
+import { describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
 import { Supervisor } from '#supervisor/supervisor.ts';
 import { handover } from '#supervisor/upgrade/handover.ts';
 import { clientContexts } from './client-contexts.ts';
@@ -22,15 +27,24 @@ import { isDetached, notifyParentReady, startDetached, writeDetached } from './d
 import { showExample } from './example.ts';
 import {
   assertDefaultClusterName,
-  prepareExternalNats,
-  replaceAddressArguments,
+  prepareNatsLogin,
   resolveExternalAddress,
   type WrittenAddress,
 } from './external-nats.ts';
+import {
+  assertUsableFiles,
+  isRunning,
+  isUnitStart,
+  planStart,
+  printSettings,
+  saveSettings,
+} from './settings.ts';
 import { printSummary, printUnitLogins } from './summary.ts';
 import { createTerminal, type Terminal, wantsColour, writeStdout } from './terminal.ts';
 
 const COMMAND_PATH = fileURLToPath(new URL('../mesozoo', import.meta.url));
+const SETTINGS_ADVICE =
+  'and repeat this command, or add --at-boot if systemd runs it. No setting was changed. A second cluster needs its own --data DIR';
 
 /** Overrides the options that concern only the first supervisor of a process. */
 const AFTER_HANDOVER = {
@@ -46,7 +60,7 @@ export function addUp(program: Command): void {
     .command('up')
     .description('start a cluster on this host and run the example job')
     .option('--no-example', 'do not run the example job')
-    .option('--data <dir>', 'data directory (default: .mesozoo)')
+    .option('--data <dir>', 'data directory (default: .mesozoo, or that of the installation)')
     .option('--coords <n>', 'number of quorum members; first start only (default: 3)')
     .option('--masters <n>', 'number of masters: one leader, the others standby (default: 2)')
     .option(
@@ -62,11 +76,9 @@ export function addUp(program: Command): void {
     .option('--config <file>', 'configuration file with that context (MESOZOO_CONFIG)')
     .option('--zoo-cfg <file>', "settings for ZooKeeper clients, in ZooKeeper's zoo.cfg format")
     .option('--credentials <file>', "credentials for the Mesos HTTP APIs, in Mesos' format")
-    .addOption(
-      new Option(
-        '--anonymous <mode>',
-        'on gives clients without credentials, and so every account of this host, full access; auto means off (default: off)',
-      ).env('MESOZOO_ANONYMOUS'),
+    .option(
+      '--anonymous <mode>',
+      'on gives clients without credentials, and so every account of this host, full access; auto means off (default: MESOZOO_ANONYMOUS, or off)',
     )
     .option(
       '--detach',
@@ -74,15 +86,13 @@ export function addUp(program: Command): void {
     )
     .addHelpText(
       'after',
-      '\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
+      '\nLater starts keep the options, in settings.json of the data directory. Only --no-example, --data, --coords, --at-boot,\n--no-link and --detach concern one start.\n\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
     )
     .action(async ({ context: _context, config: _config, ...others }) => {
       assertDefaultClusterName(program.opts().cluster);
       const rawOptions = { ...others, ...(handover && AFTER_HANDOVER) };
       const external = await resolveExternalAddress({ ...program.opts(), ...up.opts() });
-      if (external === undefined) return runUp(rawOptions);
-      const args = replaceAddressArguments(process.argv.slice(2), external.url);
-      return runUp({ ...rawOptions, nats: external.url }, args, external);
+      return runUp({ ...rawOptions, ...(external && { nats: external.url }) }, external);
     });
 }
 
@@ -122,11 +132,9 @@ export function addHostOptions(command: Command): Command {
       '--proxy-host <address>',
       'address of the service proxy and its DNS server; 0.0.0.0 admits other hosts (default: 127.0.0.1)',
     )
-    .addOption(
-      new Option(
-        '--dns-port <n>',
-        'port of the DNS server for services, or 0 for none (default: 8600)',
-      ).env('MESOZOO_DNS_PORT'),
+    .option(
+      '--dns-port <n>',
+      'port of the DNS server for services, or 0 for none (default: MESOZOO_DNS_PORT, or 8600)',
     )
     .option(
       '--port-offset <n>',
@@ -134,42 +142,58 @@ export function addHostOptions(command: Command): Command {
     )
     .option('--log-level <level>', 'debug, info, warn or error (default: info)')
     .option(
+      '--unset <names>',
+      'return saved settings to their defaults, such as health-check,log-level',
+      (names, earlier?: string) => (earlier === undefined ? names : `${earlier},${names}`),
+    )
+    .option(
       '--at-boot',
       'run as a systemd service, now and after each reboot; restarting it leaves tasks running',
     )
     .option('--no-link', 'do not link the mesozoo command into a directory on the PATH');
 }
 
-/**
- * `args` is the equivalent `up` command line for the background process; pass it if the current
- * command is not `up`. `external` is `rawOptions.nats` with its login.
- */
-export async function runUp(
-  rawOptions: Record<string, unknown>,
-  args = process.argv.slice(2),
-  external?: WrittenAddress,
-): Promise<void> {
+/** `external` is `rawOptions.nats` with its login. */
+export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): Promise<void> {
   const data = resolveDataDirectory(rawOptions);
+  const owner = findOtherHost(data.path);
+  // A user unit of release 1.2 starts on every host that shares the home. systemd would repeat a failure.
+  if (owner !== undefined && isUnitStart(data))
+    return createStdoutTerminal().error(
+      `${data.path} belongs to the host ${owner}. If this host was renamed, run "mesozoo up --at-boot --data ${data.path}"`,
+    );
   await resumeReplacement(data);
-  const options = resolveUpOptions(
-    data,
-    rawOptions.atBoot ? { ...rawOptions, detach: true } : rawOptions,
-  );
-  const isRunning = () => {
-    const { supervisor } = data.readProcesses();
-    return supervisor !== undefined && isAlive(supervisor);
-  };
-  // A second supervisor is refused below, and must not replace the login of the first.
-  if (external !== undefined && !isDetached() && (options.atBoot || !isRunning()))
-    await prepareExternalNats(data, external, createStdoutTerminal()).catch(exitWithError);
-  if (options.atBoot && !isDetached()) {
+  // Refuses the data of another release before its settings are read.
+  await exitOnError(() => data.readCluster());
+  const plan = planStart(data, rawOptions);
+  const { options, settings, saved } = plan;
+  const kept = describeSettings(data, saved);
+  const keepLogin = await exitOnError(() => {
+    if (isDetached() || handover !== undefined) return undefined;
+    if (!options.atBoot) assertNoSupervisor(data, plan.hasChanges ? SETTINGS_ADVICE : undefined);
+    assertUsableFiles(options, saved);
+    return prepareNatsLogin(
+      data,
+      external?.url === options.nats ? external : options.nats,
+      createStdoutTerminal(),
+    );
+  }, kept && `Saved settings: ${kept}; --unset NAME removes one.`);
+  if (options.atBoot) {
     linkIfInteractive(options);
     const terminal = createStdoutTerminal();
-    if (await startAtBoot(data, rawOptions, terminal))
+    if (await startAtBoot(data, { settings, saved, coords: options.coords }, terminal)) {
+      printSettings(data, plan, terminal);
       return printUnitLogins({ terminal, options, data, command: undefined });
-    if (isRunning()) return;
+    }
+    if (isRunning(data)) {
+      keepLogin?.();
+      saveSettings(data, plan, terminal);
+      if (plan.hasChanges) terminal.success('settings', 'saved for the next start');
+      return printSettings(data, plan, terminal);
+    }
   }
-  if (options.detach && !isDetached()) process.exit(await startDetached(data, args));
+  if ((options.detach || options.atBoot) && !isDetached())
+    process.exit(await startDetached(data, rawOptions));
   // The terminal may go away. Write errors must not keep the supervisor from running the cluster
   // and stopping it in order.
   for (const stream of [process.stdout, process.stderr])
@@ -180,15 +204,18 @@ export async function runUp(
   terminal.line(
     `${terminal.bold(`mesozoo ${version}`)} ${terminal.dim(`(data directory: ${data.path})`)}`,
   );
+  printSettings(data, plan, terminal);
   await enterServerScope(data, options);
   const supervisor = new Supervisor({
     options,
     data,
     reporter: terminal,
     contexts: clientContexts,
-    args,
+    settings,
   });
   const exitCode = await supervisor.run(async (ready) => {
+    keepLogin?.();
+    saveSettings(data, plan, terminal);
     if (options.example)
       await Promise.race([
         showExample(readClientAddress(data, ready.cluster.natsUrl), terminal),
@@ -205,10 +232,14 @@ export async function runUp(
 }
 
 /** Exits with the code that the supervisor has for the same error. */
-function exitWithError(error: unknown): never {
-  if (!(error instanceof MesozooError)) throw error;
-  createStdoutTerminal().error(error.message);
-  process.exit(error.code === 'UNSUPPORTED_FORMAT' ? EXIT_UNSUPPORTED_FORMAT : 1);
+async function exitOnError<Result>(act: () => Result, hint?: string): Promise<Awaited<Result>> {
+  try {
+    return await act();
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    createStdoutTerminal().error(hint ? `${error.message}\n${hint}` : error.message);
+    process.exit(error.code === 'UNSUPPORTED_FORMAT' ? EXIT_UNSUPPORTED_FORMAT : 1);
+  }
 }
 
 /**
@@ -225,7 +256,7 @@ export function addDown(program: Command): void {
   program
     .command('down')
     .description('stop a local cluster: its running tasks, agents, masters, coords and NATS')
-    .option('--data <dir>', 'data directory (default: .mesozoo)')
+    .option('--data <dir>', 'data directory (default: .mesozoo, or that of the installation)')
     .option('--now', 'do not wait for services: no drain, no order, and SIGKILL after 3 s')
     .option('--not-at-boot', 'also remove the systemd unit that "up --at-boot" installed')
     .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data /var/tmp/five')

@@ -5,6 +5,8 @@
 import { fork } from 'node:child_process';
 import { spawnWithLog } from '#runtime/basics/log-file.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
+import type { RawOptions } from '#supervisor/config/options.ts';
+import { formatArguments } from '#supervisor/config/settings.ts';
 import { writeStdout } from './terminal.ts';
 
 /** A message from the background supervisor to the waiting parent process. */
@@ -18,8 +20,11 @@ export function isDetached(): boolean {
   return process.env[DETACHED_VARIABLE] === '1' && process.send !== undefined;
 }
 
-/** Forks the command with `args`. Resolves with the exit code for the parent process. */
-export function startDetached(data: DataDirectory, args: string[]): Promise<number> {
+/** Forks `mesozoo up` with the command's options. Resolves with the exit code for the parent process. */
+export function startDetached(data: DataDirectory, options: RawOptions): Promise<number> {
+  const { example = true, link = true, detach: _detach, atBoot: _atBoot, ...others } = options;
+  const flags = ['--detach', ...(example ? [] : ['--no-example']), ...(link ? [] : ['--no-link'])];
+  const args = ['up', ...flags, ...formatArguments({ ...others, data: data.path })];
   const child = spawnWithLog(data.logPath('supervisor'), (log) =>
     fork(process.argv[1] as string, args, {
       detached: true,

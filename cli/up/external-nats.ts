@@ -1,8 +1,9 @@
 /**
- * `mesozoo up --nats` and `--context`: tests the login, and saves it in the data directory. A
- * detached supervisor or a systemd unit then gets only the address, which has no secret.
+ * `mesozoo up --nats` and `--context`: tests the login, and saves it in the data directory. The
+ * settings and a detached supervisor then get only the address, which has no secret.
  */
 
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import {
@@ -18,14 +19,17 @@ import {
   readExternalNats,
   saveExternalNats,
 } from '#supervisor/config/external-nats.ts';
+import { readSettingsFile, writeSettingsFile } from '#supervisor/config/settings.ts';
+import { EXTERNAL_NATS_FILE } from '#supervisor/core/paths.ts';
+import { isAlive } from '#supervisor/core/process-identity.ts';
 import type { Reporter } from '#supervisor/core/reporter.ts';
+import { readSettings } from '#supervisor/hosts/up-options.ts';
 import {
   EXTERNAL_NATS_GUIDE,
   inspectNats,
   type NatsReport,
 } from '#supervisor/nats/external-check.ts';
 import { assertNoOtherCluster } from '#supervisor/nats/other-clusters.ts';
-import { handover } from '#supervisor/upgrade/handover.ts';
 import { type AddressOptions, resolveAddress } from '../core/config/address.ts';
 
 const ROLE_VARIABLES = ['MESOZOO_COORD_SECRET', 'MESOZOO_MASTER_SECRET', 'MESOZOO_AGENT_SECRET'];
@@ -64,16 +68,49 @@ export async function resolveExternalAddress(
 }
 
 /**
+ * Saves the login for `address`, which is a string if it comes from the settings, or deletes the
+ * login if there is none. The previous one returns when this process exits, unless it has started
+ * another supervisor or called the result. Rejects as `prepareExternalNats` does.
+ */
+export async function prepareNatsLogin(
+  data: DataDirectory,
+  address: WrittenAddress | string | undefined,
+  reporter: Reporter,
+): Promise<() => void> {
+  const path = data.resolve(EXTERNAL_NATS_FILE);
+  const previous = existsSync(path) ? readFileSync(path, 'utf8') : undefined;
+  // In a directory of release 1.2, the settings are derived from the file that changes here.
+  if (previous !== undefined && readSettingsFile(data) === undefined)
+    writeSettingsFile(data, readSettings(data));
+  const knownPids = [process.pid, data.readProcesses().supervisor?.pid];
+  const written = typeof address === 'string' ? await completeAddress(data, address) : address;
+  if (written === undefined) rmSync(path, { force: true });
+  else await prepareExternalNats(data, written, reporter);
+  const restore = () => {
+    const { supervisor } = data.readProcesses();
+    if (supervisor && !knownPids.includes(supervisor.pid) && isAlive(supervisor)) return;
+    if (previous === undefined) rmSync(path, { force: true });
+    else data.writeText(EXTERNAL_NATS_FILE, previous);
+  };
+  process.once('exit', restore);
+  return () => process.off('exit', restore);
+}
+
+/** Without an option, the shell's variables do not replace a saved login. */
+async function completeAddress(data: DataDirectory, url: string) {
+  if (readExternalNats(data, url) !== undefined) return { url, isComplete: false };
+  return { ...(await resolveExternalAddress({ nats: url }))!, url };
+}
+
+/**
  * Removes the login from the environment once it is saved. Rejects with UNAVAILABLE, AUTH_FAILED,
  * NOT_ALLOWED or WRONG_DATA_DIRECTORY, and then keeps the login that was saved before.
  */
-export async function prepareExternalNats(
+async function prepareExternalNats(
   data: DataDirectory,
   written: WrittenAddress,
   reporter: Reporter,
 ): Promise<void> {
-  // Refuses the directory of a newer release.
-  data.readCluster();
   const { url } = written;
   const saved = written.isComplete ? undefined : readExternalNats(data, url);
   const savedCredentials = hasRoleVariables() ? undefined : saved?.servers?.credentials;
@@ -87,8 +124,7 @@ export async function prepareExternalNats(
       'NOT_ALLOWED',
       `${url} does not allow ${formatIdentity(servers)} to ${report.deniedToServers[0]}, as the servers must: grant the permissions in ${EXTERNAL_NATS_GUIDE}`,
     );
-  // An upgrade replaces the supervisor of a cluster that is running already.
-  if (handover === undefined) await assertNoOtherCluster(data, { servers, client });
+  await assertNoOtherCluster(data, { servers, client });
   saveSecrets(data);
   const { isOptional: _, ...settings } = client.tls ?? {};
   const tls = client.tls && report.isEncrypted ? settings : undefined;
@@ -150,13 +186,4 @@ async function inspectIfAccepted(address: NatsAddress): Promise<NatsReport | und
     if (error instanceof MesozooError && error.code === 'AUTH_FAILED') return undefined;
     throw error;
   }
-}
-
-/** Replaces the options that have named the server with its bare address. */
-export function replaceAddressArguments(args: readonly string[], url: string): string[] {
-  const isOption = (word = '') => /^--(nats|context|config)$/.test(word);
-  const others = args.filter(
-    (word, index) => !isOption(word.split('=')[0]) && !isOption(args[index - 1]),
-  );
-  return [...others, '--nats', url];
 }

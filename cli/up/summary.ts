@@ -12,13 +12,10 @@ import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { readExternalNats } from '#supervisor/config/external-nats.ts';
 import { getHttpPort } from '#supervisor/config/http-ports.ts';
 import { formatAddressLines, LOOPBACK } from '#supervisor/config/member-ports.ts';
-import { resolveDataDirectory, type UpOptions } from '#supervisor/config/options.ts';
-import {
-  DEFAULT_DATA_DIRECTORY,
-  EXTERNAL_NATS_FILE,
-  formatPath,
-  getCommandName,
-} from '#supervisor/core/paths.ts';
+import type { UpOptions } from '#supervisor/config/options.ts';
+import { findDefaultData } from '#supervisor/core/default-data.ts';
+import { EXTERNAL_NATS_FILE, formatPath, getCommandName } from '#supervisor/core/paths.ts';
+import { describeClosedSandboxes } from '#supervisor/diagnostics/settings-checks.ts';
 import { formatWebUiUrl, loginFiles, readLocalLogin } from '#supervisor/logins/login-files.ts';
 import type { ReadyCluster } from '#supervisor/supervisor.ts';
 import type { CommandLocation } from './command-link.ts';
@@ -33,6 +30,7 @@ export interface SummaryDeps {
 }
 
 export function printSummary(deps: SummaryDeps, ready: ReadyCluster): void {
+  warnOfClosedSandboxes(deps);
   deps.terminal.line();
   if (ready.joinedAs !== undefined) printJoinedSummary(deps, ready.joinedAs);
   else {
@@ -44,6 +42,7 @@ export function printSummary(deps: SummaryDeps, ready: ReadyCluster): void {
 /** Prints the logins of a cluster that a systemd unit has started, whose summary is in the journal. */
 export function printUnitLogins(deps: SummaryDeps): void {
   const { terminal, options, data } = deps;
+  warnOfClosedSandboxes(deps);
   const [login, { natsUrl }] = [readLocalLogin(data), data.readProcesses()];
   if (login === undefined || natsUrl === undefined) return;
   terminal.line();
@@ -51,6 +50,11 @@ export function printUnitLogins(deps: SummaryDeps): void {
     printWebUiLink(deps, getHttpPort('master', 1, options.portOffset), login);
   if (options.nats === undefined) printNatsLogin(deps, natsUrl);
   else terminal.line(`Try: mesozoo status${formatConnectionOptions(data, options, natsUrl)}`);
+}
+
+function warnOfClosedSandboxes({ terminal, options, data }: SummaryDeps): void {
+  const problem = options.agents > 0 && describeClosedSandboxes(data);
+  if (problem) terminal.line(`warning: ${problem}`);
 }
 
 /** Output that is not a terminal may be a log, so it gets the link to a file that has the login. */
@@ -111,8 +115,7 @@ function printNextSteps({ terminal, options, data, command }: SummaryDeps, clust
   ])
     terminal.line(`  ${terminal.bold(`${name} ${subcommand}${natsOption}${args}`)}`);
   terminal.line();
-  const dataOption =
-    options.data === DEFAULT_DATA_DIRECTORY ? '' : ` --data ${formatPath(data.path)}`;
+  const dataOption = data.path === findDefaultData() ? '' : ` --data ${formatPath(data.path)}`;
   const stop = options.detach ? `Run "${name} down${dataOption}"` : 'Press Ctrl-C';
   terminal.line(terminal.dim(`${stop} to stop the cluster. Its data is kept.`));
 }
@@ -128,8 +131,7 @@ function printJoinedSummary(
   { terminal, data, command }: SummaryDeps,
   { name, isAgentOnly }: NonNullable<ReadyCluster['joinedAs']>,
 ): void {
-  const dataOption =
-    data.path === resolveDataDirectory({}).path ? '' : ` --data ${formatPath(data.path)}`;
+  const dataOption = data.path === findDefaultData() ? '' : ` --data ${formatPath(data.path)}`;
   terminal.line(`This host has joined as ${terminal.bold(name)} and is ready to run tasks.`);
   terminal.line(`Logs: ${formatPath(data.resolve('logs'))}/`);
   if (command !== undefined) terminal.line(`Command: ${command.hint}`);

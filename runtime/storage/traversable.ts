@@ -3,7 +3,8 @@
  * reaches its sandbox by absolute path only if every ancestor, including the agent's data
  * directory, is traversable.
  */
-import { chmodSync, mkdirSync, statSync } from 'node:fs';
+import { chmodSync, mkdirSync, realpathSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
 
 const CLOSED = 0o700;
 /** The sticky bit has no other effect on a directory with one user. */
@@ -28,6 +29,15 @@ export function makeTraversable(directory: string): void {
 export function closeDirectory(directory: string): void {
   mkdirSync(directory, { recursive: true, mode: CLOSED });
   chmodSync(directory, KEPT_CLOSED);
+}
+
+/** Returns a directory that keeps other accounts from `path`, which must exist. It may be `path` itself. */
+export function findClosedAncestor(path: string): string | undefined {
+  const find = (each: string): string | undefined => {
+    if ((statSync(each).mode & 0o001) === 0) return each;
+    return each === '/' ? undefined : find(dirname(each));
+  };
+  return find(path) ?? find(realpathSync(path));
 }
 
 export function isClosed(directory: string): boolean {

@@ -4,7 +4,7 @@
  */
 
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -12,12 +12,13 @@ import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { makeTraversable } from '#runtime/storage/traversable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { buildUpArguments, type Settings, writeSettingsFile } from '../config/settings.ts';
 import { isAlive } from '../core/process-identity.ts';
 import { which } from '../core/programs.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { KEEP_TASKS_SIGNAL } from '../core/stop-policy.ts';
 import { Systemd } from './systemd.ts';
-import { getInstallTarget, renderEnvironment, renderUnit } from './unit.ts';
+import { getInstallTarget, parseArguments, renderEnvironment, renderUnit } from './unit.ts';
 
 const program = fileURLToPath(new URL('../../cli/mesozoo', import.meta.url));
 const ENVIRONMENT_FILE = 'at-boot.env';
@@ -26,8 +27,12 @@ const READY_FILE = 'ready';
 const READY_MS = 120_000;
 const POLL_MS = 200;
 
-/** The options of `mesozoo up` as commander returns them. */
-type RawOptions = Readonly<Record<string, unknown>>;
+export interface UnitStart {
+  readonly settings: Settings;
+  /** The settings to return to if the unit does not start. */
+  readonly saved: Settings;
+  readonly coords: number | undefined;
+}
 
 /**
  * Writes, enables and starts the unit. A supervisor that is already running is stopped first; its
@@ -38,12 +43,19 @@ type RawOptions = Readonly<Record<string, unknown>>;
  */
 export async function startAtBoot(
   data: DataDirectory,
-  rawOptions: RawOptions,
+  start: UnitStart,
   reporter: Reporter,
 ): Promise<boolean> {
   const systemd = new Systemd();
-  const unit = writeUnit(systemd, data, rawOptions);
+  const isNew = systemd.findUnit(data.path) === undefined;
+  const unit = writeUnit(systemd, data, start.settings, start.coords);
   reporter.success('at boot', join(systemd.directory, unit));
+  const variables = renderEnvironment(process.env).match(/^MESOZOO_\w+/gm);
+  if (variables !== null)
+    reporter.success(
+      'saved',
+      `${variables.join(', ')} for the unit, in ${data.resolve(ENVIRONMENT_FILE)}`,
+    );
   const username = getCurrentAccount();
   if (systemd.scope === 'user' && !systemd.enableLinger(username))
     reporter.error(
@@ -56,8 +68,18 @@ export async function startAtBoot(
   systemd.systemctl('daemon-reload');
   systemd.systemctl('stop', unit);
   await stopSupervisor(data, KEEP_TASKS_SIGNAL, reporter);
-  systemd.systemctl('start', unit);
-  await waitUntilReady(systemd, unit, data);
+  // Every start of the unit is alike, so this one cannot bring its settings as options.
+  writeSettingsFile(data, start.settings);
+  try {
+    systemd.systemctl('start', unit);
+    await waitUntilReady(systemd, unit, data);
+  } catch (error) {
+    if (isActive(systemd, unit)) throw error;
+    writeSettingsFile(data, start.saved);
+    if (isNew) removeUnit(data);
+    else writeUnit(systemd, data, start.saved);
+    throw error;
+  }
   reporter.success('running', data.readProcesses().natsUrl);
   reporter.line();
   reporter.line(`Logs:       ${systemd.formatCommand('journalctl', '-u', unit)}`);
@@ -116,29 +138,22 @@ export function removeUnit(data: DataDirectory): void {
   if (systemd.isRunning()) systemd.systemctl('daemon-reload');
 }
 
-/** Builds the arguments of an unattended `mesozoo up` that works from any directory. */
-export function buildUpArguments(data: DataDirectory, rawOptions: RawOptions): string[] {
-  // --coords applies only to the first start, and would be rejected after `mesozoo coord add`.
-  const { atBoot, detach, example, link, data: _, coords, ...forwarded } = rawOptions;
-  const options = Object.entries(forwarded).flatMap(([name, value]) => {
-    const flag = name.replace(/[A-Z]/g, (upper) => `-${upper.toLowerCase()}`);
-    if (typeof value === 'boolean') return [value ? `--${flag}` : `--no-${flag}`];
-    if (value === undefined) return [];
-    return [
-      `--${flag}`,
-      isPath(name, String(value))
-        ? resolve(String(value).replace(/^file:\/\//, ''))
-        : String(value),
-    ];
-  });
-  return ['up', '--data', data.path, '--no-example', '--no-link', ...options];
+/** Returns the arguments of the `mesozoo` command in the directory's unit, or none without a unit. */
+export function readUnitArguments(data: DataDirectory): string[] {
+  // Avoids a look into a home that may not answer.
+  if (!existsSync(data.resolve(ENVIRONMENT_FILE))) return [];
+  const systemd = new Systemd();
+  const unit = systemd.findUnit(data.path);
+  return unit ? parseArguments(readFileSync(join(systemd.directory, unit), 'utf8')) : [];
 }
 
-const isPath = (name: string, value: string) =>
-  ['zooCfg', 'credentials', 'dockerSocket'].includes(name) && value !== 'off';
-
 /** Returns the name of the unit. */
-function writeUnit(systemd: Systemd, data: DataDirectory, rawOptions: RawOptions): string {
+function writeUnit(
+  systemd: Systemd,
+  data: DataDirectory,
+  settings: Settings,
+  coords?: number,
+): string {
   if (which('systemctl') === undefined)
     throw new MesozooError(
       'MISSING_PROGRAM',
@@ -153,7 +168,7 @@ function writeUnit(systemd: Systemd, data: DataDirectory, rawOptions: RawOptions
   // Refuses the data of another release before that release's unit is replaced.
   data.readCluster();
   const environmentFile = data.resolve(ENVIRONMENT_FILE);
-  const command = [program, ...buildUpArguments(data, rawOptions)] as const;
+  const command = [program, ...buildUpArguments(data, settings)] as const;
   const unit = systemd.findUnit(data.path) ?? findFreeUnitName(systemd.directory);
   const text = renderUnit({
     name: unit,
@@ -162,8 +177,8 @@ function writeUnit(systemd: Systemd, data: DataDirectory, rawOptions: RawOptions
     environmentFile,
     command,
   });
-  if (rawOptions.coords === undefined) makeTraversable(data.path);
-  else data.openCluster(Number(rawOptions.coords));
+  if (coords === undefined) makeTraversable(data.path);
+  else data.openCluster(coords);
   writeFileSync(environmentFile, renderEnvironment(process.env), { mode: 0o600 });
   mkdirSync(systemd.directory, { recursive: true });
   writeFileSync(join(systemd.directory, unit), text, { mode: 0o644 });
@@ -182,7 +197,7 @@ async function waitUntilReady(systemd: Systemd, unit: string, data: DataDirector
   const logCommand = systemd.formatCommand('journalctl', '-u', unit);
   const deadlineMs = performance.now() + READY_MS;
   while (!isReady(data)) {
-    if (systemd.systemctl('show', '--property=ActiveState', '--value', unit) !== 'active') {
+    if (!isActive(systemd, unit)) {
       systemd.systemctl('stop', unit);
       throw new MesozooError('UNAVAILABLE', `${unit} exited immediately: see "${logCommand}"`);
     }
@@ -193,6 +208,10 @@ async function waitUntilReady(systemd: Systemd, unit: string, data: DataDirector
       );
     await pause(POLL_MS);
   }
+}
+
+function isActive(systemd: Systemd, unit: string): boolean {
+  return systemd.systemctl('show', '--property=ActiveState', '--value', unit) === 'active';
 }
 
 function isReady(data: DataDirectory): boolean {

@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
-import { renderMarkerLine, type UnitSpec } from './unit.ts';
+import { isUnitOf, type UnitSpec } from './unit.ts';
 
 const REPLY_TIMEOUT_MS = 120_000;
 
@@ -50,9 +50,7 @@ export class Systemd {
       : [];
     return names
       .filter((entry) => entry.isFile() && /^mesozoo.*\.service$/.test(entry.name))
-      .find(({ name }) =>
-        readFileSync(join(this.directory, name), 'utf8').startsWith(renderMarkerLine(data)),
-      )?.name;
+      .find(({ name }) => isUnitOf(data, readFileSync(join(this.directory, name), 'utf8')))?.name;
   }
 
   /**

@@ -1,11 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { DataDirectory } from '../config/data-directory.ts';
-import { buildUpArguments } from './at-boot.ts';
-import { renderEnvironment, renderUnit } from './unit.ts';
+import { isUnitOf, parseArguments, renderEnvironment, renderUnit } from './unit.ts';
 
 const odd = '/srv/50% of "$HOME"';
 const spec = {
@@ -45,20 +43,16 @@ test('an argument cannot inject a line into the unit', () => {
   expect(() => renderUnit({ ...spec, scope: 'user', command })).toThrow('control character');
 });
 
-test('the unit keeps the options of up, with absolute paths', () => {
-  const rawOptions = {
-    atBoot: true,
-    detach: true,
-    example: true,
-    link: true,
-    data: 'here',
-    coords: '5',
-  };
-  const more = { portOffset: '100', zooCfg: 'zoo.cfg', dockerSocket: 'off' };
-  expect(buildUpArguments(new DataDirectory('here'), { ...rawOptions, ...more })).toEqual([
-    ...['up', '--data', resolve('here'), '--no-example', '--no-link', '--port-offset', '100'],
-    ...['--zoo-cfg', resolve('zoo.cfg'), '--docker-socket', 'off'],
-  ]);
+test('the arguments of a unit can be read back', () => {
+  const args = ['up', '--data', '/a "b"', '--attributes', 'a:100%;b:$$c'];
+  const text = renderUnit({ ...spec, scope: 'system', command: ['/my programs/mesozoo', ...args] });
+  expect(parseArguments(text)).toEqual(args);
+});
+
+test('a user unit belongs to one host', () => {
+  const text = renderUnit({ ...spec, scope: 'user' });
+  expect(isUnitOf(spec.data, text)).toBe(true);
+  expect(isUnitOf(spec.data, text.replace('ConditionHost=', '$&another-'))).toBe(false);
 });
 
 test('the environment file keeps mesozoo settings, but not the join token or terminal variables', () => {

@@ -1,4 +1,5 @@
 /** Renders the systemd unit for one data directory, and the unit's environment file. */
+import { hostname } from 'node:os';
 import { isAbsolute } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { SERVER_CPU_WEIGHT } from '#runtime/agent/cgroups/systemd.ts';
@@ -30,7 +31,9 @@ export function renderUnit({ name, scope, data, environmentFile, command }: Unit
     renderMarkerLine(data),
     '[Unit]',
     `Description=mesozoo in ${escapeSpecifiers(data)}`,
-    ...(isSystem ? systemDependencies : []),
+    ...(isSystem
+      ? systemDependencies
+      : ['# Other hosts may share this home.', `ConditionHost=${hostname()}`]),
     '# At a shutdown, the engine must not stop containers before their agent does.',
     'After=docker.service',
     'StartLimitIntervalSec=0',
@@ -75,8 +78,21 @@ export function getInstallTarget(scope: UnitSpec['scope']): string {
   return scope === 'system' ? 'multi-user.target' : 'default.target';
 }
 
-/** Renders the first line of the unit, by which `Systemd.findUnit` recognizes it. */
-export function renderMarkerLine(data: string): string {
+/** Whether `text` is this host's unit for the data directory. */
+export function isUnitOf(data: string, text: string): boolean {
+  const host = /^ConditionHost=(.*)/m.exec(text)?.[1] ?? hostname();
+  return text.startsWith(renderMarkerLine(data)) && host === hostname();
+}
+
+/** Returns the arguments that `renderUnit` has written into `text`. */
+export function parseArguments(text: string): string[] {
+  const words = /^ExecStart=(.*)/m.exec(text)?.[1]?.match(/"(\\"|[^"])*"|\S+/g) ?? [];
+  return words
+    .slice(1)
+    .map((word) => word.replace(/^"|"$/g, '').replace(/\\"|%%|\$\$/g, (pair) => pair[1]!));
+}
+
+function renderMarkerLine(data: string): string {
   return `# Written by "mesozoo up --at-boot" for ${JSON.stringify(data)}.`;
 }
 

@@ -3,12 +3,10 @@
  * has the format of the command line's configuration, so that `--config` can name it.
  */
 
-import { rmSync } from 'node:fs';
 import { z } from 'zod';
 import type { Login } from '#protocol/auth/logins.ts';
 import { type NatsAddress, readAddress, toLogin } from '#runtime/nats/login/address.ts';
 import { EXTERNAL_NATS_FILE } from '../core/paths.ts';
-import type { Reporter } from '../core/reporter.ts';
 import type { DataDirectory } from './data-directory.ts';
 
 export interface ExternalNats {
@@ -54,14 +52,4 @@ export function chooseMasterAddress({ servers, client }: ExternalNats, master: L
 /** Returns the address and login with which a command reaches the cluster that runs at `url`. */
 export function readClientAddress(data: DataDirectory, url: string): NatsAddress {
   return readExternalNats(data, url)?.client ?? readAddress(url, 'processes.json');
-}
-
-/** For a start with the supervisor's own server. Deletes the logins if that takes their address. */
-export function leaveExternalNats(data: DataDirectory, ownUrl: string, reporter: Reporter): void {
-  const url = readSavedNats(data)?.client.url;
-  if (url === ownUrl) rmSync(data.resolve(EXTERNAL_NATS_FILE));
-  else if (url !== undefined)
-    reporter.line(
-      `warning: this cluster now has a NATS server of its own: start it with --nats ${url} as before, or delete ${data.resolve(EXTERNAL_NATS_FILE)}`,
-    );
 }

@@ -8,7 +8,6 @@ describe('the options of up', () => {
     expect(parseUpOptions({})).toEqual({
       example: true,
       anonymous: 'auto',
-      data: '.mesozoo',
       masters: 2,
       agents: 1,
       portOffset: 0,

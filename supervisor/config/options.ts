@@ -1,15 +1,11 @@
 /** Parses and validates the options of `mesozoo up`. */
 
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { attributes, customResources, healthCheck } from '#runtime/process/agent-attributes.ts';
 import { parseReplyPrefixes } from '#runtime/process/reply-prefixes.ts';
-import { isPackage } from '#runtime/process/version.ts';
-import { DEFAULT_DATA_DIRECTORY } from '../core/paths.ts';
+import { findDefaultData, findOtherHost } from '../core/default-data.ts';
 import { DataDirectory } from './data-directory.ts';
 
 /** The offset also shifts task ports, which must stay below 65536. */
@@ -25,14 +21,26 @@ const integerOption = (min: number, max: number) => {
     .refine((value) => value >= min && value <= max, expected);
 };
 
-const schema = z.strictObject({
+/** The options that concern only one start. */
+const startOptions = {
   example: z.boolean().default(true),
-  data: z.string().min(1).default(DEFAULT_DATA_DIRECTORY),
+  data: z.string().min(1).optional(),
   coords: integerOption(1, 7).optional(),
+  unset: z.string().optional(),
+  atBoot: z.boolean().optional(),
+  detach: z.boolean().default(false),
+  link: z.boolean().default(true),
+};
+
+/** The options that the data directory keeps for every later start (settings.ts). */
+const settings = {
   masters: integerOption(1, 9).default(2),
   agents: integerOption(0, 100).default(1),
   portOffset: integerOption(0, PORT_OFFSET_MAX).default(0),
-  nats: z.string().min(1).optional(),
+  nats: z
+    .string()
+    .regex(/^[^@\s]+$/, 'expected addresses without a login, which only the option may have')
+    .optional(),
   credentials: z.string().min(1).optional(),
   anonymous: z.enum(['auto', 'on', 'off']).default('auto'),
   zooCfg: z.string().min(1).optional(),
@@ -59,26 +67,32 @@ const schema = z.strictObject({
       'expected names with values, such as rack:a;zone:b',
     )
     .optional(),
-  atBoot: z.boolean().optional(),
-  detach: z.boolean().default(false),
-  link: z.boolean().default(true),
   logLevel: z.enum(['debug', 'info', 'warn', 'error']).default('info'),
-});
+};
+
+const schema = z.strictObject({ ...startOptions, ...settings });
 export type UpOptions = z.output<typeof schema>;
+/** Options as commander returns them. */
+export type RawOptions = Readonly<Record<string, unknown>>;
+
+export const settingKeys = Object.keys(settings) as (keyof typeof settings)[];
+
+/** Converts `portOffset` to `port-offset`. */
+export function toOptionName(key: string): string {
+  return key.replace(/[A-Z]/g, (upper) => `-${upper.toLowerCase()}`);
+}
 
 /** Throws BAD_ARGUMENT naming the invalid option. */
-export function parseUpOptions(rawOptions: Readonly<Record<string, unknown>>): UpOptions {
+export function parseUpOptions(rawOptions: RawOptions): UpOptions {
   // Refuse a bad value before any process starts.
   readReplyPrefixes();
   const result = schema.safeParse(rawOptions);
   if (result.success) return result.data;
   const errors = result.error.issues.map((issue) => {
-    const option = String(issue.path[0] ?? '').replace(
-      /[A-Z]/g,
-      (upper) => `-${upper.toLowerCase()}`,
-    );
-    const value = rawOptions[String(issue.path[0])];
-    return `--${option}: ${issue.message}${value === undefined ? '' : ` (given: ${String(value)})`}`;
+    const key = String(issue.path[0] ?? '');
+    // An address may contain a password.
+    const value = key === 'nats' ? undefined : rawOptions[key];
+    return `--${toOptionName(key)}: ${issue.message}${value === undefined ? '' : ` (given: ${String(value)})`}`;
   });
   throw new MesozooError('BAD_ARGUMENT', errors.join('; '));
 }
@@ -88,23 +102,18 @@ export function readReplyPrefixes(): string[] {
   return parseReplyPrefixes(process.env.MESOZOO_REPLY_PREFIXES, DEFAULT_CLUSTER);
 }
 
+/** Throws WRONG_DATA_DIRECTORY if the default directory is that of another host. */
 export function resolveDataDirectory(options: {
   readonly data?: string | undefined;
 }): DataDirectory {
-  return new DataDirectory(options.data ?? findDefaultDataDirectory());
-}
-
-/**
- * Lets commands in any directory find the data of a host that the join command has set up
- * (supervisor/install/install.sh), until that host leaves.
- */
-function findDefaultDataDirectory(): string {
-  if (!isPackage() || existsSync(DEFAULT_DATA_DIRECTORY)) return DEFAULT_DATA_DIRECTORY;
-  const joined =
-    process.getuid?.() === 0
-      ? '/var/lib/mesozoo'
-      : join(getHomeDirectory(), '.local/state/mesozoo');
-  return existsSync(join(joined, 'tls')) ? joined : DEFAULT_DATA_DIRECTORY;
+  if (options.data !== undefined) return new DataDirectory(options.data);
+  const path = findDefaultData();
+  const owner = findOtherHost(path);
+  if (owner === undefined) return new DataDirectory(path);
+  throw new MesozooError(
+    'WRONG_DATA_DIRECTORY',
+    `${path} belongs to the host ${owner}: run this command there, or name another directory with --data DIR. If this host was renamed, add --data ${path}`,
+  );
 }
 
 /**
@@ -123,6 +132,7 @@ export function buildChildEnv(options: UpOptions) {
     ...(options.resources !== undefined && { MESOZOO_RESOURCES: options.resources }),
     ...(options.attributes !== undefined && { MESOZOO_ATTRIBUTES: options.attributes }),
     ...(options.healthCheck !== undefined && { MESOZOO_HEALTH_CHECK: options.healthCheck }),
+    ...(options.credentials !== undefined && { MESOZOO_CREDENTIALS: options.credentials }),
     ...(proxyHost !== undefined && { MESOZOO_PROXY_HOST: proxyHost }),
     ...(dnsPort !== undefined && { MESOZOO_DNS_PORT: String(dnsPort) }),
     ...(isolation !== undefined && { MESOZOO_ISOLATION: isolation }),

@@ -19,6 +19,7 @@ import { syncDirectorySync } from '#runtime/storage/blocking-files.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { DataDirectory } from './data-directory.ts';
 import { isEmptyDirectory, listEntries, replaceContents } from './mount-points.ts';
+import { SETTINGS_FILE } from './settings.ts';
 
 export const STAGING = 'replacement.new';
 const COMMITTED = 'replacement';
@@ -56,11 +57,13 @@ export async function replaceTogether(
   return completeReplacements(directories);
 }
 
-/** An interrupted replacement that was not committed does not count, nor does an empty disk. */
+/** An interrupted replacement that was not committed does not count, nor do settings or an empty disk. */
 export function isEmpty({ path }: DataDirectory): boolean {
   return (
     !existsSync(path) ||
-    listEntries(path).every((name) => name === STAGING || isEmptyDirectory(join(path, name)))
+    listEntries(path).every(
+      (name) => [STAGING, SETTINGS_FILE].includes(name) || isEmptyDirectory(join(path, name)),
+    )
   );
 }
 

@@ -13,9 +13,11 @@ import { type DataDirectory, SECRETS_REMEDY } from '../config/data-directory.ts'
 import { formatPath } from '../core/paths.ts';
 import { isAlive } from '../core/process-identity.ts';
 import { readEnrollment } from '../hosts/model/enrollment.ts';
+import { readSettings } from '../hosts/up-options.ts';
 import { describeMultiHostRisk, findNatsServer, probeNatsServer } from '../nats/nats-server.ts';
 import { collectFindings, error, type Finding, ok, type Verdicts, warning } from './finding.ts';
 import { checkPorts } from './port-checks.ts';
+import { describeClosedSandboxes, describeSettings } from './settings-checks.ts';
 
 const MIB = 1024 * 1024;
 const FULL_DISK_MIB = 1;
@@ -25,15 +27,16 @@ const OPEN_FILES_MIN = 8192;
 const TMPFS_MAGIC = 0x01021994;
 export const CLOCK_TOLERANCE_MS = 2_000;
 
-/** `portOffset` is that of the next `mesozoo up`. Never rejects. */
+/** `portOffset` overrides the saved one. Never rejects. */
 export function checkHost(
   data: DataDirectory,
-  portOffset: number,
+  portOffset: number | undefined,
   hasExternalNats = false,
 ): Promise<Finding[]> {
   return collectFindings({
     versions: checkVersions(data),
     data: checkData(data),
+    settings: checkSettings(data),
     processes: checkProcesses(data),
     ports: checkPorts(data, portOffset, hasExternalNats),
     disk: checkDisks(data),
@@ -70,6 +73,13 @@ function* checkData(data: DataDirectory): Verdicts {
       return yield error(`other accounts can access ${path}: run "chmod 600" on it`);
   }
   yield ok(`cluster ${cluster.clusterId} in format ${cluster.format}; coords here: ${length}`);
+  const problem = existsSync(data.resolve('agent-1')) && describeClosedSandboxes(data);
+  if (problem) yield warning(problem);
+}
+
+function* checkSettings(data: DataDirectory): Verdicts {
+  const text = describeSettings(data, readSettings(data));
+  if (text !== undefined) yield ok(text);
 }
 
 function* checkProcesses(data: DataDirectory): Verdicts {
@@ -143,7 +153,7 @@ function* checkCgroups(data: DataDirectory): Verdicts {
   const unit = systemd.findUnit(data.path);
   if (unit !== undefined && !/^Slice=/m.test(readFileSync(join(systemd.directory, unit), 'utf8')))
     yield warning(
-      `${unit} has no slice of its own, so its tasks yield to other services: repeat "mesozoo up --at-boot" with its options`,
+      `${unit} has no slice of its own, so its tasks yield to other services: repeat "mesozoo up --at-boot"`,
     );
 }
 

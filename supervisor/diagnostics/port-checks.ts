@@ -8,6 +8,7 @@ import { getMemberPorts, LOOPBACK } from '../config/member-ports.ts';
 import { probePort } from '../config/port-probe.ts';
 import { readEnrollment } from '../hosts/model/enrollment.ts';
 import { getHostPorts } from '../hosts/model/ports.ts';
+import { readSettings } from '../hosts/up-options.ts';
 import { error, ok, type Verdicts } from './finding.ts';
 
 const REMEDY =
@@ -16,7 +17,7 @@ const TCP_LISTEN = '0A';
 
 export async function* checkPorts(
   data: DataDirectory,
-  portOffset: number,
+  portOffset: number | undefined,
   hasExternalNats = false,
 ): Verdicts {
   const children = findOrphans(data.readProcesses());
@@ -55,11 +56,12 @@ function findUnboundPorts({ name, pid }: ChildRecord): string[] {
 /** Assumes the processes that ran here before, or else the defaults, and no zoo.cfg. */
 function listNeededPorts(
   data: DataDirectory,
-  requestedOffset: number,
+  requestedOffset: number | undefined,
   hasExternalNats: boolean,
 ): number[] {
   const enrollment = readEnrollment(data);
-  const offset = enrollment?.portOffset ?? requestedOffset;
+  const { portOffset, nats } = readSettings(data);
+  const offset = Number(requestedOffset ?? portOffset ?? enrollment?.portOffset ?? 0);
   const names = data.exists() ? readdirSync(data.path) : ['master-1', 'master-2', 'agent-1'];
   const httpPorts = names.flatMap((name) => {
     const [, kind, number] = /^(master|agent)-(\d+)$/.exec(name) ?? [];
@@ -68,7 +70,7 @@ function listNeededPorts(
   if (enrollment?.hostSecret !== undefined) return httpPorts;
   const coords = data.exists() ? data.readCoords().present : listNumbers(3);
   return [
-    ...(hasExternalNats ? [] : [ports.nats + offset]),
+    ...(hasExternalNats || nats ? [] : [ports.nats + offset]),
     ...httpPorts,
     ...coords.flatMap((coord) => Object.values(getMemberPorts(coord, offset))).filter(Boolean),
     ...(enrollment === undefined ? [] : Object.values(getHostPorts(enrollment))),

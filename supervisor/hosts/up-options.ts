@@ -1,34 +1,82 @@
-/**
- * Merges the options of `mesozoo up` with those that were fixed when this host joined a cluster.
- */
+/** Combines the saved settings, the options of a command, and what a multi-host cluster has fixed. */
+import { statSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { readUnitArguments } from '../boot/at-boot.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
-import { parseUpOptions, type UpOptions } from '../config/options.ts';
+import { readSavedNats } from '../config/external-nats.ts';
+import {
+  parseUpOptions,
+  type RawOptions,
+  settingKeys,
+  toOptionName,
+  type UpOptions,
+} from '../config/options.ts';
+import {
+  admitsPreviousRelease,
+  pickSettings,
+  readSettingsFile,
+  type Settings,
+} from '../config/settings.ts';
+import { EXTERNAL_NATS_FILE } from '../core/paths.ts';
 import { readEnrollment } from './model/enrollment.ts';
 
-type RawOptions = Readonly<Record<string, unknown>>;
+/** Throws WRONG_DATA_DIRECTORY. */
+export function readSettings(data: DataDirectory): Settings {
+  return readSettingsFile(data) ?? readPreviousSettings(data);
+}
+
+/** Collects what release 1.2 has remembered in `host.json`, the saved login and the unit. */
+export function readPreviousSettings(data: DataDirectory): Settings {
+  const options: Record<string, unknown> = { ...readEnrollment(data)?.joined?.options };
+  const getWrittenMs = (name: string) =>
+    statSync(data.resolve(name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  // That release kept the login after a start with its own server, which writes to `nats/`.
+  if (admitsPreviousRelease(data) && getWrittenMs(EXTERNAL_NATS_FILE) > getWrittenMs('nats'))
+    options.nats = readSavedNats(data)?.client.url;
+  const words = readUnitArguments(data).flatMap(
+    (word) => /^(--[\w-]+)=(.*)/.exec(word)?.slice(1) ?? word,
+  );
+  for (const key of settingKeys) {
+    const index = words.lastIndexOf(`--${toOptionName(key)}`);
+    if (index >= 0) options[key] = words[index + 1];
+  }
+  return pickSettings(options);
+}
 
 /**
- * Throws WRONG_DATA_DIRECTORY if the host has left, and BAD_ARGUMENT for an invalid option or a
- * change that other hosts depend on.
+ * Returns the options of a start with `settings`. Throws WRONG_DATA_DIRECTORY if the host has left,
+ * and BAD_ARGUMENT for an invalid option or a change that other hosts depend on.
  */
-export function resolveUpOptions(data: DataDirectory, rawOptions: RawOptions): UpOptions {
+export function resolveUpOptions(
+  data: DataDirectory,
+  settings: Settings,
+  rawOptions: RawOptions,
+): UpOptions {
   const enrollment = readEnrollment(data);
   if (enrollment?.hasLeft) throw createLeftError(data);
-  if (enrollment === undefined || enrollment.servers.length === 0)
-    return parseUpOptions(rawOptions);
+  // The children read the variables of the other settings themselves.
+  const { MESOZOO_ANONYMOUS: anonymous, MESOZOO_DNS_PORT: dnsPort } = process.env;
+  const forOneStart = Object.entries(rawOptions).filter(
+    ([key]) => !settingKeys.some((each) => each === key),
+  );
+  const options = parseUpOptions({
+    ...Object.fromEntries(forOneStart),
+    anonymous,
+    dnsPort,
+    ...settings,
+  });
+  if (enrollment === undefined || enrollment.servers.length === 0) return options;
   const { portOffset, joined, hostSecret } = enrollment;
   const fixed = {
     ...(hostSecret === undefined && { portOffset }),
     ...(joined && { agents: 1, masters: joined.masters }),
   };
-  for (const [name, value] of Object.entries({ ...fixed, nats: undefined }))
-    if (rawOptions[name] !== undefined && String(rawOptions[name]) !== String(value))
+  for (const [key, value] of Object.entries({ ...fixed, nats: undefined }))
+    if (settings[key] !== undefined && settings[key] !== value)
       throw new MesozooError(
         'BAD_ARGUMENT',
-        `--${name.replace('O', '-o')}: cannot be changed on a host of a multi-host cluster`,
+        `--${toOptionName(key)}: cannot be changed on a host of a multi-host cluster${key in rawOptions ? '' : `: start with --unset ${toOptionName(key)}`}`,
       );
-  const options = parseUpOptions({ ...joined?.options, ...rawOptions });
   return { ...options, ...fixed, example: options.example && joined === undefined };
 }
 

@@ -27,7 +27,7 @@ import { CONNECTIONS_MAX, type InvitationState } from './multiplexer.ts';
 const TOKEN = 'mz1.secret.key@::1:4224';
 /** The only programs that the join command may rely on. */
 const ESSENTIAL =
-  'bash cat cut df env gzip head ln mkdir mktemp mv rm sha256sum sleep sort tar timeout tr uname wc';
+  'bash cat cut df env gzip head ln mkdir mktemp mv readlink rm sha256sum sleep sort tar timeout tr uname wc';
 
 function script(path: string, text: string): void {
   mkdirSync(dirname(path), { recursive: true });
@@ -113,7 +113,7 @@ test("installs with only Debian's essential tools, and passes appended arguments
   expect(readFileSync(join(prefix, 'bin', 'mesozoo'), 'utf8')).toContain('called');
   expect(seen).toHaveLength(3);
   expect(seen.join()).not.toContain('secret');
-  expect((await paste()).stdout).toMatch(/already[\s\S]*called join --data \S+mesozoo with/);
+  expect((await paste()).stdout).toMatch(/already[\s\S]*called join with/);
   expect(seen).toHaveLength(4);
 });
 

@@ -13,6 +13,7 @@ REQUIRED_MIB=250
 main() {
   [ "$(printf 'line %s' "$MESOZOO_INVITATION" | sha256_hex)" = "$token_digest" ] ||
     fail "the join token in this command is not the one that the cluster issued: copy the whole command again. Nothing was installed."
+  [[ " $* " = *' --install-only '* ]] && install_only=1 || install_only=
   choose_directories
   (umask 022 && mkdir -p "$prefix/lib" "$prefix/bin") && work=$(mktemp -d "$prefix/lib/.mesozoo.XXXXXX") ||
     fail "cannot write to $prefix: to install elsewhere, put MESOZOO_PREFIX=DIRECTORY before the command."
@@ -29,23 +30,20 @@ main() {
   fi
   link_command
   rm -rf "$work"
-  case " $* " in
-    *' --install-only '*) exit ;;
-    *' --data '* | *' --data='*) ;;
-    *) set -- --data "$data" "$@" ;;
-  esac
-  exec "$home/cli/mesozoo" join "$@"
+  [ -n "$install_only" ] || exec "$home/cli/mesozoo" join "$@"
 }
 
-# Commands find this data directory without --data (supervisor/config/options.ts).
 choose_directories() {
-  if [ "$EUID" = 0 ]; then
-    prefix=/usr/local data=/var/lib/mesozoo
-  else
-    prefix=~/.local data=~/.local/state/mesozoo
-  fi
-  prefix=${MESOZOO_PREFIX:-$prefix}
+  prefix=${MESOZOO_PREFIX:-/usr/local}
   home=$prefix/lib/mesozoo
+  [ "$EUID" != 0 ] && [ -z "${MESOZOO_PREFIX:-}" ] || return
+  # Hosts may share the home, and none may replace the files that another one runs.
+  prefix=~/.local
+  home=$prefix/lib/mesozoo-$(uname -n)
+  # An upgrade by hand replaces what release 1.2 has installed, because the unit starts that.
+  if [ -n "$install_only" ] && [ ! -e "$home" ] && [ -e "$prefix/lib/mesozoo" ]; then
+    home=$prefix/lib/mesozoo
+  fi
 }
 
 # unpack NAME DIGEST BYTES DIRECTORY: downloads, verifies and extracts an archive.
@@ -146,7 +144,8 @@ activate_package() {
 
 link_command() {
   local link=$prefix/bin/mesozoo
-  [ -e "$link" ] || ln -sf "$home/cli/mesozoo" "$link"
+  # In a shared home, the link leads to the newest installation.
+  [[ -e $link && $(readlink "$link") != "$prefix"/lib/mesozoo*/cli/mesozoo ]] || ln -sf "$home/cli/mesozoo" "$link"
   if ! [ "$link" -ef "$home/cli/mesozoo" ]; then
     say "$link is a different program, so run mesozoo as $home/cli/mesozoo."
   elif [[ :$PATH: != *":$prefix/bin:"* ]]; then

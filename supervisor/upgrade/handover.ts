@@ -3,6 +3,7 @@
  * process throughout. Releases exchange this record in both directions: only add optional fields.
  */
 import type { DataDirectory } from '../config/data-directory.ts';
+import type { Settings } from '../config/settings.ts';
 import { execRelease, ownRoot, readReleaseLink } from '../install/release-links.ts';
 
 export interface Handover {
@@ -13,6 +14,8 @@ export interface Handover {
   readonly fallback?: string | undefined;
   /** Set on that return: why the other release has failed. */
   readonly error?: string;
+  /** Those of the running children, whatever the file has by now. Release 1.2 passes arguments. */
+  readonly settings?: Settings;
 }
 
 const VARIABLE = 'MESOZOO_HANDOVER';

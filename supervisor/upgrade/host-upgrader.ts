@@ -8,6 +8,7 @@ import { version } from '#runtime/process/version.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterObserver } from '../cluster/observer.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { buildUpArguments, type Settings } from '../config/settings.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LocalHost } from '../hosts/local-host.ts';
@@ -40,8 +41,7 @@ export interface HostUpgraderDeps {
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly host: LocalHost;
-  /** The `up` command line for the next supervisor. */
-  readonly args: readonly string[];
+  readonly settings: Settings;
   readonly stopping: AbortSignal;
   cluster(): Cluster;
   observer(): ClusterObserver | undefined;
@@ -169,10 +169,11 @@ export class HostUpgrader {
   }
 
   private restart({ id: orderId, timeoutMs }: Order, root: string, isForced = false) {
-    const { data, args, stopping } = this.deps;
+    const { data, settings, stopping } = this.deps;
     data.write(OUTCOME_FILE, { orderId, error: 'the supervisor was stopped during its restart' });
     stopping.throwIfAborted();
-    return handOver(root, args, {
+    return handOver(root, buildUpArguments(data, settings), {
+      settings,
       orderId,
       timeoutMs,
       ...(root !== ownRoot && !isForced && { fallback: ownRoot }),

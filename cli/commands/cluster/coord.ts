@@ -46,7 +46,7 @@ Examples:
   const withOptions = (command: Command) =>
     addClusterOptions(command).option(
       '--data <dir>',
-      "the cluster's data directory (default: .mesozoo)",
+      "the cluster's data directory (default: .mesozoo, or that of the installation)",
     );
   const run = async (
     command: Command,

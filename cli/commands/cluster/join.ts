@@ -1,24 +1,28 @@
 /** `mesozoo join`: adds this host to a cluster, using a join token. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import type { z } from 'zod';
 import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
 import { parseJoinToken } from '#protocol/cluster/join-token.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
-import { isAlive } from '#supervisor/core/process-identity.ts';
+import { changeSettings, writeSettingsFile } from '#supervisor/config/settings.ts';
+import { chooseJoinData } from '#supervisor/core/default-data.ts';
 import { enroll } from '#supervisor/hosts/join/enroll.ts';
+import { readSettings, resolveUpOptions } from '#supervisor/hosts/up-options.ts';
 import { resolveConfigPath } from '../../core/config/config-file.ts';
 import { clientContexts } from '../../up/client-contexts.ts';
 import { addHostOptions, createStdoutTerminal, runUp } from '../../up/commands.ts';
 import { assertDefaultClusterName } from '../../up/external-nats.ts';
+import { assertUsableFiles, isRunning } from '../../up/settings.ts';
 
 export function addJoin(program: Command): void {
   const join = program
     .command('join')
     .description('add this host to a cluster with a join token, and start it')
     .argument('[token]', 'join token from "mesozoo host invite" (MESOZOO_INVITATION)')
-    .option('--data <dir>', 'data directory (default: .mesozoo)')
+    .option('--data <dir>', 'data directory (default: .mesozoo, or that of the installation)')
     .option('--name <name>', 'name of this host in the cluster (default: the hostname)')
     .option(
       '--address <address>',
@@ -48,22 +52,32 @@ async function joinCluster(
   const token = parseJoinToken(text ?? process.env.MESOZOO_INVITATION ?? '');
   // Child processes must not inherit the token.
   delete process.env.MESOZOO_INVITATION;
-  const { name, address, foreground, start, data: _, link, atBoot, ...kept } = options;
-  const data = resolveDataDirectory(options);
+  const { name, address, foreground, start, ...upOptions } = options;
+  const data = resolveDataDirectory({ data: chooseJoinData(), ...options });
+  // These are the settings of a first host, which this one may have been before it left.
+  const saved = changeSettings(readSettings(data), { unset: 'masters,agents,nats,anonymous' });
+  const settings = changeSettings(saved, upOptions);
+  const parsed = parseUpOptions(settings);
+  assertUsableFiles(parsed, saved);
   const terminal = createStdoutTerminal();
   const enrollment = await enroll(data, token, {
     name: validateOption('--name', hostName, name),
     address: validateOption('--address', hostAddress, address),
-    portOffset: parseUpOptions(kept).portOffset,
-    upOptions: kept,
+    portOffset: parsed.portOffset,
+    settings,
+    saved,
     contexts: clientContexts,
     configFile: resolveConfigPath(undefined, process.env)?.path,
   });
   terminal.success('joined', `the cluster at ${token.host}, as ${enrollment.name}`);
-  const { supervisor } = data.readProcesses();
-  if (!start || (!atBoot && supervisor !== undefined && isAlive(supervisor))) return;
-  const args = ['up', '--data', data.path, '--detach', ...(link ? [] : ['--no-link'])];
-  await runUp({ data: data.path, link, atBoot, detach: !foreground }, args);
+  // A repeated join has saved nothing, and changes the settings as `up` does.
+  const isUnchanged = isDeepStrictEqual(settings, saved);
+  if (isRunning(data) && isUnchanged && !options.atBoot) return;
+  if (start) return runUp({ ...upOptions, data: data.path, detach: !foreground });
+  // Refuses a change that other hosts depend on.
+  resolveUpOptions(data, settings, upOptions);
+  writeSettingsFile(data, settings);
+  if (!isUnchanged) terminal.success('settings', 'saved for the next start');
 }
 
 function validateOption(

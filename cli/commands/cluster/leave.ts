@@ -34,7 +34,10 @@ export function addLeave(program: Command, deps: CommandDeps): void {
     .argument('[host]', 'host name, for operators (default: this host)')
     .option('--now', 'do not wait for running tasks; they are lost')
     .option('--no-rotate', "keep the cluster's secrets, although the named host had them")
-    .option('--data <dir>', "this host's data directory (default: .mesozoo)")
+    .option(
+      '--data <dir>',
+      "this host's data directory (default: .mesozoo, or that of the installation)",
+    )
     .addHelpText(
       'after',
       `

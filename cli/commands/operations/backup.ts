@@ -25,7 +25,10 @@ interface Options extends SecretSources {
   readonly json?: boolean;
 }
 
-const DATA = ['--data <dir>', "the cluster's data directory (default: .mesozoo)"] as const;
+const DATA = [
+  '--data <dir>',
+  "the cluster's data directory (default: .mesozoo, or that of the installation)",
+] as const;
 const SECRETS = ['--secrets-file <file>', "a copy of the cluster's secrets.json or .env"] as const;
 
 export function addBackup(program: Command, { platform }: CommandDeps): void {

@@ -42,8 +42,14 @@ export interface ClusterReport extends AssessedStatus {
 export function addDiagnosisOptions(command: Command): Command {
   return addClusterOptions(
     command
-      .option('--data <dir>', "this host's data directory (default: .mesozoo)")
-      .option('--port-offset <n>', 'that of "mesozoo up", to check the ports of a stopped cluster'),
+      .option(
+        '--data <dir>',
+        "this host's data directory (default: .mesozoo, or that of the installation)",
+      )
+      .option(
+        '--port-offset <n>',
+        'check the ports of a stopped cluster with this offset (default: the saved one)',
+      ),
   );
 }
 
@@ -53,7 +59,8 @@ export async function diagnose(
   platform: Platform,
 ): Promise<{ data: DataDirectory; findings: Finding[]; report: ClusterReport | undefined }> {
   const data = resolveDataDirectory(command.opts());
-  const { portOffset } = parseUpOptions({ portOffset: command.opts().portOffset });
+  const given = command.opts().portOffset;
+  const portOffset = given === undefined ? given : parseUpOptions({ portOffset: given }).portOffset;
   const { address, source } = await resolveClusterOptions(command, platform.env);
   const named = isImplicitSource(source) ? undefined : address;
   const nats = await collectFindings({ nats: checkExternalNats(data, named) });

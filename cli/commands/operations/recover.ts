@@ -13,7 +13,10 @@ export function addRecover(program: Command, { platform, setExitCode }: CommandD
   program
     .command('recover')
     .description('rebuild the quorum from a surviving coord, after a majority is lost for good')
-    .option('--data <dir>', "this host's data directory (default: .mesozoo)")
+    .option(
+      '--data <dir>',
+      "this host's data directory (default: .mesozoo, or that of the installation)",
+    )
     .option('--dry-run', 'only show what would be kept and lost')
     .option('-y, --yes', 'do not ask')
     .addHelpText(

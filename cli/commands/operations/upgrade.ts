@@ -57,7 +57,10 @@ Examples:
     upgrade
       .command(usage, { isDefault: usage.startsWith('apply') })
       .description(description)
-      .option('--data <dir>', "this host's data directory (default: .mesozoo)");
+      .option(
+        '--data <dir>',
+        "this host's data directory (default: .mesozoo, or that of the installation)",
+      );
   const addStep = (usage: string, description: string) =>
     add(usage, description)
       .option('--force', 'continue although the cluster is not healthy')

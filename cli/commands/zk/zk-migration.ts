@@ -7,7 +7,10 @@ import type { CommandDeps } from '../../core/run-command.ts';
 
 const BAR_WIDTH = 30;
 const append = (value: string, earlier: string[] = []) => [...earlier, value];
-const DATA = ['--data <dir>', "the cluster's data directory (default: .mesozoo)"] as const;
+const DATA = [
+  '--data <dir>',
+  "the cluster's data directory (default: .mesozoo, or that of the installation)",
+] as const;
 const EXCLUDE = ['--exclude <path>', 'leave out this subtree (repeatable)', append] as const;
 
 export function addMigration(zk: Command, deps: CommandDeps): void {

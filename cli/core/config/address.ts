@@ -20,7 +20,6 @@ import {
   readAddress,
   resolveLoginFile,
 } from '#runtime/nats/login/address.ts';
-import { DEFAULT_DATA_DIRECTORY } from '#supervisor/core/paths.ts';
 import {
   hasSecrets,
   isAccessibleToOthers,
@@ -30,7 +29,7 @@ import {
   resolveConfiguredPath,
 } from './config-file.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
-import { findLocalAddress } from './local-cluster.ts';
+import { findDefaultContext, findLocalAddress } from './local-cluster.ts';
 
 /** The connection options of the command line. Only a program passes a login here. */
 export interface AddressOptions extends NatsLogin {
@@ -55,7 +54,7 @@ export interface ResolvedAddress {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 export const DEFAULT_URL = 'nats://127.0.0.1:4222';
-const LOCAL_SOURCE = `the cluster in ${DEFAULT_DATA_DIRECTORY}`;
+const LOCAL_SOURCE = 'the cluster in the default data directory';
 
 /** Whether no option, variable or context has named a cluster. */
 export function isImplicitSource(source: string): boolean {
@@ -140,7 +139,7 @@ async function chooseContext(
         : `there is no configuration file ${file}; create it with: mesozoo context add`,
     );
   }
-  const name = requested ?? config.current;
+  const name = requested ?? findDefaultContext(config);
   if (name === undefined) return undefined;
   return { name, entry: requireContext(config, name, location.path), path: location.path, config };
 }

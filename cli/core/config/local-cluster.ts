@@ -1,5 +1,5 @@
 /**
- * Finds the cluster that `npm start` runs in a directory, whose address is not the default with
+ * Finds the cluster of the default data directory, whose address is not the default with
  * `--port-offset` or `--nats`.
  */
 
@@ -7,19 +7,54 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type NatsAddress, readAddress } from '#runtime/nats/login/address.ts';
 import type { ProcessesRecord } from '#supervisor/config/data-directory.ts';
-import { DEFAULT_DATA_DIRECTORY, EXTERNAL_NATS_FILE } from '#supervisor/core/paths.ts';
+import { findDefaultData, findOtherHost } from '#supervisor/core/default-data.ts';
+import { EXTERNAL_NATS_FILE } from '#supervisor/core/paths.ts';
+import type { Enrollment } from '#supervisor/hosts/model/enrollment.ts';
+import { isLoopback } from '#supervisor/hosts/model/ports.ts';
 import type { Config } from './config-schema.ts';
 
 /** Returns undefined for the default address. Skips schema validation, which would slow every command. */
-export async function findLocalAddress(directory: string): Promise<NatsAddress | undefined> {
+export async function findLocalAddress(workingDirectory: string): Promise<NatsAddress | undefined> {
+  let directory: string;
+  try {
+    directory = findDefaultData(workingDirectory);
+  } catch {
+    return undefined; // The working directory was deleted, or the home cannot be read.
+  }
   const { supervisor, natsUrl, portOffset } =
     readOwnFile<ProcessesRecord>(directory, 'processes.json') ?? {};
   if (!supervisor || typeof natsUrl !== 'string') return undefined;
   const saved = readOwnFile<Config>(directory, EXTERNAL_NATS_FILE)?.contexts?.client;
   const login = saved?.nats === natsUrl ? saved : undefined;
-  if (!portOffset && login === undefined) return undefined;
+  // An agent-only host has recorded the TLS addresses of other hosts.
+  if (login === undefined && (!portOffset || natsUrl.startsWith('tls:'))) return undefined;
   const { isAlive } = await import('#supervisor/core/process-identity.ts');
   return isAlive(supervisor) ? readAddress(natsUrl, 'processes.json', login) : undefined;
+}
+
+/**
+ * Returns the current context, or else the one that this host's join has added. Hosts that share a
+ * home share its contexts, so that of a join applies only on its own host until it has a login.
+ */
+export function findDefaultContext({ current, contexts }: Config): string | undefined {
+  const getData = (name: string) =>
+    /^(.*)\/tls\/authority\.pem$/.exec(contexts[name]?.tls?.ca ?? '')?.[1];
+  const readOwnHost = (name: string) => {
+    const data = getData(name);
+    if (data === undefined || findOtherHost(data) !== undefined) return undefined;
+    const host = readOwnFile<Enrollment>(data, 'host.json');
+    return host?.name === name ? host : undefined;
+  };
+  if (current !== undefined) {
+    // Release 1.2 made the context of a join the current one.
+    const { nats, tls: _, ...login } = contexts[current] ?? {};
+    const hasLogin = Object.keys(login).length > 0 || String(nats).includes('@');
+    if (hasLogin || getData(current) === undefined || readOwnHost(current)) return current;
+  }
+  return Object.keys(contexts).find((name) => {
+    const address = readOwnHost(name)?.address;
+    return address !== undefined && !isLoopback(address);
+  });
 }
 
 /**
@@ -27,7 +62,7 @@ export async function findLocalAddress(directory: string): Promise<NatsAddress |
  * send, to another server.
  */
 function readOwnFile<Content>(directory: string, name: string): Partial<Content> | undefined {
-  const file = join(directory, DEFAULT_DATA_DIRECTORY, name);
+  const file = join(directory, name);
   try {
     if (statSync(file).uid !== process.getuid?.()) return undefined;
     return JSON.parse(readFileSync(file, 'utf8'));

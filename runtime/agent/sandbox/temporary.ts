@@ -1,7 +1,7 @@
 /** Chooses a command's TMPDIR. The wrapper creates it, and removes it after the exit. */
 import { hash } from 'node:crypto';
-import { lstatSync, realpathSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { lstatSync, statSync } from 'node:fs';
+import { findClosedAncestor } from '../../storage/traversable.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
 import { getTemporaryOfRun } from './layout.ts';
 
@@ -23,7 +23,7 @@ export class TemporaryDirectories {
 
   /** `root` is the directory of all sandboxes. */
   constructor(root: string) {
-    this.isOpenToOthers = isTraversable(root) && isTraversable(realpathSync(root));
+    this.isOpenToOthers = findClosedAncestor(root) === undefined;
     this.salt = statSync(root, { bigint: true }).birthtimeNs;
   }
 
@@ -46,8 +46,4 @@ export class TemporaryDirectories {
   private getExternalPath(run: string): string {
     return `/tmp/mesozoo-task-${hash('sha256', `${this.salt} ${run}`).slice(0, 16)}`;
   }
-}
-
-function isTraversable(path: string): boolean {
-  return (statSync(path).mode & 0o001) !== 0 && (path === '/' || isTraversable(dirname(path)));
 }

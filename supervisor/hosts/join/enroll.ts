@@ -16,6 +16,7 @@ import { ports } from '../../cluster/cluster.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
 import { moveEntriesAside } from '../../config/mount-points.ts';
 import { probePort } from '../../config/port-probe.ts';
+import { claimForThisHost, type Settings, writeSettingsFile } from '../../config/settings.ts';
 import {
   type ClientContexts,
   deriveHostName,
@@ -34,8 +35,9 @@ export interface JoinOptions {
   readonly name: string | undefined;
   readonly address: string | undefined;
   readonly portOffset: number;
-  /** The `mesozoo up` options to use at every later start. */
-  readonly upOptions: Readonly<Record<string, unknown>>;
+  readonly settings: Settings;
+  /** The settings without the command's changes, which a refused join leaves. */
+  readonly saved: Settings;
   /** The path of the command line's configuration file, if this account can have one. */
   readonly configFile: string | undefined;
   readonly contexts: ClientContexts;
@@ -66,6 +68,7 @@ export async function enroll(
         : `this host has already joined as ${existing.name}: start it with "mesozoo up", or remove it with "mesozoo leave"`,
     );
   makeTraversable(data.path);
+  if (existing?.hasLeft) writeSettingsFile(data, options.saved);
   const unlock = await lockForSupervisor(data);
   try {
     const { reply, address, publicKey } = await requestJoin(data, token, options);
@@ -85,13 +88,14 @@ export async function enroll(
         coords: [...coords],
         masters,
         account,
-        options: options.upOptions,
         configFile: isTrusted ? undefined : options.configFile,
       },
       ...(!isTrusted && { hostSecret: reply.keyring.current, keyring: reply.keyring }),
     };
     if (isTrusted) data.write('secrets.json', reply.secrets);
     writeCertificates(data, reply.certificate, reply.authority);
+    writeSettingsFile(data, options.settings);
+    claimForThisHost(data);
     // Written last: this file is the commit point of the join.
     writeEnrollment(data, enrollment);
     await options.contexts.add(data, enrollment);

@@ -41,11 +41,8 @@ const enrollmentFile = serverSchema.extend({
       masters: z.int(),
       /** The account that the tasks of the user `local` run as. */
       account: z.string().optional(),
-      /**
-       * The `mesozoo up` options that were passed to `mesozoo join`. They apply to every later
-       * start.
-       */
-      options: z.record(z.string(), z.unknown()),
+      /** Where release 1.2 keeps the options of `mesozoo join`. */
+      options: z.record(z.string(), z.unknown()).optional(),
       /** The command line's configuration file that has a context for this cluster. */
       configFile: z.string().optional(),
     })

@@ -1,0 +1,123 @@
+/** Decides which settings a start has, prints them, and saves them once it is ready. */
+import { accessSync, constants, existsSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { readCredentials } from '#runtime/auth/credentials.ts';
+import { readUnitArguments } from '#supervisor/boot/at-boot.ts';
+import type { DataDirectory } from '#supervisor/config/data-directory.ts';
+import type { RawOptions, UpOptions } from '#supervisor/config/options.ts';
+import {
+  changeSettings,
+  claimForThisHost,
+  pickSettings,
+  SETTINGS_FILE,
+  type Settings,
+  writeSettingsFile,
+} from '#supervisor/config/settings.ts';
+import { readZooCfgFile } from '#supervisor/config/zoo-cfg-file.ts';
+import { findDefaultData, findOtherHost, listJoinedData } from '#supervisor/core/default-data.ts';
+import { isAlive } from '#supervisor/core/process-identity.ts';
+import type { Reporter } from '#supervisor/core/reporter.ts';
+import { describeOpenAccess, describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
+import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
+import {
+  readPreviousSettings,
+  readSettings,
+  resolveUpOptions,
+} from '#supervisor/hosts/up-options.ts';
+import { handover } from '#supervisor/upgrade/handover.ts';
+
+export interface StartPlan {
+  /** The settings before this command. */
+  readonly saved: Settings;
+  readonly settings: Settings;
+  readonly hasChanges: boolean;
+  /** Whether the systemd unit has options that contradict the settings. */
+  readonly isUnitOutdated?: boolean;
+  readonly options: UpOptions;
+}
+
+/** Writes nothing. Throws BAD_ARGUMENT and WRONG_DATA_DIRECTORY. */
+export function planStart(data: DataDirectory, rawOptions: RawOptions): StartPlan {
+  const chosen = chooseSettings(data, rawOptions);
+  return { ...chosen, options: resolveUpOptions(data, chosen.settings, rawOptions) };
+}
+
+function chooseSettings(data: DataDirectory, rawOptions: RawOptions): Omit<StartPlan, 'options'> {
+  if (handover !== undefined) {
+    const settings =
+      handover.settings ??
+      pickSettings({ ...readEnrollment(data)?.joined?.options, ...rawOptions });
+    return { saved: settings, settings, hasChanges: false };
+  }
+  const saved = readSettings(data);
+  const settings = changeSettings(saved, rawOptions);
+  const hasChanges = !isDeepStrictEqual(settings, saved);
+  // A unit has options only for release 1.2. They would undo later changes at every boot.
+  if (hasChanges && isUnitStart(data))
+    return { saved, settings: saved, hasChanges: false, isUnitOutdated: true };
+  return { saved, settings, hasChanges };
+}
+
+/** Whether this process has the command line of the unit that `--at-boot` wrote. */
+export function isUnitStart(data: DataDirectory): boolean {
+  return (
+    handover === undefined && isDeepStrictEqual(process.argv.slice(2), readUnitArguments(data))
+  );
+}
+
+export function isRunning(data: DataDirectory): boolean {
+  const { supervisor } = data.readProcesses();
+  return supervisor !== undefined && isAlive(supervisor);
+}
+
+/** Throws BAD_ARGUMENT. A saved health check that is missing only makes the agent unhealthy. */
+export function assertUsableFiles(
+  { zooCfg, credentials, healthCheck }: UpOptions,
+  saved: Settings,
+): void {
+  if (zooCfg !== undefined) readZooCfgFile(zooCfg);
+  if (credentials !== undefined) readCredentials(credentials);
+  if (healthCheck === undefined || healthCheck === saved.healthCheck) return;
+  try {
+    accessSync(healthCheck, constants.X_OK);
+  } catch (cause) {
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `--health-check: ${healthCheck} cannot be run: name an executable file`,
+      { cause },
+    );
+  }
+}
+
+export function printSettings(data: DataDirectory, plan: StartPlan, reporter: Reporter): void {
+  // A multi-host cluster keeps its port offset even without the setting.
+  const text = describeSettings(data, { ...plan.settings, portOffset: plan.options.portOffset });
+  if (text !== undefined) reporter.line(`Settings: ${text}`);
+  for (const access of describeOpenAccess(data, plan.options)) reporter.line(`Open: ${access}`);
+  if (plan.isUnitOutdated)
+    reporter.line(
+      `warning: ${SETTINGS_FILE} overrides the options in the systemd unit: update the unit with "mesozoo up --at-boot"`,
+    );
+  if (data.exists() || readEnrollment(data) || data.path !== findDefaultData()) return;
+  for (const path of listJoinedData().filter(findOtherHost))
+    reporter.line(
+      `warning: this starts a new cluster. If this host was called ${findOtherHost(path)}, stop it, and start with --data ${path}`,
+    );
+}
+
+/** Reports a failure, because a full disk must not stop a cluster that is ready. */
+export function saveSettings(data: DataDirectory, plan: StartPlan, reporter: Reporter): void {
+  try {
+    // Release 1.2 has not maintained a file from before a rollback.
+    if (handover !== undefined && handover.settings === undefined)
+      writeSettingsFile(data, { ...readPreviousSettings(data), ...plan.settings });
+    else if (plan.hasChanges || !existsSync(data.resolve(SETTINGS_FILE)))
+      writeSettingsFile(data, plan.settings);
+    claimForThisHost(data);
+  } catch (error) {
+    reporter.error(
+      `cannot save the settings in ${data.path} (${(error as Error).message}): repeat this start's options at the next one`,
+    );
+  }
+}

@@ -1,0 +1,104 @@
+/** Reads, changes and writes `settings.json`, which keeps a host's settings (decision 139). */
+
+import { existsSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import { z } from 'zod';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { didYouMean } from '#runtime/basics/suggest.ts';
+import { isOlderRelease } from '#runtime/process/version.ts';
+import { HOSTNAME_FILE } from '../core/default-data.ts';
+import type { DataDirectory } from './data-directory.ts';
+import { parseUpOptions, type RawOptions, settingKeys, toOptionName } from './options.ts';
+
+export const SETTINGS_FILE = 'settings.json';
+
+/** Only the settings that somebody has written, validated, and with the keys of `UpOptions`. */
+export type Settings = RawOptions;
+
+const settingsFile = z.record(z.string(), z.union([z.string(), z.number()]));
+const PATH_KEYS = ['zooCfg', 'credentials', 'dockerSocket', 'healthCheck'];
+/** The settings that release 1.2 would refuse as options of `up`. */
+const KEYS_SINCE_1_3 = ['address'];
+
+/** Returns undefined if there is no file. Throws WRONG_DATA_DIRECTORY. */
+export function readSettingsFile(data: DataDirectory): Settings | undefined {
+  const path = data.resolve(SETTINGS_FILE);
+  if (!existsSync(path)) return undefined;
+  try {
+    const entries = Object.entries(settingsFile.parse(data.read(SETTINGS_FILE)));
+    const options = entries.map(([name, value]) => [toSettingKey(name), value]);
+    return pickSettings(Object.fromEntries(options), data.path);
+  } catch (error) {
+    const isMalformed = !(error instanceof MesozooError) || error.cause instanceof SyntaxError;
+    if (!isMalformed && error.code !== 'BAD_ARGUMENT') throw error;
+    const reason = isMalformed ? 'expected a JSON object of strings and numbers' : error.message;
+    throw new MesozooError(
+      'WRONG_DATA_DIRECTORY',
+      `${path} is invalid (${reason}): correct it, or replace its content with {} and give "mesozoo up" all options again`,
+    );
+  }
+}
+
+export function writeSettingsFile(data: DataDirectory, settings: Settings): void {
+  const entries = Object.entries(settings).map(([key, value]) => [toOptionName(key), value]);
+  data.write(SETTINGS_FILE, Object.fromEntries(entries));
+}
+
+/** Keeps the commands of other hosts away from the directory, if it is in a shared home. */
+export function claimForThisHost(data: DataDirectory): void {
+  data.writeText(HOSTNAME_FILE, `${hostname()}\n`);
+}
+
+/** Returns the settings among the options, with paths resolved in `directory`. Throws BAD_ARGUMENT. */
+export function pickSettings(options: RawOptions, directory = '.'): Settings {
+  const keys = settingKeys.filter((key) => options[key] !== undefined);
+  const toAbsolute = (key: string, value: unknown) =>
+    PATH_KEYS.includes(key) && typeof value === 'string' && !['', 'off'].includes(value)
+      ? resolve(directory, value.replace(/^file:\/\//, ''))
+      : value;
+  const parsed = parseUpOptions(
+    Object.fromEntries(keys.map((key) => [key, toAbsolute(key, options[key])])),
+  );
+  return Object.fromEntries(keys.map((key) => [key, parsed[key]]));
+}
+
+/** Applies the options of a command, including `--unset`. Throws BAD_ARGUMENT. */
+export function changeSettings(saved: Settings, options: RawOptions): Settings {
+  const settings = { ...saved, ...pickSettings(options) };
+  for (const name of (options.unset as string | undefined)?.split(',') ?? []) {
+    const key = toSettingKey(name);
+    if (options[key] !== undefined)
+      throw new MesozooError('BAD_ARGUMENT', `use either --${name} or --unset ${name}, not both`);
+    delete settings[key];
+  }
+  return settings;
+}
+
+function toSettingKey(name: string): string {
+  const key = settingKeys.find((each) => toOptionName(each) === name);
+  if (key !== undefined) return key;
+  const names = settingKeys.map(toOptionName);
+  const hint = didYouMean(name, names) || ` The settings are ${names.join(', ')}.`;
+  throw new MesozooError('BAD_ARGUMENT', `${JSON.stringify(name)} is not a setting.${hint}`);
+}
+
+/** Formats options that have values as a command line. */
+export function formatArguments(options: RawOptions): string[] {
+  return Object.entries(options).flatMap(([key, value]) =>
+    value === undefined ? [] : [`--${toOptionName(key)}`, String(value)],
+  );
+}
+
+/** Whether release 1.2, which reads no settings, may have run the directory or may run it again. */
+export function admitsPreviousRelease(data: DataDirectory): boolean {
+  const cluster = data.readCluster();
+  return cluster !== undefined && isOlderRelease(cluster.version, '1.3.0');
+}
+
+/** Builds the arguments of an unattended `mesozoo up`. They repeat the settings only for a rollback. */
+export function buildUpArguments(data: DataDirectory, settings: Settings): string[] {
+  const known = Object.entries(settings).filter(([key]) => !KEYS_SINCE_1_3.includes(key));
+  const repeated = admitsPreviousRelease(data) ? formatArguments(Object.fromEntries(known)) : [];
+  return ['up', '--data', data.path, '--no-example', '--no-link', ...repeated];
+}

@@ -1,0 +1,66 @@
+/**
+ * Finds the data directory of a command without `--data`. Imports little: every command loads this
+ * file.
+ */
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join, resolve } from 'node:path';
+import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { isPackage } from '#runtime/process/version.ts';
+import { DEFAULT_DATA_DIRECTORY } from './paths.ts';
+
+export const SYSTEM_DATA_DIRECTORY = '/var/lib/mesozoo';
+/** In a data directory: the name of the host that last ran it. */
+export const HOSTNAME_FILE = 'hostname';
+
+const isRoot = () => process.getuid?.() === 0;
+const getStateDirectory = () => join(getHomeDirectory(), '.local/state');
+
+/** The result may not exist yet, or belong to another host. */
+export function findDefaultData(workingDirectory = '.'): string {
+  const local = resolve(workingDirectory, DEFAULT_DATA_DIRECTORY);
+  if ((existsSync(local) || !isPackage()) && findOtherHost(local) === undefined) return local;
+  if (!isRoot()) return findJoinedData() ?? local;
+  // Release 1.2 kept a first host's data in the working directory, which usually was the home.
+  const inHomes = [getHomeDirectory(), '/root'].map((home) => join(home, DEFAULT_DATA_DIRECTORY));
+  const hasHost = (path: string) =>
+    ['cluster.json', 'host.json'].some((name) => existsSync(join(path, name))) &&
+    statSync(path).uid === 0;
+  return [SYSTEM_DATA_DIRECTORY, ...inHomes].find(hasHost) ?? SYSTEM_DATA_DIRECTORY;
+}
+
+/** A package joins in a directory that later commands find from anywhere. */
+export function chooseJoinData(): string {
+  const local = resolve(DEFAULT_DATA_DIRECTORY);
+  const hasJoined = existsSync(join(local, 'host.json'));
+  if ((hasJoined || !isPackage()) && findOtherHost(local) === undefined) return local;
+  if (isRoot()) return SYSTEM_DATA_DIRECTORY;
+  return findJoinedData() ?? join(getStateDirectory(), `mesozoo-${hostname()}`);
+}
+
+/** Returns the data directories in this account's home whose hosts have joined and not left. */
+export function listJoinedData(): string[] {
+  const parent = getStateDirectory();
+  return (existsSync(parent) ? readdirSync(parent) : [])
+    .filter((name) => /^mesozoo(-|$)/.test(name))
+    .map((name) => join(parent, name))
+    .filter((path) => ['host.json', 'tls'].every((name) => existsSync(join(path, name))));
+}
+
+/** Ignores the directory's name, which has no host in release 1.2, and the old one after a renaming. */
+function findJoinedData(): string | undefined {
+  return listJoinedData().find((path) => findOtherHost(path) === undefined);
+}
+
+/** Returns the host that a data directory in this account's home belongs to, unless it is this one. */
+export function findOtherHost(path: string): string | undefined {
+  if (isRoot()) return undefined;
+  try {
+    const owner = readFileSync(join(path, HOSTNAME_FILE), 'utf8').trim();
+    const home = getHomeDirectory();
+    const isInHome = [home, realpathSync(home)].some((each) => path.startsWith(`${each}/`));
+    return isInHome && owner !== hostname() ? owner : undefined;
+  } catch {
+    return undefined; // No host has claimed the directory.
+  }
+}
