@@ -36,8 +36,8 @@ export function checkHost(
   return collectFindings({
     versions: checkVersions(data),
     data: checkData(data),
-    settings: checkSettings(data),
     processes: checkProcesses(data),
+    settings: checkSettings(data),
     ports: checkPorts(data, portOffset, hasExternalNats),
     disk: checkDisks(data),
     limits: checkLimits(data),
@@ -73,13 +73,13 @@ function* checkData(data: DataDirectory): Verdicts {
       return yield error(`other accounts can access ${path}: run "chmod 600" on it`);
   }
   yield ok(`cluster ${cluster.clusterId} in format ${cluster.format}; coords here: ${length}`);
-  const problem = existsSync(data.resolve('agent-1')) && describeClosedSandboxes(data);
-  if (problem) yield warning(problem);
 }
 
 function* checkSettings(data: DataDirectory): Verdicts {
   const text = describeSettings(data, readSettings(data));
   if (text !== undefined) yield ok(text);
+  const problem = existsSync(data.resolve('agent-1')) && describeClosedSandboxes(data);
+  if (problem) yield warning(problem);
 }
 
 function* checkProcesses(data: DataDirectory): Verdicts {

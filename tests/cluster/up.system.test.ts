@@ -316,6 +316,39 @@ describe('mesozoo up', () => {
     TIMEOUT_MS,
   );
 
+  it(
+    'keeps the options of a start that became ready, and no variable',
+    async () => {
+      const data = new DataDirectory(directory);
+      const run = async (exitCode: number, line: string) => {
+        const command = mesozoo(...line.split(' '), '--data', directory);
+        expect(await command.exit, command.output).toBe(exitCode);
+        return command.output;
+      };
+      const start = 'up --detach --no-example';
+      await run(
+        0,
+        `${start} --coords 1 --masters 1 --port-offset ${portOffset} --health-check /bin/false --log-level debug`,
+      );
+      expect(await run(1, `${start} --agents 2`)).toContain('No setting was changed');
+      await run(0, 'down');
+      expect(await run(1, `${start} --health-check /bin/flase`)).toContain('cannot be run');
+      expect(await run(1, `${start} --agents 2 --coords 3`)).toContain('1 coords, not 3');
+      expect(await run(1, 'doctor')).toContain(`${4222 + portOffset}`);
+
+      expect(await run(0, `${start} --unset log-level`)).toMatch(
+        /Settings: .*--health-check.*\nOpen: every account/,
+      );
+      expect(JSON.stringify(await request('mz.cluster.state', {}))).toContain('unhealthy');
+      expect(data.read('settings.json')).toEqual({
+        masters: 1,
+        'port-offset': portOffset,
+        'health-check': '/bin/false',
+      });
+    },
+    2 * TIMEOUT_MS,
+  );
+
   it.each([
     [['--coords', 'many'], '--coords'],
     [['--nats', 'nats://127.0.0.1:1'], 'no NATS server answers at nats://127.0.0.1:1'],

@@ -47,6 +47,7 @@ test('a server with default settings', async () => {
   expect(banner).toContain(WARNING);
   await runBanner(banner);
   expect((await attempt('mesozoo doctor')).output).toMatch(new RegExp(`! nats .*${WARNING}`));
+  expect(await run(`mesozoo down && ${UP} --unset nats`)).toMatch(/✓ NATS +nats-server/);
 });
 
 test('three nodes with accounts, a leaf node, and a rolling restart', async () => {
@@ -144,8 +145,9 @@ test('operator mode with a private CA and TLS first, a restart, and a further ag
   writeCreds(creds);
   await run(`mesozoo context add jobs --nats ${host} --creds ${creds} --tls-ca ${ca} --tls-first`);
   await run(`${SMALL} --agents 0 --context jobs && mesozoo down`);
-  // As the unit of --at-boot does, with only the address.
-  const banner = await run(`${SMALL} --agents 0 --nats ${host}`);
+  // A failed start with another server leaves the address and the login.
+  await run(`! ${UP} --coords 2 --nats ${(await startNode()).host}`);
+  const banner = await run(UP);
 
   const [program, ...args] = buildServerCommand('agent');
   const agent = spawn(program, [...args, '--data', join(directory, 'further'), '--http', 'off'], {

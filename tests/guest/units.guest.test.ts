@@ -160,7 +160,7 @@ test('a unit with a limit and without a slice restarts', async () => {
 });
 
 test('up --at-boot replaces that unit while its tasks run', async () => {
-  await run('mesozoo up --at-boot --masters 1');
+  expect(await run('mesozoo up --at-boot')).toContain('Settings: --masters 1');
   await expectLimitEnforced();
   await expectRunning('beside');
 });

@@ -28,7 +28,8 @@ test.each([
 
     await run(`mkdir -p volumes/coord-1; ${old} ${up}`);
     expect(await fail(finalize)).toContain(`coord 1 runs ${PREVIOUS_RELEASE}`);
-    await run(`mesozoo down && ${up}`);
+    // The address is taken from the login that the previous release has saved.
+    await run(`mesozoo down && ${up.replace(/--nats .*/, '')}`);
     expect(await run('mesozoo status')).toContain('the upgrade is not finalized');
     expect(await run(`${maintenance} mesozoo upgrade status`)).toContain(
       `version is ${PREVIOUS_RELEASE}`,

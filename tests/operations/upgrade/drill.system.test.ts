@@ -83,6 +83,7 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   const finishEarlierSeries = await startSeries(shell, 'before');
   await runGuide(GUIDE, 'Upgrade');
   await finishEarlierSeries();
+  expect(data.read('settings.json')).toMatchObject({ agents: 2, 'port-offset': shell.portOffset });
   expect(await listReleases()).toEqual([releaseVersion]);
   expect(await readClusterVersion()).toBe(toClusterVersion(PREVIOUS_RELEASE));
   for (const command of ['mesozoo', NEXT])

@@ -1,0 +1,59 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { beforeEach, expect, test } from 'vitest';
+import { createClusterRecord, DataDirectory } from './data-directory.ts';
+import { isEmpty } from './replacement.ts';
+import {
+  buildUpArguments,
+  changeSettings,
+  readSettingsFile,
+  SETTINGS_FILE,
+  writeSettingsFile,
+} from './settings.ts';
+
+let data: DataDirectory;
+beforeEach(() => {
+  data = new DataDirectory(mkdtempSync(join(tmpdir(), 'mesozoo-settings-')));
+  return () => rmSync(data.path, { recursive: true });
+});
+
+test('options change and unset settings, and those of one start are not kept', () => {
+  const saved = { masters: 1, agents: 3, logLevel: 'debug' };
+  const options = { agents: '2', zooCfg: 'zoo.cfg', dockerSocket: 'off', unset: 'log-level,nats' };
+  writeSettingsFile(data, changeSettings(saved, { ...options, detach: true, coords: '1' }));
+  expect(data.read(SETTINGS_FILE)).toEqual({
+    masters: 1,
+    agents: 2,
+    'zoo-cfg': resolve('zoo.cfg'),
+    'docker-socket': 'off',
+  });
+  expect(() => changeSettings({}, { unset: 'helth-check' })).toThrow('health-check');
+  expect(() => changeSettings({}, { unset: 'agents', agents: '1' })).toThrow('not both');
+});
+
+test('a file written by hand may have relative paths, and admits a restore', () => {
+  data.write(SETTINGS_FILE, { 'zoo-cfg': 'zoo.cfg', 'port-offset': '100' });
+  expect(readSettingsFile(data)).toEqual({ zooCfg: data.resolve('zoo.cfg'), portOffset: 100 });
+  expect(isEmpty(data)).toBe(true);
+});
+
+test.each([
+  ['', 'JSON object'],
+  ['{"masters": 1', 'JSON object'],
+  ['[]', 'JSON object'],
+  ['{"detach": "yes"}', 'not a setting'],
+  ['{"masters": 0}', 'from 1 to 9'],
+  ['{"nats": "nats://ada:hidden@host"}', 'without a login'],
+])('the file %j is refused', (text, reason) => {
+  data.writeText(SETTINGS_FILE, text);
+  const pattern = `^(?!.*hidden)${data.resolve(SETTINGS_FILE)} is invalid .*${reason}.*correct it`;
+  expect(() => readSettingsFile(data)).toThrow(new RegExp(pattern));
+});
+
+test('an unattended start has the settings as options only while a rollback is possible', () => {
+  data.write('cluster.json', { ...createClusterRecord([1]), version: '1.2.0' });
+  expect(buildUpArguments(data, { portOffset: 100 }).slice(-2)).toEqual(['--port-offset', '100']);
+  data.raiseVersion('1.3.0');
+  expect(buildUpArguments(data, { portOffset: 100 })).not.toContain('--port-offset');
+});
