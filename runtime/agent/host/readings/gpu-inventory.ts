@@ -1,6 +1,6 @@
 /**
- * Keeps the last complete list of the host's GPUs until a reboot. An agent that restarts while one
- * has failed then withdraws it, and still has the total that its tasks were allocated from.
+ * Keeps the last complete list of the host's GPUs. An agent that starts while one has failed, or
+ * before the driver answers, then withdraws them, and still has the total that jobs wait for.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import type { Gpu } from '#actors/agent/model/gpus.ts';
@@ -26,11 +26,12 @@ export class GpuInventory {
     }
   }
 
-  /** Returns the saved list, if it is of this boot and has all the GPUs that were `found`. */
-  restore(found: readonly Gpu[]): Gpu[] | undefined {
+  /** Returns the saved list. Given `found`, only if it is of this boot and has all those GPUs. */
+  restore(found?: readonly Gpu[]): Gpu[] | undefined {
     if (!existsSync(this.path)) return undefined;
     try {
       const saved = JSON.parse(readFileSync(this.path, 'utf8')) as { bootId: string; gpus: Gpu[] };
+      if (found === undefined) return saved.gpus;
       const ids = new Set(saved.gpus.map(({ id }) => id));
       const isCurrent = saved.bootId === readBootId() && found.every(({ id }) => ids.has(id));
       return isCurrent ? saved.gpus : undefined;

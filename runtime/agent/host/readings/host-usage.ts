@@ -19,7 +19,7 @@ interface GpuDetection {
   current: Awaited<ReturnType<Nvidia['find']>>;
 }
 
-/** A reading that lists a new GPU replaces `detection.current`. */
+/** A reading that lists a new GPU, or is the driver's first answer, replaces `detection.current`. */
 export function createHostUsage(
   options: HostUsageOptions,
   nvidia: Nvidia,
@@ -33,6 +33,8 @@ export function createHostUsage(
     const checkError = healthCheck && (await runHealthCheck(program, healthCheck));
     if (!readsGpus) return { checkError };
     const gpus = await nvidia.read();
+    if (nvidia.isAssumed && !gpus.isUnanswered)
+      detection.current = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
     await detectNewGpus(nvidia, detection, [...gpus.samples.keys()]);
     const skipsBusy = options.busyGpus === 'skip' && gpus.samples.size > 0;
     return { checkError, gpus, busyGpus: skipsBusy ? await nvidia.busy() : undefined };

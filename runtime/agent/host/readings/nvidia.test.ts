@@ -7,6 +7,7 @@ import { assignGpus, requireDeviceNodes } from '#actors/agent/model/gpus.ts';
 import { A100, StandInNvidiaSmi } from '#tests/support/nvidia/nvidia-smi.ts';
 import { silentLog } from '../../../basics/silent-log.ts';
 import { GpuInventory } from './gpu-inventory.ts';
+import { createHostUsage } from './host-usage.ts';
 import { expandMigInstances } from './mig.ts';
 import { Nvidia, type NvidiaOptions } from './nvidia.ts';
 
@@ -142,6 +143,22 @@ it('a restarted agent still counts a lost GPU, but not one that was removed', as
   expect((await find())?.own).toEqual(before!.own);
   smi.set({ gpus: [{}] });
   expect((await find())?.own).toHaveLength(1);
+});
+
+it('after a reboot, the GPUs count until the driver has loaded and lists the present ones', async () => {
+  const smi = new StandInNvidiaSmi(join(root, 'reboot'), { gpus: [{}, {}] });
+  const path = join(root, 'reboot.json');
+  const inventory = new GpuInventory(path, silentLog);
+  const nvidia = pretended('', { nvidiaSmi: smi.path, inventory });
+  writeFileSync(path, JSON.stringify({ bootId: 'earlier', gpus: (await nvidia.find()).gpus!.all }));
+  smi.set({ gpus: [], hasNoDriver: true });
+  const detection = { current: await nvidia.find() };
+  const usage = createHostUsage({ healthTimeoutSeconds: 30, busyGpus: 'give' }, nvidia, detection);
+  await new Promise(usage.read!);
+  expect(detection.current.gpus?.own).toHaveLength(2);
+  smi.set({ gpus: [{}] });
+  await new Promise(usage.read!);
+  expect(detection.current.gpus?.own).toHaveLength(1);
 });
 
 it.each([

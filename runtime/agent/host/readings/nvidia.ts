@@ -17,6 +17,8 @@ const SHARED_NODES = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools'];
 const TIMEOUT_REMEDY = 'turn on persistence mode, or raise MESOZOO_HEALTH_TIMEOUT_SECONDS';
 /** Replaces the figures of a failed GPU. Working GPUs may print `[N/A]` or `[Unknown Error]`. */
 const FAILURE_MARK = /GPU is lost|GPU requires reset|ERR!/i;
+/** nvidia-smi's exit status while the driver is not loaded. */
+const EXIT_NO_DRIVER = 9;
 
 export interface NvidiaOptions {
   /** A name on the PATH, or a path. */
@@ -41,10 +43,13 @@ export interface NvidiaOptions {
 interface QueryResult {
   readonly output: string;
   readonly error?: string;
-  readonly hasTimedOut?: boolean;
+  /** The driver is slow or not loaded yet, which says nothing about the devices. */
+  readonly isUnanswered?: boolean;
 }
 
 export class Nvidia {
+  /** Whether the last `find` has returned the saved list, for want of an answer. */
+  isAssumed = false;
   private readonly options: NvidiaOptions;
   private readonly program: TimedProgram;
 
@@ -65,14 +70,15 @@ export class Nvidia {
       inventory,
       closesNodes = false,
     } = this.options;
-    const { output, error, hasTimedOut } = await this.runQuery(
+    const { output, error, isUnanswered } = await this.runQuery(
       '--query-gpu=index,uuid,name,memory.total',
     );
     const rows = [...output.matchAll(/^ *(\d+), *(GPU-[\w-]+) *(?:, *([^,\r\n]*).*)?$/gm)];
     // Some of these nodes are created only when CUDA is first used.
     const sharedNodes = SHARED_NODES.map((name) => resolve(this.options.gpuDevices, name));
-    // A timeout says nothing about the devices. They are withdrawn until a reading lists them.
-    const saved = hasTimedOut ? inventory?.restore([]) : undefined;
+    // The saved GPUs are withdrawn until a reading lists them.
+    const saved = isUnanswered && count !== 0 ? inventory?.restore() : undefined;
+    this.isAssumed = saved !== undefined;
     if (rows.length === 0 && saved === undefined) {
       if (!count) {
         // Tasks of this agent's previous run, or of another agent, may be using the devices.
@@ -133,8 +139,8 @@ export class Nvidia {
   }
 
   /** Lists the GPUs that work now, with their load and memory. */
-  async read(): Promise<GpuReading> {
-    let { output, error } = await this.runQuery(
+  async read(): Promise<GpuReading & Pick<QueryResult, 'isUnanswered'>> {
+    let { output, error, isUnanswered } = await this.runQuery(
       '--query-gpu=index,uuid,name,memory.total,utilization.gpu,memory.used',
     );
     const samples = new Map<string, GpuSample>();
@@ -147,7 +153,7 @@ export class Nvidia {
       if (mark === undefined) samples.set(id!, { loadPercent, memMiB });
       else error ??= `nvidia-smi reports "${mark}"`;
     }
-    return { samples, error };
+    return { samples, error, ...(isUnanswered && { isUnanswered }) };
   }
 
   /** Maps the UUID of each busy GPU to the pid of a process that uses it. */
@@ -164,13 +170,14 @@ export class Nvidia {
   private async run(args: readonly string[]): Promise<QueryResult> {
     const path = this.findProgram();
     if (path === undefined) return { output: '', error: `${this.options.nvidiaSmi} was not found` };
-    const { output, failure, hasTimedOut } = await this.program.run([path, ...args]);
+    const { output, failure, status, hasTimedOut } = await this.program.run([path, ...args]);
     if (failure === undefined) return { output };
     if (hasTimedOut)
-      return { output, hasTimedOut, error: `nvidia-smi ${failure}: ${TIMEOUT_REMEDY}` };
+      return { output, isUnanswered: true, error: `nvidia-smi ${failure}: ${TIMEOUT_REMEDY}` };
     // If one GPU has failed, nvidia-smi exits with an error but still lists the others.
     const line = output.split('\n').find((text) => text.trim() !== '' && !/^ *\d+,/.test(text));
-    return { output, error: `nvidia-smi ${failure}${line ? `: ${toReasonLine(line)}` : ''}` };
+    const error = `nvidia-smi ${failure}${line ? `: ${toReasonLine(line)}` : ''}`;
+    return { output, error, isUnanswered: status === EXIT_NO_DRIVER };
   }
 
   private findProgram(): string | undefined {

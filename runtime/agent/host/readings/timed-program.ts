@@ -20,6 +20,7 @@ export interface ProgramResult {
   readonly output: string;
   /** Such as `exited with 1`. */
   readonly failure?: string;
+  readonly status?: number;
   readonly hasTimedOut?: boolean;
 }
 
@@ -45,7 +46,8 @@ export class TimedProgram {
         this.isRunning = false;
         clearTimeout(timer);
         if (status === KILLED) resolve(timedOut);
-        else resolve(status === 0 ? { output } : { output, failure: `exited with ${status}` });
+        else
+          resolve(status === 0 ? { output } : { output, status, failure: `exited with ${status}` });
       },
     );
     return promise;
