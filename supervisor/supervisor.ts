@@ -249,7 +249,7 @@ export class Supervisor {
       if (refusal !== undefined) throw refusal;
       writeHttpLoginFiles(data, secrets, cluster.httpPorts.masters[0]);
     }
-    await host.prepare(cluster, server, secrets, this.logins);
+    await host.prepare(cluster, server, secrets, this.logins, handover !== undefined);
     if (handover === undefined)
       await assertClientPortsFree(cluster.memberPorts, cluster.memberHosts);
     if (this.isStopping) return;

@@ -21,6 +21,7 @@ import { findOtherHost } from '#supervisor/core/default-data.ts';
 import { describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
 import { Supervisor } from '#supervisor/supervisor.ts';
 import { handover } from '#supervisor/upgrade/handover.ts';
+import { changeAddresses } from './addresses.ts';
 import { clientContexts } from './client-contexts.ts';
 import { type CommandLocation, linkCommand } from './command-link.ts';
 import { isDetached, notifyParentReady, startDetached, writeDetached } from './detach.ts';
@@ -69,6 +70,10 @@ export function addUp(program: Command): void {
     );
   addHostOptions(up)
     .option(
+      '--server <addresses>',
+      'tell this host where the hosts with a coord or master have moved: ADDRESS, or NAME=ADDRESS,…',
+    )
+    .option(
       '--nats <url>',
       'use an external NATS server or cluster; see docs/guides/existing-nats.md',
     )
@@ -86,7 +91,7 @@ export function addUp(program: Command): void {
     )
     .addHelpText(
       'after',
-      '\nLater starts keep the options, in settings.json of the data directory. Only --no-example, --data, --coords, --at-boot,\n--no-link and --detach concern one start.\n\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
+      '\nLater starts keep the options, in settings.json of the data directory. Only --no-example, --data, --coords, --at-boot,\n--server, --no-link and --detach concern one start.\n\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
     )
     .action(async ({ context: _context, config: _config, ...others }) => {
       assertDefaultClusterName(program.opts().cluster);
@@ -99,6 +104,10 @@ export function addUp(program: Command): void {
 /** Adds the options that `up` and `join` share. */
 export function addHostOptions(command: Command): Command {
   return command
+    .option(
+      '--address <address>',
+      'address at which other hosts reach this one (default: detected)',
+    )
     .option(
       '--isolation <mode>',
       'enforce resource limits of tasks: required, none, or auto to enforce what is possible (default: auto)',
@@ -167,6 +176,8 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
   await exitOnError(() => data.readCluster());
   const plan = planStart(data, rawOptions);
   const { options, settings, saved } = plan;
+  if (!isDetached() && handover === undefined && (await changeAddresses(data, plan)))
+    return createStdoutTerminal().success('address', 'the running host applies the change');
   const kept = describeSettings(data, saved);
   const keepLogin = await exitOnError(() => {
     if (isDetached() || handover !== undefined) return undefined;

@@ -21,6 +21,7 @@ import type { Reporter } from '#supervisor/core/reporter.ts';
 import { describeOpenAccess, describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import {
+  readEnrolledOptions,
   readPreviousSettings,
   readSettings,
   resolveUpOptions,
@@ -46,8 +47,7 @@ export function planStart(data: DataDirectory, rawOptions: RawOptions): StartPla
 function chooseSettings(data: DataDirectory, rawOptions: RawOptions): Omit<StartPlan, 'options'> {
   if (handover !== undefined) {
     const settings =
-      handover.settings ??
-      pickSettings({ ...readEnrollment(data)?.joined?.options, ...rawOptions });
+      handover.settings ?? pickSettings({ ...readEnrolledOptions(data), ...rawOptions });
     return { saved: settings, settings, hasChanges: false };
   }
   const saved = readSettings(data);

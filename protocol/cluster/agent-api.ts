@@ -121,6 +121,8 @@ export type AgentState = AgentView['state'] | 'draining' | 'drained' | 'unhealth
 export interface AgentEntry {
   readonly agentId: string;
   readonly hostname: string;
+  /** The IP address with which it has registered. */
+  readonly ip?: string | undefined;
   readonly state: AgentState;
   readonly total?: AgentView['total'];
   readonly available?: AgentView['available'];

@@ -1,6 +1,7 @@
 /** Parses and validates the options of `mesozoo up`. */
 
 import { z } from 'zod';
+import { hostAddress } from '#protocol/cluster/host-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { attributes, customResources, healthCheck } from '#runtime/process/agent-attributes.ts';
@@ -26,6 +27,7 @@ const startOptions = {
   example: z.boolean().default(true),
   data: z.string().min(1).optional(),
   coords: integerOption(1, 7).optional(),
+  server: z.string().optional(),
   unset: z.string().optional(),
   atBoot: z.boolean().optional(),
   detach: z.boolean().default(false),
@@ -37,6 +39,7 @@ const settings = {
   masters: integerOption(1, 9).default(2),
   agents: integerOption(0, 100).default(1),
   portOffset: integerOption(0, PORT_OFFSET_MAX).default(0),
+  address: hostAddress.optional(),
   nats: z
     .string()
     .regex(/^[^@\s]+$/, 'expected addresses without a login, which only the option may have')

@@ -4,6 +4,7 @@
  */
 import { createPublicKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { MesozooError } from '#protocol/core/errors.ts';
 import {
   generateHttpsKey,
@@ -110,6 +111,7 @@ export class CertificateRenewer {
     if (
       !old ||
       !authority.hasIssued(old) ||
+      !(isIP(local.address) ? old.checkIP(local.address) : old.checkHost(local.address)) ||
       isRenewalDue(old.validToDate.getTime(), this.lifetimeMs)
     ) {
       const publicKey = createPublicKey(loadOrCreateKey(data));

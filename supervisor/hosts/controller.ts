@@ -20,6 +20,7 @@ import { encodePublicKey } from '#runtime/net/tls/host-key.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
+import { writeSettingsFile } from '../config/settings.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { HostStates } from './host-states.ts';
@@ -60,6 +61,7 @@ import {
 import { buildRotationView, removeHostAndRotate } from './rotation/progress.ts';
 import { Rotator, type RotatorDeps } from './rotation/rotator.ts';
 import { RouteMonitor } from './route-monitor.ts';
+import { readSavedAddress, readSettings } from './up-options.ts';
 
 /** How often the reachability of hosts is refreshed while an inspector is watching. */
 const INSPECTED_REFRESH_MS = 2_000;
@@ -91,6 +93,7 @@ export class HostController {
   private readonly registryReconciler: Reconciler;
   private readonly coordReconciler: Reconciler;
   private readonly decommissionReconciler: Reconciler;
+  private readonly coordAddresses = new Map<number, string>();
   private registry = createEmptyRegistry();
   private watches: { stop(): void }[] = [];
   private lastInvite: Promise<unknown> = Promise.resolve();
@@ -188,26 +191,26 @@ export class HostController {
   }
 
   /**
-   * The first host registers itself when it issues its first invitation. Its address can change
-   * until another host has joined.
+   * The first host registers itself when it issues its first invitation. Until another host has
+   * joined, an invitation's address becomes its setting.
    */
   private async ensureRegistered(address: string | undefined): Promise<Server> {
-    const { portOffset, enrollment } = this.deps;
+    const { data, portOffset, enrollment } = this.deps;
     const previous = enrollment();
     const { hasJoined, hosts: registered } = await this.store.read();
     const local = registered.find(({ id }) => id === previous?.id);
-    if (local?.portOffset === portOffset && (address ?? local.address) === local.address)
-      return local;
     if (hasJoined) {
+      if (previous && (address ?? previous.address) === previous.address) return previous;
       const addresses = listServers({ hosts: registered }).map((server) => server.address);
       throw new MesozooError(
         'BAD_REQUEST',
-        `--address: expected the address of a host with a coord or master (${addresses.join(', ')})`,
+        `--address: expected the address of a host with a coord or master (${addresses.join(', ')}); "mesozoo up --address" changes one`,
       );
     }
-    return this.registerFirstHost(
-      address ?? previous?.address ?? (await findLocalIp('0.0.0.0', hostname())),
-    );
+    if (address !== undefined) writeSettingsFile(data, { ...readSettings(data), address });
+    const wanted = readSavedAddress(data) ?? previous?.address;
+    if (local?.portOffset === portOffset && local.address === wanted) return local;
+    return this.registerFirstHost(wanted ?? (await findLocalIp('0.0.0.0', hostname())));
   }
 
   private async registerFirstHost(address: string): Promise<Server> {
@@ -337,6 +340,7 @@ export class HostController {
       {
         ...this.deps,
         getClientAddress: (coord) => cluster.getClientAddress(coord),
+        statedAddresses: this.coordAddresses,
         invitedCoords: enrollment()?.joined?.coords ?? [],
       },
       registry,

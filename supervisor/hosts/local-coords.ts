@@ -1,6 +1,6 @@
 /**
- * Reconciles this host's coords with the quorum: adds the coord that its invitation assigned, and
- * removes surplus coords.
+ * Reconciles this host's coords with the quorum: adds the coord that its invitation assigned,
+ * removes surplus coords, and gives their lines in `/zookeeper/config` the host's address.
  */
 
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -21,6 +21,8 @@ export interface LocalCoordsDeps {
    * other.
    */
   readonly invitedCoords: readonly number[];
+  /** By coord. Each address is stated once, because the quorum keeps one that an operator wrote. */
+  readonly statedAddresses: Map<number, string>;
   /** Returns the address at which a coord serves ZooKeeper clients. */
   getClientAddress(coord: number): { readonly host: string; readonly port: number };
 }
@@ -29,10 +31,16 @@ export interface LocalCoordsDeps {
  * Rejects with MesozooError, for example while `mesozoo coord` holds the lock. The caller retries.
  */
 export async function reconcileLocalCoords(
-  { data, reporter, connection, getClientAddress, invitedCoords }: LocalCoordsDeps,
+  { data, reporter, connection, getClientAddress, invitedCoords, statedAddresses }: LocalCoordsDeps,
   registry: HostRegistry,
   local: Host,
 ): Promise<void> {
+  const address = bracketIpv6(local.address);
+  const formatLine = (coord: number, role: string) => {
+    const { host, port } = getClientAddress(coord);
+    const clientHost = host === '0.0.0.0' || host === '::' ? local.address : host;
+    return formatServerLine(coord, role, address, formatHostPort(clientHost, port));
+  };
   const unlock = await lockCoords(data);
   try {
     const { lastNumber, joining } = data.readCoords();
@@ -40,17 +48,19 @@ export async function reconcileLocalCoords(
     if (lastNumber < registry.lastCoordNumber)
       data.recordCoords({ ...data.readCoords(), lastNumber: registry.lastCoordNumber });
     if (joining !== undefined && invitedCoords.includes(joining)) {
-      const { host, port } = getClientAddress(joining);
-      const clients = formatHostPort(
-        host === '0.0.0.0' || host === '::' ? local.address : host,
-        port,
-      );
-      const line = formatServerLine(joining, 'participant', bracketIpv6(local.address), clients);
-      await addMember(connection, line);
+      await addMember(connection, formatLine(joining, 'participant'));
       data.recordCoords(withJoinCompleted(data.readCoords()));
       reporter.success('coord', `${joining} is a member of the quorum`);
     }
-    for (const coord of findSurplusCoords(local, registry, await fetchConfiguration(connection))) {
+    const members = await fetchConfiguration(connection);
+    for (const { number, votes, host, clients } of members) {
+      // A published address may be an operator's. The first host's coords announce their own.
+      if (!invitedCoords.includes(number) || clients !== undefined) continue;
+      if (host === address || statedAddresses.get(number) === address) continue;
+      await addMember(connection, formatLine(number, votes ? 'participant' : 'observer'));
+      statedAddresses.set(number, address);
+    }
+    for (const coord of findSurplusCoords(local, registry, members)) {
       await removeMember(connection, coord, true);
       data.recordCoords(withoutCoord(data.readCoords(), coord));
       reporter.success(

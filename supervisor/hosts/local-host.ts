@@ -21,6 +21,7 @@ import type { Reporter } from '../core/reporter.ts';
 import type { LoginManager } from '../logins/login-manager.ts';
 import { describeMultiHostRisk, type NatsServer } from '../nats/nats-server.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
+import { AddressMonitor } from './address-monitor.ts';
 import { CertificateRenewer } from './certificates.ts';
 import { buildChildArguments, isNeededByOthers } from './child-arguments.ts';
 import type { HostController } from './controller.ts';
@@ -28,6 +29,7 @@ import { HostStates } from './host-states.ts';
 import type { HostStatus } from './join/api.ts';
 import type { JoinApiClient } from './join/client.ts';
 import { followRotation } from './join/rotation-follower.ts';
+import type { StatusWatcher } from './join/status-watcher.ts';
 import { cleanUpAfterLeave } from './leave-cleanup.ts';
 import {
   type ClientContexts,
@@ -79,9 +81,10 @@ export class LocalHost {
   private onRotationStep: ((step: string | undefined) => void) | undefined;
   private controller: Promise<HostController> | undefined;
   private certificates: CertificateRenewer | undefined;
+  private addresses: AddressMonitor | undefined;
   private routes: RouteManager | undefined;
   private joinClient: Promise<JoinApiClient> | undefined;
-  private isWatchingStatus = false;
+  private statusWatcher: Promise<StatusWatcher> | undefined;
 
   constructor({ options, data, reporter, contexts, inspection }: LocalHostDeps) {
     this.options = options;
@@ -151,30 +154,46 @@ export class LocalHost {
     server?: NatsServer,
     secrets?: Secrets,
     logins?: LoginManager,
+    isHandover = false,
   ): Promise<void> {
     this.cluster = cluster;
     this.server = server;
     this.secrets = secrets;
     this.logins = logins;
-    this.certificates = new CertificateRenewer({
+    const shared = {
       data: this.data,
       cluster,
       signal: this.stopping.signal,
-      exposesHttp: Boolean(process.env.MESOZOO_HTTP_HOST || this.options.zooCfg),
-      secrets: () => this.secrets,
       enrollment: () => this.enrollment,
       loadJoinClient: () => this.loadJoinClient(),
-      reportError: (text) => this.reporter.error(text),
+      reportError: (text: string) => this.reporter.error(text),
+    };
+    this.certificates = new CertificateRenewer({
+      ...shared,
+      exposesHttp: Boolean(process.env.MESOZOO_HTTP_HOST || this.options.zooCfg),
+      secrets: () => this.secrets,
     });
     this.onRotationStep = followRotation({
-      signal: this.stopping.signal,
-      cluster,
+      ...shared,
       certificates: this.certificates,
-      loadJoinClient: () => this.loadJoinClient(),
       saveKeyring: (keyring) =>
         this.enroll({ ...this.enrollment!, hostSecret: keyring.current, keyring }),
-      reportError: (text) => this.reporter.error(text),
     });
+    this.addresses = new AddressMonitor({
+      ...shared,
+      reporter: this.reporter,
+      contexts: this.contexts,
+      writtenAddress: this.options.address,
+      isHandover,
+      enroll: (enrollment) => this.enroll(enrollment),
+      configure: async () => {
+        void this.statusWatcher?.then((watcher) => watcher.endPolls?.());
+        // An agent-only host renews when its status has the new address.
+        if (secrets !== undefined) await this.certificates!.renew();
+        await this.configureRoutes();
+      },
+    });
+    await this.addresses.check();
     await this.dropRemovedServers();
     await this.certificates.prepare();
     await this.configureRoutes();
@@ -315,6 +334,7 @@ export class LocalHost {
 
   private enroll(enrollment: Enrollment): void {
     writeEnrollment(this.data, enrollment);
+    if (this.enrollment === undefined) void this.addresses!.check();
     this.enrollment = enrollment;
   }
 
@@ -324,7 +344,7 @@ export class LocalHost {
     if (version < previous.version || this.stopping.signal.aborted) return;
     this.states!.applyLocalStatus(state);
     if (state === 'left') return;
-    await this.saveServers(status);
+    await this.addresses!.applyStatus(status);
     this.onOrder?.(orderId);
     this.onRotationStep?.(rotationStep);
     await this.certificates?.renew();
@@ -341,7 +361,7 @@ export class LocalHost {
     this.assertOwnServer();
     const { RouteManager } = await import('./routes.ts');
     this.routes ??= new RouteManager({
-      local,
+      local: () => this.enrollment!,
       tls: getTlsPaths(this.data),
       cluster: this.cluster!,
       stopping: this.stopping.signal,
@@ -355,9 +375,9 @@ export class LocalHost {
    * was offline for long, may be unable to read the registry itself.
    */
   private watchStatus(): void {
-    if (this.isWatchingStatus || !hasOtherServers(this.enrollment)) return;
-    this.isWatchingStatus = true;
-    void this.createStatusWatcher().then(async (watcher) => {
+    if (this.statusWatcher !== undefined || !hasOtherServers(this.enrollment)) return;
+    this.statusWatcher = this.createStatusWatcher();
+    void this.statusWatcher.then(async (watcher) => {
       for await (const status of watcher.watch())
         await this.applyStatus(status).catch((error: Error) => this.reporter.error(error.message));
     });
@@ -367,15 +387,7 @@ export class LocalHost {
   private async dropRemovedServers(): Promise<void> {
     if (!hasOtherServers(this.enrollment)) return;
     const status = await (await this.createStatusWatcher()).fetch();
-    if (status !== undefined && status.state !== 'left') await this.saveServers(status);
-  }
-
-  private async saveServers({ servers, version }: HostStatus): Promise<void> {
-    if (JSON.stringify(servers) === JSON.stringify(this.enrollment!.servers)) return;
-    this.enroll({ ...this.enrollment!, servers: [...servers], version });
-    await this.contexts
-      .update(this.enrollment!)
-      .catch((error: Error) => this.reporter.error(error.message));
+    if (status !== undefined && status.state !== 'left') await this.addresses!.applyStatus(status);
   }
 
   private async createStatusWatcher() {

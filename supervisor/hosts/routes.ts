@@ -28,16 +28,17 @@ const CONNECT_MS = 2_000;
  */
 const RECONNECT_GRACE_MS = 750;
 
-export interface RouteManagerDeps extends Pick<RoutesOptions, 'local' | 'tls'> {
+export interface RouteManagerDeps extends Pick<RoutesOptions, 'tls'> {
   readonly cluster: Pick<Cluster, 'configureNats'>;
   readonly stopping: AbortSignal;
+  local(): Server;
   reportError(text: string): void;
 }
 
 export class RouteManager {
   private readonly deps: RouteManagerDeps;
   private others: readonly Server[] = [];
-  /** The probe of each other host, by id; aborted when the host is removed. */
+  /** The probe of each other host, by id; aborted when the host is removed or has moved. */
   private readonly probes = new Map<string, AbortController>();
   private readonly blocked = new Set<string>();
   private generation = 0;
@@ -48,12 +49,14 @@ export class RouteManager {
 
   /** Resolves when the local servers have been signalled to reload. Rejects on a disk error. */
   update(servers: readonly Server[]): Promise<void> {
-    this.others = servers.filter(({ id }) => id !== this.deps.local.id);
+    const previous = this.others;
+    this.others = servers.filter(({ id }) => id !== this.deps.local().id);
     for (const [id, probe] of this.probes) {
-      if (this.others.some((other) => other.id === id)) continue;
+      const address = findAddress(this.others, id);
+      if (address === findAddress(previous, id)) continue;
       probe.abort();
       this.probes.delete(id);
-      void this.recheckKeys();
+      if (address === undefined) void this.recheckKeys();
     }
     for (const other of this.others) if (!this.probes.has(other.id)) void this.probe(other);
     return this.configure();
@@ -64,7 +67,7 @@ export class RouteManager {
     const { others, blocked, generation } = this;
     return cluster.configureNats(
       'routes',
-      buildRoutesSection({ local, tls, others, blocked, generation }),
+      buildRoutesSection({ local: local(), tls, others, blocked, generation }),
     );
   }
 
@@ -109,7 +112,8 @@ export class RouteManager {
       }
       await waitUntilDisconnected(connected.transport, signal);
       await connected.close();
-      if (!signal.aborted) await this.closeRoutesTo(server);
+      // The routes to the old address of a host that has moved are dead too.
+      if (!stopping.aborted && this.probes.has(server.id)) await this.closeRoutesTo(server);
     }
   }
 
@@ -120,6 +124,10 @@ export class RouteManager {
     this.blocked.delete(id);
     await this.configureOrReport();
   }
+}
+
+function findAddress(servers: readonly Server[], id: string): string | undefined {
+  return servers.find((server) => server.id === id)?.address;
 }
 
 async function waitUntilDisconnected(transport: Transport, signal: AbortSignal): Promise<void> {

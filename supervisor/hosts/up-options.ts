@@ -25,9 +25,19 @@ export function readSettings(data: DataDirectory): Settings {
   return readSettingsFile(data) ?? readPreviousSettings(data);
 }
 
+export function readSavedAddress(data: DataDirectory): string | undefined {
+  return readSettings(data).address as string | undefined;
+}
+
+/** Release 1.2 has not recorded whether an operator wrote the address, so it counts as written. */
+export function readEnrolledOptions(data: DataDirectory): Record<string, unknown> {
+  const local = readEnrollment(data);
+  return { ...local?.joined?.options, address: local?.hasLeft ? undefined : local?.address };
+}
+
 /** Collects what release 1.2 has remembered in `host.json`, the saved login and the unit. */
 export function readPreviousSettings(data: DataDirectory): Settings {
-  const options: Record<string, unknown> = { ...readEnrollment(data)?.joined?.options };
+  const options = readEnrolledOptions(data);
   const getWrittenMs = (name: string) =>
     statSync(data.resolve(name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   // That release kept the login after a start with its own server, which writes to `nats/`.

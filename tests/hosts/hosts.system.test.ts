@@ -107,6 +107,13 @@ describe.each(servers)(
       (JSON.parse(await operator('machines --json')) as HostReplies['list']).hosts;
     const getState = async ({ name }: Host) =>
       (await listHosts()).find((each) => each.name === name)?.state;
+    const getAddress = async ({ name }: Host) =>
+      (await listHosts()).find((each) => each.name === name)?.address;
+    const expectAddressInUse = async (host: Host) => {
+      await expect.poll(() => getAddress(host), pollOptions).toBe(host.address);
+      const curl = `curl -sS --cacert ${DATA}/tls/agents-ca.pem https://${host.address}:5051/metrics`;
+      await expect.poll(() => first.runOk(curl), pollOptions).toContain('mesozoo_');
+    };
     const expectProxyToReach = (from: Host, { name }: Host) =>
       expect.poll(() => from.runOk('curl -sS 127.0.0.1:8080'), pollOptions).toBe(name);
     const runHostnameOn = ({ name }: Host) => operator(`submit ${SMALL} --on ${name} -- hostname`);
@@ -202,7 +209,44 @@ describe.each(servers)(
     test("each proxy reaches the other host's instance, even one from before the join", async () => {
       await expectProxyToReach(far, first);
       await expectProxyToReach(first, far);
+    });
+
+    test('a running agent-only host gets a new address, and keeps its task and its instance', async () => {
+      const { finish } = await startBlockingTask(far, 'address');
+      far.changeAddress('10.19.0.104');
+      await expectAddressInUse(far);
+      await expectProxyToReach(first, far);
+      await finish();
+      const srun = '/usr/local/lib/node_modules/mesozoo/cli/slurm/bin/srun';
+      expect(await first.runOk(`${srun} -N2 hostname | sort`)).toBe('far\nfirst');
+    });
+
+    test('the only server gets a new address, and the running host is told', async () => {
+      const { finish } = await startBlockingTask(far, 'server');
+      first.changeAddress('10.19.0.101');
+      await far.runOk(`mesozoo up --server ${first.address}`);
+      await expectAddressInUse(first);
+      await expectProxyToReach(far, first);
+      await finish();
+      expect(await far.runOk('mesozoo context show')).toContain(`${first.address}:4223`);
       await operator('service rm web');
+    });
+
+    test('a written address stays until it is unset', async () => {
+      const written = '10.19.0.111';
+      await first.runOk(`ip address add ${written}/24 dev eth0`);
+      expect((await first.run('mesozoo up --address localhost')).all).toContain('loopback');
+      await operator(`up --address ${written}`);
+      await expect.poll(() => getAddress(first), pollOptions).toBe(written);
+      await first.runOk(`ip address delete ${written}/24 dev eth0`);
+      await expect
+        .poll(() => first.runOk(`cat ${DATA}/logs/*.log | grep 'no interface'`), pollOptions)
+        .toContain(written);
+      expect(await getAddress(first)).toBe(written);
+      await operator('up --unset address');
+      await expectAddressInUse(first);
+      await far.runOk(`mesozoo up --server first=${first.address}`);
+      expect(await runHostnameOn(far)).toBe('far');
     });
 
     test('a used join token installs nothing', async () => {
@@ -245,6 +289,25 @@ describe.each(servers)(
       const coords = async () => (await listHosts()).map((host) => host.coords.length);
       await expect.poll(coords, pollOptions).toEqual([1, 0, 1, 1]);
       expect(await runHostnameOn(second)).toBe('second');
+    });
+
+    test('hosts with a coord get new addresses, at a boot and while running', async () => {
+      await third.powerOff();
+      third.changeAddress('10.19.0.103');
+      await third.powerOn();
+      await third.runOk('mesozoo up --detach');
+      await expectAddressInUse(third);
+      second.changeAddress('10.19.0.102');
+      await expectAddressInUse(second);
+      for (const host of [second, third]) {
+        await expect
+          .poll(() => operator('zk get /zookeeper/config'), pollOptions)
+          .toContain(`=${host.address}:`);
+        await expect
+          .poll(() => far.runOk(`cat ${DATA}/host.json`), pollOptions)
+          .toContain(host.address);
+        expect(await runHostnameOn(host)).toBe(host.name);
+      }
     });
 
     test('HTTP ports require TLS from other hosts, and an agent-only host has its own CA', async () => {
@@ -303,6 +366,20 @@ describe.each(servers)(
     });
 
     if (isLong) {
+      test('all hosts boot with new addresses, and are told those of the servers', async () => {
+        await Promise.all(network.hosts.map((host) => host.powerOff()));
+        for (const [index, host] of network.hosts.entries()) {
+          host.changeAddress(`10.20.0.${index + 1}`);
+          await host.powerOn();
+        }
+        const start = (host: Host) => {
+          const moved = [first, second, third].map(({ name, address }) => `${name}=${address}`);
+          return host.runOk(`mesozoo up --detach --no-example --server ${moved.join()}`);
+        };
+        await Promise.all(network.hosts.map(start));
+        for (const host of network.hosts) await expectAddressInUse(host);
+      });
+
       test('each coord host can be partitioned, and rejoins', async () => {
         for (const host of [first, second, third]) {
           operatorHost = host === first ? third : first;

@@ -122,7 +122,7 @@ export class Network {
 
 export class Host {
   readonly name: string;
-  readonly address: string;
+  address: string;
   private readonly directory: string;
   private readonly network: ChildProcess;
   private readonly env: Readonly<Record<string, string>>;
@@ -187,6 +187,12 @@ export class Host {
         chain out { type filter hook output priority 0; oifname eth0 ${rule('daddr')} drop; }
       }'`,
     );
+  }
+
+  /** Replaces the address, as DHCP does. Open connections get no further packet. */
+  changeAddress(address: string): void {
+    runInNetwork(this.network, `ip address flush dev eth0; ip address add ${address}/24 dev eth0`);
+    this.address = address;
   }
 
   heal(): void {

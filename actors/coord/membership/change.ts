@@ -42,7 +42,8 @@ export function applyMembershipChange(
   for (const id of splitList(leaving, /,/).map(parseServerId)) after.delete(id);
   const added = splitList(isFullList ? newMembers : joining, isFullList ? /[,\n]/ : /,/)
     .filter((line) => !isFullList || !/^(#|version\s*=)/.test(line))
-    .map((line) => parseServerLine(line, (id) => before.get(id)?.address));
+    .map((line) => parseServerLine(line, (id) => before.get(id)?.address))
+    .map((line) => keepWrittenAddress(line, before.get(line.id)?.address));
   for (const line of added) {
     if (line.address !== before.get(line.id)?.address) rejectDuplicateAddress(line, after.values());
     after.set(line.id, createServer(line, disks.get(line.id) ?? findDisk(line.id)));
@@ -55,6 +56,12 @@ export function applyMembershipChange(
     members,
     servers.filter((server) => !('disk' in server)),
   );
+}
+
+/** A supervisor states its host's new address without knowing whether an operator wrote one. */
+function keepWrittenAddress(line: ServerLine, known: string | undefined): ServerLine {
+  const isWritten = known !== undefined && getSource(known) !== 'guess';
+  return isWritten && getSource(line.address) === 'guess' ? { ...line, address: known } : line;
 }
 
 function createServer(

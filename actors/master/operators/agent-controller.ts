@@ -280,6 +280,7 @@ export class AgentController {
     return {
       agentId,
       hostname,
+      ip: agent!.info!.ip,
       state,
       total,
       available,

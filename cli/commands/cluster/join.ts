@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import type { z } from 'zod';
-import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
+import { hostName } from '#protocol/cluster/host-api.ts';
 import { parseJoinToken } from '#protocol/cluster/join-token.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
@@ -23,11 +23,7 @@ export function addJoin(program: Command): void {
     .description('add this host to a cluster with a join token, and start it')
     .argument('[token]', 'join token from "mesozoo host invite" (MESOZOO_INVITATION)')
     .option('--data <dir>', 'data directory (default: .mesozoo, or that of the installation)')
-    .option('--name <name>', 'name of this host in the cluster (default: the hostname)')
-    .option(
-      '--address <address>',
-      'address at which other hosts reach this one (default: the local address of the route to the cluster)',
-    );
+    .option('--name <name>', 'name of this host in the cluster (default: the hostname)');
   addHostOptions(join)
     .option('--foreground', 'stay in the foreground, like "mesozoo up"')
     .option('--no-start', 'only join; start later with "mesozoo up"')
@@ -52,7 +48,7 @@ async function joinCluster(
   const token = parseJoinToken(text ?? process.env.MESOZOO_INVITATION ?? '');
   // Child processes must not inherit the token.
   delete process.env.MESOZOO_INVITATION;
-  const { name, address, foreground, start, ...upOptions } = options;
+  const { name, foreground, start, ...upOptions } = options;
   const data = resolveDataDirectory({ data: chooseJoinData(), ...options });
   // These are the settings of a first host, which this one may have been before it left.
   const saved = changeSettings(readSettings(data), { unset: 'masters,agents,nats,anonymous' });
@@ -62,7 +58,7 @@ async function joinCluster(
   const terminal = createStdoutTerminal();
   const enrollment = await enroll(data, token, {
     name: validateOption('--name', hostName, name),
-    address: validateOption('--address', hostAddress, address),
+    address: parsed.address,
     portOffset: parsed.portOffset,
     settings,
     saved,

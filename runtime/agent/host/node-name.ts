@@ -1,7 +1,7 @@
 /** Chooses the name by which parallel jobs tell this agent from others, and connect to it. */
 import { isIPv4 } from 'node:net';
 import { hostname as getSystemHostname } from 'node:os';
-import { resolveAddresses } from '../../net/local-address.ts';
+import { isLocalIp, resolveAddresses } from '../../net/local-address.ts';
 
 interface AgentIdentity {
   readonly hostname: string;
@@ -24,5 +24,7 @@ export async function chooseNodeName(agent: AgentIdentity): Promise<string | und
   // Other hosts reach only one address, but inet_aton(3) reads it with any number of octal zeros.
   if (agentNumber > 1)
     return ip.replace(/^\d+/, (first) => '0'.repeat(agentNumber - 1) + Number(first).toString(8));
-  return (await resolveAddresses(hostname)).length > 0 ? undefined : ip;
+  // After a change of address, the name may still stand for the old one.
+  const named = await resolveAddresses(hostname);
+  return named.some((each) => each === ip || isLocalIp(each)) ? undefined : ip;
 }

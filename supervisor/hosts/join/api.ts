@@ -37,6 +37,8 @@ export const joinApiRequests = {
   status: z.object({ knownDigest: z.string().max(64).optional() }),
   /** Returns whether the host's agent is registered with the leading master. */
   agent: z.object({}),
+  /** States the host's new address. Its agent must have registered with `agentIp`. */
+  address: z.object({ address: hostAddress, agentIp: hostAddress }),
   /** Issues the certificates of an agent-only host. `httpsKey` is a public P-256 key in PEM. */
   renew: z.object({ httpsKey: z.string().max(256) }),
   /** Returns the caller's secrets as of a step of a rotation. */
@@ -56,6 +58,8 @@ export const buildProofPayload = (secret: string) => Buffer.from(`mesozoo join $
 
 export const hostStatusSchema = z.object({
   state: z.enum(['joined', 'leaving', 'left']),
+  /** The host's address in the registry; null if it has given that up. Release 1.2 sends neither. */
+  address: hostAddress.nullish(),
   /** Empty for a host that has left. */
   servers: z.array(serverSchema).readonly(),
   blockedReason: z.string().optional(),
@@ -85,6 +89,7 @@ export interface JoinApiReplies {
   } & ({ readonly secrets: Secrets } | { readonly keyring: Keyring });
   status: HostStatus;
   agent: { readonly isRegistered: boolean; readonly tasks: number };
+  address: object;
   renew: {
     readonly certificate: string;
     readonly httpsCertificate: string;

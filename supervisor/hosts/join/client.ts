@@ -20,6 +20,7 @@ export function buildHostStatus(
   const host = findHostByKey(registry, publicKey);
   const content = {
     state: host === undefined ? 'left' : host.leaving === undefined ? 'joined' : 'leaving',
+    address: host?.hasMoved ? null : host?.address,
     servers: host === undefined ? [] : listServers(registry),
     orderId: host && getOrderId(registry.rollout, getHostKey(host)),
     ...(host?.leaving?.blockedReason !== undefined && {

@@ -19,6 +19,12 @@ export interface JoinServerAddress {
   readonly clientCertificate?: { readonly key: string; readonly cert: string };
 }
 
+interface CallOptions {
+  readonly waitMs?: number;
+  readonly signal?: AbortSignal;
+  readonly localAddress?: string | undefined;
+}
+
 /** A join server presents its host's own key, which no other host has and no rotation changes. */
 export function fingerprintServer({ publicKey }: { readonly publicKey: string }): string {
   return fingerprintKey(decodePublicKey(publicKey)).toString('base64url');
@@ -35,12 +41,13 @@ export async function callJoinServer<Name extends JoinApiMethod>(
   server: JoinServerAddress,
   name: Name,
   request: (localAddress: string) => JoinApiRequest<Name>,
-  { waitMs = 0, signal }: { readonly waitMs?: number; readonly signal?: AbortSignal } = {},
+  { waitMs = 0, signal, localAddress }: CallOptions = {},
 ): Promise<JoinApiReplies[Name]> {
   const address = formatHostPort(server.host, server.port);
   const socket = connect({
     host: server.host,
     port: server.port,
+    ...(localAddress && { localAddress }),
     ...server.clientCertificate,
     // `assertKey` checks the pinned key instead.
     rejectUnauthorized: false,

@@ -20,6 +20,7 @@ import type { DataDirectory, Secrets } from '../../config/data-directory.ts';
 import type { Reporter } from '../../core/reporter.ts';
 import { InstallFiles } from '../../install/install-files.ts';
 import { getPackagePath } from '../../install/releases.ts';
+import { claimAddress } from '../address/claim.ts';
 import { getLocalAccount, loadOrCreateKey, readEnrollment } from '../model/enrollment.ts';
 import { getHostPorts, getListenAddress } from '../model/ports.ts';
 import {
@@ -176,6 +177,11 @@ export class JoinService {
         const tasks = agents.reduce((sum, { attempts }) => sum + attempts, 0);
         return { isRegistered: agents.some(isReachable), tasks };
       },
+      address: async (request, caller) => {
+        const claim = { ...request, host: requireHost(registry(), caller), source: caller.address };
+        await applyRegistry(await claimAddress(store, await fetchAgents(connection), claim));
+        return {};
+      },
       renew: ({ httpsKey }, caller) => this.renew(requireHost(registry(), caller), httpsKey),
       report: async (report, caller) => ({
         order: await store.report(getHostKey(requireHost(registry(), caller)), report),
@@ -224,7 +230,11 @@ export class JoinService {
         name: host.id,
         publicKey: decodePublicKey(host.publicKey),
       }),
-      httpsCertificate: await authority.issueHttps('agents', key, [host.address]),
+      httpsCertificate: await authority.issueHttps(
+        'agents',
+        key,
+        host.hasMoved ? [] : [host.address],
+      ),
       bundles: await buildTrustBundles(authority),
       lifetimeMs: readLifetimeMs(),
       nowMs: Date.now(),

@@ -28,6 +28,8 @@ interface Reply {
 }
 
 export class StatusWatcher {
+  /** Makes the watcher ask again. A poll from or to an old address would never be answered. */
+  endPolls: (() => void) | undefined;
   private readonly deps: StatusWatcherDeps;
   /** The last round's replies. */
   private replies: readonly Reply[] = [];
@@ -69,9 +71,10 @@ export class StatusWatcher {
       // Without other servers, the registry watch of this host may add one at any time.
       if (this.listOthers().length === 0) await pause(RETRY_DELAY_MS, undefined, { ref: false });
       else
-        await this.runRound((signal) =>
-          Promise.race(this.listOthers().map((server) => this.waitForChange(server, signal))),
-        );
+        await this.runRound((signal, end) => {
+          this.endPolls = end;
+          return Promise.race(this.listOthers().map((each) => this.waitForChange(each, signal)));
+        });
     }
   }
 

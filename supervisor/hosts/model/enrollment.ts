@@ -28,8 +28,15 @@ export type TrustBundles = Readonly<Record<keyof typeof BUNDLES, string>>;
 
 const enrollmentFile = serverSchema.extend({
   name: hostName,
+  /** The interface on which `address` was detected. */
+  networkInterface: z.string().optional(),
   /** The last known trusted hosts; `version` is the version of the registry that listed them. */
-  servers: z.array(serverSchema),
+  servers: z.array(
+    serverSchema.extend({
+      /** The registry's address, while `address` is from `mesozoo up --server`. */
+      listedAddress: z.string().optional(),
+    }),
+  ),
   version: z.int(),
   /** Absent on the first host. */
   joined: z

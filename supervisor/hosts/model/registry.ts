@@ -39,6 +39,8 @@ const hostSchema = serverSchema.extend({
   coords: z.array(z.int()),
   masters: z.int(),
   agents: z.int().default(1),
+  /** The host has given up `address`, but its new one is still listed for another host. */
+  hasMoved: z.boolean().optional(),
   /** Absent for the first host. */
   joined: z.object({ atMs: z.number(), invitation: z.string() }).optional(),
   leaving: z

@@ -36,9 +36,9 @@ describe('the reconfig request', () => {
   });
 
   it.each([
-    ['1.3', [0, 0, 3, 0, 0]],
+    ['1.3', [0, 0, 0, 0, 3, 3]],
     // A coord of release 1.2 must compute the same znode.
-    ['1.2', [3, 3, 3, 3, 3]],
+    ['1.2', [3, 3, 3, 3, 3, 3]],
   ])('publishes client addresses if all are written, at version %s', (clusterVersion, counts) => {
     const cluster = new Cluster({ hasGateway: true, clusterVersion }).ready();
     cluster.run(1000);
@@ -46,10 +46,12 @@ describe('the reconfig request', () => {
     const send = (change: Record<string, unknown>) =>
       client.requestWithRetry(subjects.znode('reconfig'), change).data;
     const line = (id: number) => `server.${id}=h${id}:2888:3888;h${id}:${simulatedGateway.port}`;
-    const shown = ['', line(1), `${line(2)},${line(3)}`, `guessed.${line(3)}`].map((joining) =>
+    const shown = ['', `${line(1)},${line(2)}`, `guessed.${line(3)}`].map((joining) =>
       send({ joining }),
     );
     shown.push(send({ newMembers: shown.at(-1) }));
+    // A guess does not replace a written address.
+    shown.push(send({ joining: line(3) }), send({ joining: `guessed.${line(3)}` }));
     expect(shown.map((data) => data!.toString().split(';').length - 1)).toEqual(counts);
   });
 
