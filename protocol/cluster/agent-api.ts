@@ -126,6 +126,8 @@ export interface AgentEntry {
   readonly host?: string;
   /** With `host`: since when the agent is down. Absent while it still has time to register. */
   readonly downSinceMs?: number;
+  /** The IP address with which it has registered. */
+  readonly ip?: string | undefined;
   readonly state: AgentState;
   readonly total?: AgentView['total'];
   readonly available?: AgentView['available'];

@@ -296,6 +296,7 @@ export class AgentController {
     return {
       agentId,
       hostname,
+      ip: agent!.info!.ip,
       state,
       total,
       available,

@@ -28,8 +28,15 @@ export type TrustBundles = Readonly<Record<keyof typeof BUNDLES, string>>;
 
 const enrollmentFile = serverSchema.extend({
   name: hostName,
+  /** The interface on which `address` was detected. */
+  networkInterface: z.string().optional(),
   /** The last known trusted hosts; `version` is the version of the registry that listed them. */
-  servers: z.array(serverSchema),
+  servers: z.array(
+    serverSchema.extend({
+      /** The registry's address, while `address` is from `mesozoo up --server`. */
+      listedAddress: z.string().optional(),
+    }),
+  ),
   version: z.int(),
   /** Absent on the first host. */
   joined: z
@@ -41,11 +48,8 @@ const enrollmentFile = serverSchema.extend({
       masters: z.int(),
       /** The account that the tasks of the user `local` run as. */
       account: z.string().optional(),
-      /**
-       * The `mesozoo up` options that were passed to `mesozoo join`. They apply to every later
-       * start.
-       */
-      options: z.record(z.string(), z.unknown()),
+      /** Where release 1.2 keeps the options of `mesozoo join`. */
+      options: z.record(z.string(), z.unknown()).optional(),
       /** The command line's configuration file that has a context for this cluster. */
       configFile: z.string().optional(),
     })

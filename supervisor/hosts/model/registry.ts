@@ -36,6 +36,8 @@ const hostSchema = serverSchema.extend({
   ...hostProcesses.shape,
   /** A trusted host has the cluster's secrets, and runs NATS servers and a join server. */
   isTrusted: z.boolean(),
+  /** The host has given up `address`, but its new one is still listed for another host. */
+  hasMoved: z.boolean().optional(),
   /** Absent for the first host. */
   joined: z.object({ atMs: z.number(), invitation: z.string() }).optional(),
   leaving: z
