@@ -36,6 +36,7 @@ import { Housekeeping } from './housekeeping.ts';
 import { withAccount } from './launch/account.ts';
 import { withAttemptVariables } from './launch/attempt-variables.ts';
 import { AgentPresence } from './master/presence.ts';
+import { Refusal } from './master/refusal.ts';
 import { Registration } from './master/registration.ts';
 import { Shutdown, type ShutdownReport } from './master/shutdown.ts';
 import { MessageDispatcher } from './message-dispatcher.ts';
@@ -68,6 +69,7 @@ export class AgentActor implements Actor {
   private readonly lender: Lender;
   private readonly access: TaskAccess;
   private readonly registration: Registration;
+  private readonly refusal: Refusal;
   private readonly devices: DeviceAllocator;
   private readonly catalog: CatalogReplica;
   private readonly dispatcher: MessageDispatcher;
@@ -169,6 +171,7 @@ export class AgentActor implements Actor {
       inspection: ports.inspection,
       storage,
       identity: this.identity,
+      incarnation: options.incarnation,
       timing: this.timing,
       info: () => toAgentInfo(options),
       reports: () => this.attempts.reports(),
@@ -209,7 +212,10 @@ export class AgentActor implements Actor {
       intervalMs: this.timing.usageIntervalMs,
     });
     this.catalog = new CatalogReplica(registration, ports.proxy, ports.processes);
+    this.refusal = new Refusal({ options, registration, attempts });
     this.dispatcher = new MessageDispatcher({
+      incarnation: options.incarnation,
+      refusal: this.refusal,
       devices: this.devices,
       onRetiring: (attemptIds) => this.shutdown?.instances?.onRetiring(attemptIds),
       catalog: this.catalog,
@@ -230,7 +236,11 @@ export class AgentActor implements Actor {
     const { transport } = this.ports;
     this.sandboxes.adopt((sandbox) => this.replayed?.attempts.has(sandbox as AttemptId) === true);
     this.sandboxes.killOrphans(this.log);
-    this.ports.files?.open(this.agentId, [...(this.replayed?.attempts.keys() ?? [])]);
+    this.ports.files?.open(
+      this.agentId,
+      [...(this.replayed?.attempts.keys() ?? [])],
+      () => !this.registration.isNewcomer,
+    );
     if (this.replayed !== undefined) this.attempts.recover(this.replayed);
     if (this.options.onlyCleansUp) this.attempts.stopAdmitting();
     else this.devices.start();
@@ -256,6 +266,7 @@ export class AgentActor implements Actor {
     if (this.journal.wantsCompaction) this.journal.compact(this.attempts.records());
     this.journal.commit();
     this.shutdown?.endTurn();
+    this.refusal.endTurn();
   }
 
   /**
@@ -380,7 +391,8 @@ export class AgentActor implements Actor {
 
   private send(to: MasterId, message: AgentMessageBody): void {
     const { agentId } = this.registration;
-    const subject = this.subjects.toMaster(to, this.options.joinedHost);
-    this.ports.transport.publish(subject, pack({ ...message, agentId }));
+    const { joinedHost, incarnation } = this.options;
+    const subject = this.subjects.toMaster(to, joinedHost);
+    this.ports.transport.publish(subject, pack({ ...message, agentId, incarnation }));
   }
 }

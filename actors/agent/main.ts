@@ -48,7 +48,7 @@ import { runProcess } from '#runtime/process/run.ts';
 import { version } from '#runtime/process/version.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import { ProxyClient } from '#runtime/proxy/proxy-client.ts';
-import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDataDirectory, readIncarnation } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { makeTraversable } from '#runtime/storage/traversable.ts';
 import { Seal } from '../shared/auth/seal.ts';
@@ -85,7 +85,7 @@ void runProcess({
         ? undefined
         : await openHttpTls(getTlsOptions(config), getSecret, log);
     makeTraversable(config.data);
-    const unlock = await lockDirectory(config.data);
+    const unlock = await lockDataDirectory(config.data);
     const sandboxes = resolve(config.data, 'sandboxes');
     await freeDiskForStartup(config.data, sandboxes, log);
     const storage = openFileStorage(join(config.data, 'state'));
@@ -236,6 +236,7 @@ void runProcess({
           },
           version,
           dataDirectory: resolve(config.data),
+          incarnation: readIncarnation(config.data),
           uptime: readUptime,
           uptimeRecord: openUptimeRecord(config.data),
           tasksAtStop: () => stop.chooseTasks(),

@@ -20,6 +20,7 @@ import type { AttachManager } from './exec/attach-manager.ts';
 import type { ExecManager } from './exec/exec-manager.ts';
 import type { ExecSessions } from './exec/exec-sessions.ts';
 import type { OutputStreamer } from './exec/output-streamer.ts';
+import type { Refusal } from './master/refusal.ts';
 import type { Registration } from './master/registration.ts';
 import type { DeviceAllocator } from './resources/device-allocator.ts';
 import type { CatalogReplica } from './services/catalog-replica.ts';
@@ -32,7 +33,9 @@ const SIGNALS_REMEMBERED = 256;
 
 export interface MessageDispatcherDeps {
   readonly log: Logger;
+  readonly incarnation: string | undefined;
   readonly registration: Registration;
+  readonly refusal: Refusal;
   readonly attempts: AttemptManager;
   readonly devices: DeviceAllocator;
   readonly catalog: CatalogReplica;
@@ -66,12 +69,13 @@ export class MessageDispatcher {
       this.deps.log.warn('ignoring invalid message from master', { code, reason });
       return;
     }
+    if (message.incarnation !== undefined && message.incarnation !== this.deps.incarnation) return;
     for (const single of splitMasterMessage(message)) this.dispatch(single);
   }
 
   private dispatch(message: SingleMasterMessage): void {
     const { log, registration } = this.deps;
-    if (registration.lifecycle.isDone()) return;
+    if (registration.lifecycle.isDone() || registration.lifecycle.matches('refused')) return;
     if (registration.passesEpochFence(message))
       (this.handlers[message.type] as (message: MasterMessage) => void)(message);
     else {
@@ -92,6 +96,8 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
   return {
     registered: (message) => registration.registered(message),
     registerAgain: () => registration.registerAgain(),
+    challenge: ({ masterId, newcomer }) => send(masterId, { type: 'challengeAnswered', newcomer }),
+    duplicate: ({ holder }) => deps.refusal.begin(holder),
     ping: (message) => {
       const { volumeSizesMiB, confirmEnded } = message;
       const volumeUsageMiB = attempts.hooks.volumes.onPing(volumeSizesMiB);

@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import { openSasl } from '#runtime/auth/sasl.ts';
 import { followKeyring } from '#runtime/auth/secrets-file.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
@@ -20,9 +21,10 @@ import { collectProcessMetrics, readProcessInfo } from '#runtime/process/process
 import { runProcess } from '#runtime/process/run.ts';
 import { reduceMajorGcFrequency, tuneForShortLivedObjects } from '#runtime/process/v8-flags.ts';
 import { version } from '#runtime/process/version.ts';
-import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../ports/actor.ts';
+import { ClusterFilter } from '../shared/cluster-filter.ts';
 import { redactSecrets } from './api/zookeeper/config/properties.ts';
 import { developmentDefaults, withPorts } from './api/zookeeper/config/settings.ts';
 import { parseZooCfg } from './api/zookeeper/config/zoo-cfg.ts';
@@ -47,7 +49,7 @@ void runProcess({
   name: (config) => `coord-${config.member}`,
   async prepare(config, log) {
     const secret = followKeyring(config.keyringFile, config.systemSecret);
-    const unlock = await lockDirectory(config.data);
+    const unlock = await lockDataDirectory(config.data);
     const storage = openFileStorage(join(config.data, 'state'));
     const name = `coord-${config.member}`;
     // `noEcho`: a member handles its own broadcasts in process and must not receive them from NATS.
@@ -86,6 +88,7 @@ void runProcess({
       log,
     );
     const http = openHttp(httpTls);
+    const identity = { name, clusterId: config.clusterId, digest: toSystemDigest(secret) };
     let actor: CoordActor | undefined;
     return {
       ports: {
@@ -98,6 +101,10 @@ void runProcess({
         tcp,
         http,
         gss: sasl?.gss,
+      },
+      claim: {
+        subject: createSubjects(config.cluster).coordClaim(config.member),
+        transport: new ClusterFilter({ clock: systemClock, log }, identity).wrap(main.transport),
       },
       create(
         ports: Ports & {

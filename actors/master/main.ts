@@ -7,6 +7,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { isRoot } from '#protocol/auth/accounts.ts';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
 import { DAY_MS } from '#protocol/tasks/history-api.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { followKeyring } from '#runtime/auth/secrets-file.ts';
@@ -28,7 +29,7 @@ import { runProcess } from '#runtime/process/run.ts';
 import { writeSessionFile } from '#runtime/process/session-file.ts';
 import { countBuffersWithHeap, reduceMajorGcFrequency } from '#runtime/process/v8-flags.ts';
 import { version } from '#runtime/process/version.ts';
-import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { SqliteHistory } from '#runtime/storage/history/store.ts';
 import { withWebUi } from '#web/server/middleware.ts';
@@ -50,7 +51,7 @@ void runProcess({
     // Clients connect to the hostname that the master advertises.
     const isNameWrong = config.hostname === hostname() && isOnlyAtLocalhost(settings);
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
-    const unlock = directory === undefined ? undefined : await lockDirectory(directory);
+    const unlock = directory === undefined ? undefined : await lockDataDirectory(directory);
     const history = directory === undefined ? undefined : new SqliteHistory(directory, log);
     const storage =
       directory === undefined ? undefined : openFileStorage(join(directory, 'secrets'));
@@ -87,6 +88,7 @@ void runProcess({
         ...(history && { history }),
         ...(storage && { storage }),
       },
+      claim: { subject: createSubjects(config.cluster).masterClaim(config.id), transport },
       create(ports) {
         const { account = getCurrentAccount() } = config;
         actor = new MasterActor(ports, {

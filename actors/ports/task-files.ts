@@ -61,9 +61,9 @@ export interface OutputRotation {
 export interface TaskFiles {
   /**
    * Must be called first. Starts serving on the agent's subject, and deletes the inputs of all
-   * attempts not listed.
+   * attempts not listed. A copy of the agent has the same subject, hence `mayAnswer`.
    */
-  open(agentId: string, attemptIds: readonly string[]): void;
+  open(agentId: string, attemptIds: readonly string[], mayAnswer?: () => boolean): void;
   /** Handles a `fileRequest` that arrived over HTTP. */
   answer(body: Uint8Array, done: (answer: HttpResponse) => void): void;
   /** Fetches the attempt's inputs, resuming the work of a previous agent process. */
@@ -93,7 +93,7 @@ export interface TaskFiles {
 /** Routes each callback through the actor's mailbox (`input`). */
 export function wrapTaskFiles(files: TaskFiles, input: (call: () => void) => void): TaskFiles {
   return {
-    open: (agentId, attemptIds) => files.open(agentId, attemptIds),
+    open: (...args) => files.open(...args),
     answer: (body, done) => files.answer(body, (answer) => input(() => done(answer))),
     fetch: (place, done) => files.fetch(place, (result) => input(() => done(result))),
     fetchUris: (fetch, done) => files.fetchUris(fetch, (failure) => input(() => done(failure))),

@@ -1,7 +1,7 @@
 /**
  * The lifecycle of an agent, with Mesos' states. The agent recovers its tasks, detects the leading
  * master, and registers with it. It registers again when the leader changes or stops pinging. Tasks
- * keep running in every state, unless a shutdown ends them.
+ * keep running in every state, unless a shutdown or a refusal ends them.
  */
 import { setup } from 'xstate';
 
@@ -15,6 +15,8 @@ export type AgentEvent =
   | { readonly type: 'PINGS_MISSED' }
   /** The leader does not know this agent. */
   | { readonly type: 'REREGISTRATION_REQUESTED' }
+  /** Another agent with this id is registered, and answers. */
+  | { readonly type: 'DUPLICATE_DETECTED' }
   | { readonly type: 'STOP_REQUESTED' }
   /** No attempt is starting or terminating, and the updates were acknowledged or have timed out. */
   | { readonly type: 'DRAINED' };
@@ -56,6 +58,7 @@ export const agentMachine = setup({
         REGISTERED: 'registered',
         LEADER_DETECTED: { target: 'registering', reenter: true, actions: 'resetBackoff' },
         REREGISTRATION_REQUESTED: {},
+        DUPLICATE_DETECTED: 'refused',
         STOP_REQUESTED: 'leaving',
       },
     },
@@ -69,6 +72,10 @@ export const agentMachine = setup({
         REGISTERED: {},
         STOP_REQUESTED: 'leaving',
       },
+    },
+    /** The agent never registers again, and exits once it has stopped its attempts. */
+    refused: {
+      on: { STOP_REQUESTED: 'leaving' },
     },
     leaving: {
       entry: ['announceDraining', 'settleAttempts'],

@@ -156,6 +156,7 @@ export const charts: readonly Chart[] = [
       REGISTERED: 'the leader has registered the agent, and its epoch is on disk',
       PINGS_MISSED: 'no ping from the leader has arrived within the announced timeout',
       REREGISTRATION_REQUESTED: 'the leader does not know this agent',
+      DUPLICATE_DETECTED: 'another agent with this id has answered the leader',
       STOP_REQUESTED: 'the agent has been asked to shut down',
       DRAINED: 'no attempt is running, and the status updates are acknowledged or have timed out',
     },

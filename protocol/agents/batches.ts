@@ -88,10 +88,11 @@ export function splitMasterMessage(message: MasterMessage): readonly SingleMaste
 
 export function splitAgentMessage(message: AgentMessage): readonly SingleAgentMessage[] {
   if (message.type !== 'statuses') return [message];
-  const { agentId, epoch, updates } = message;
+  const { agentId, incarnation, epoch, updates } = message;
   return updates.map((update): AgentMessages['status'] => ({
     type: 'status',
     agentId,
+    incarnation,
     epoch,
     update,
   }));

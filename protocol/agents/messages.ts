@@ -7,6 +7,7 @@
  * number.
  */
 
+import { location } from '../cluster/duplicates.ts';
 import {
   bytes,
   type Checked,
@@ -155,7 +156,16 @@ const launchDifference = record({
 });
 export type LaunchDifference = Checked<typeof launchDifference>;
 
-const fromMaster = { masterId, epoch };
+/**
+ * Tells apart the agents that have one id, because a disk was copied (decision 137). A master names
+ * the addressee, and an agent itself. Absent in release 1.2.
+ */
+const incarnation = optional(token);
+
+/** An incarnation that wants to register in place of another. */
+const newcomer = record({ incarnation: token, location });
+
+const fromMaster = { masterId, epoch, incarnation };
 
 const masterMessages = {
   /**
@@ -177,6 +187,10 @@ const masterMessages = {
   },
   /** The master does not know the agent, which must register again. */
   registerAgain: {},
+  /** Asks the registered incarnation whether it still runs. */
+  challenge: { newcomer },
+  /** The reply to `register` if the incarnation on `holder` has answered. The addressee exits. */
+  duplicate: { holder: location },
   ping: {
     ...clusterFields,
     /** The current size of each of the agent's volumes, by id. A volume can grow while it is used. */
@@ -414,7 +428,7 @@ const attemptReport = refine(
 );
 export type AttemptReport = Checked<typeof attemptReport>;
 
-const fromAgent = { agentId };
+const fromAgent = { agentId, incarnation };
 
 const agentMessages = {
   /**
@@ -427,7 +441,10 @@ const agentMessages = {
     attempts: list(attemptReport),
     /** The `serial` of this leader's last `registered`, or 0. */
     afterSerial: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
+    /** No master has accepted this incarnation yet: the host has rebooted, or is a copy. */
+    isNewcomer: optional(flag),
   },
+  challengeAnswered: { newcomer },
   /**
    * The agent has checkpointed the epoch and rejects older ones, so the master may launch tasks on
    * it.

@@ -316,6 +316,10 @@ export const errorCatalogue = {
     definite: true,
     meaning: 'the data directory belongs to another cluster or member, or is invalid',
   },
+  DUPLICATE_IDENTITY: {
+    definite: true,
+    meaning: 'a host or server with the same identity is running, as after a disk was copied',
+  },
   UNSUPPORTED_FORMAT: {
     definite: true,
     meaning: 'another release of mesozoo wrote the data, in a format that this one cannot read',

@@ -223,6 +223,11 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     leaderAnnouncement: () => `${cluster}.agent.all`,
     agentRequest: (name: 'inputs' | 'login' | 'task' | '*') => `${cluster}.agent.request.${name}`,
     supervisors: (which: 'any' | 'all' | 'heard' | 'unheard') => `${cluster}.supervisors.${which}`,
+    /** Where a coord or master meets another with its identity (decision 137). */
+    coordClaim: (member: MemberId) => `${cluster}.quorum.member.${member}-claim`,
+    masterClaim: (id: MasterId) => `${cluster}.history.to.${id}-claim`,
+    /** Among the masters' inboxes, because coords may publish nowhere else to a master. */
+    duplicates: () => `${inboxPrefixes.master}.duplicates.${cluster}`,
     secrets: () => `${cluster}.secrets.all`,
     submissions: () => `${cluster}.submissions.all`,
     historyAll: () => `${cluster}.history.all`,

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { startNatsServer, type TestNatsServer } from '#tests/support/nats-server.ts';
+import { startNatsServer, type TestNatsServer, testSecrets } from '#tests/support/nats-server.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -65,6 +65,24 @@ describe('a server process', () => {
     expect(code).toBe(78);
     expect(last).toMatchObject({ code: 'WRONG_DATA_DIRECTORY' });
     release();
+  });
+
+  it.each([
+    ['coord', '--member', '--data'],
+    ['master', '--id', '--history'],
+  ] as const)('exits with 73 if the same %s is running elsewhere', async (kind, id, data) => {
+    server = await startNatsServer();
+    const { url } = server;
+    const args = [id, '1', '--nats', url, ...(kind === 'master' ? ['--http', 'off'] : [])];
+    const startIn = (name: string) =>
+      start(kind, [...args, data, join(directory, name)], testSecrets[kind]);
+    const original = startIn('original');
+    await expect.poll(original.log, { timeout: 60_000 }).toContain('"started"');
+    expect(await startIn('copy').ended).toMatchObject({
+      code: 73,
+      last: { code: 'DUPLICATE_IDENTITY' },
+    });
+    expect(original.child.exitCode).toBeNull();
   });
 
   it('logs that it is waiting for NATS, and shuts down gracefully on a signal', async () => {

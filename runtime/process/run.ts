@@ -3,8 +3,12 @@
  * final line and exits with a code that identifies the cause.
  */
 
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
 import { Host, type HostedPorts } from '#actors/core/host.ts';
 import type { Actor, Transport } from '#actors/ports/actor.ts';
+import { IdentityGuard } from '#actors/shared/identity-guard.ts';
+import { formatLocation } from '#protocol/cluster/duplicates.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
 import { systemClock } from '../basics/clock.ts';
@@ -21,8 +25,10 @@ import { version } from './version.ts';
 
 export interface PreparedProcess<P extends HostedPorts> {
   readonly ports: P;
+  /** Where a coord or master claims its identity. The transport must drop other clusters' messages. */
+  readonly claim?: { readonly subject: string; readonly transport: Transport };
   create(ports: P): Actor;
-  /** Reports readiness for health checks. Called only after `create`. */
+  /** Reports readiness for health checks. */
   isReady(): boolean;
   /** Resolves with a reason to shut down, in addition to the usual signals. */
   waitForStop?(): Promise<string>;
@@ -59,6 +65,7 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
     const prepared = await Promise.race([options.prepare(config, log), signalled]);
     if (typeof prepared === 'string') return process.exit(0);
     requirePayloadLimit(prepared.ports.transport, log);
+    await claimIdentity(prepared, { cluster: config.cluster, name: options.name(config) }, log);
     const inspection = new ProcessInspection({
       transport: prepared.ports.transport,
       clock: systemClock,
@@ -107,6 +114,26 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
   } catch (error) {
     crash(log, error);
   }
+}
+
+/** Exits, now or later, if another process has this one's identity. */
+async function claimIdentity(
+  { claim, isReady }: Pick<PreparedProcess<HostedPorts>, 'claim' | 'isReady'>,
+  names: { readonly cluster: string; readonly name: string },
+  log: ProcessLogger,
+): Promise<void> {
+  if (claim === undefined) return;
+  const guard = new IdentityGuard({
+    ...claim,
+    ...names,
+    clock: systemClock,
+    runId: randomUUID(),
+    location: formatLocation({ hostname: hostname() }),
+    isReady,
+    // The connection first writes the report for the leading master.
+    onRefused: (error) => setImmediate(() => crash(log, error)),
+  });
+  await new Promise<void>((resolve) => guard.start(resolve));
 }
 
 const ACCOUNT_LIMIT_DELAY_MS = 1000;

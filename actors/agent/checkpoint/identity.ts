@@ -27,6 +27,8 @@ export interface AgentIdentity {
   readonly epoch: Epoch;
   /** Absent until a master has sent one. It keeps older releases out of this directory. */
   readonly clusterVersion?: string | undefined;
+  /** The incarnation that has created this id, or was last accepted by a master. */
+  readonly incarnation?: string | undefined;
 }
 
 const isIdentity = check<AgentIdentity>(
@@ -35,6 +37,7 @@ const isIdentity = check<AgentIdentity>(
     agentId: anyText,
     epoch: integer(),
     clusterVersion: optional(anyText),
+    incarnation: optional(anyText),
   }),
 );
 
@@ -42,6 +45,7 @@ interface IdentityScope {
   readonly cluster: string;
   readonly name?: string;
   readonly joinedHost?: string;
+  readonly incarnation?: string | undefined;
 }
 
 /**
@@ -76,7 +80,8 @@ export function readIdentity(
 export function newIdentity(random: Random, scope: IdentityScope): AgentIdentity {
   const unique = [...random.bytes(8)].map((byte) => byte.toString(16).padStart(2, '0')).join('');
   const agentId = newAgentId(unique, scope);
-  return { format: formatVersions.agentFiles, cluster: scope.cluster, agentId, epoch: NO_EPOCH };
+  const { cluster, incarnation } = scope;
+  return { format: formatVersions.agentFiles, cluster, agentId, incarnation, epoch: NO_EPOCH };
 }
 
 export function saveIdentity(storage: Storage, identity: AgentIdentity, saved: () => void): void {

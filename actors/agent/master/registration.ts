@@ -37,6 +37,8 @@ export interface LeadingMaster {
  * means that it is busy. The backoff skips this many steps, because a retry would add to its work.
  */
 const STEPS_SKIPPED_IF_LISTENING = 2;
+/** A newcomer gets no reply until its predecessor has timed out, and should not wait much longer. */
+const NEWCOMER_BACKOFF_MAX_MS = 1_000;
 const REJECTED_MESSAGE =
   'registration rejected: an operator has marked this agent as gone (start it with an empty data directory) or down for maintenance';
 
@@ -47,6 +49,7 @@ export interface RegistrationDeps {
   readonly inspection?: Inspection | undefined;
   readonly storage: Storage;
   readonly identity: AgentIdentity;
+  readonly incarnation: string | undefined;
   readonly timing: {
     readonly registrationBackoffMinMs: number;
     readonly registrationBackoffMaxMs: number;
@@ -135,6 +138,12 @@ export class Registration {
     return this.identity.epoch;
   }
 
+  /** Whether the checkpoint is from another incarnation, which may still run. */
+  get isNewcomer(): boolean {
+    const { incarnation } = this.identity;
+    return incarnation !== undefined && incarnation !== this.deps.incarnation;
+  }
+
   /** Whether the agent is registered and was not rejected. */
   get isAdmitted(): boolean {
     return this.lifecycle.matches('registered') && !this.isRejected;
@@ -204,7 +213,7 @@ export class Registration {
     }
     if (isFromLeader) this.lastMessageAtMs = this.deps.clock.monotonicMs();
     if (message.type === 'launch' && !this.mayLaunch()) return false;
-    if (message.type === 'registered' || message.type === 'registerAgain') return isFromLeader;
+    if (['registered', 'registerAgain', 'duplicate'].includes(message.type)) return isFromLeader;
     return message.epoch <= this.epoch;
   }
 
@@ -225,8 +234,11 @@ export class Registration {
     if (message.isRejected && !this.isRejected) this.deps.log.warn(REJECTED_MESSAGE);
     this.isRejected = message.isRejected === true;
     this.hasUsers = message.hasUsers === true;
+    const { incarnation } = this.deps;
+    const isStored = epoch <= this.epoch && this.identity.incarnation === incarnation;
+    this.identity = { ...this.identity, incarnation };
     this.raiseClusterVersion(message.clusterVersion);
-    if (epoch <= this.epoch) {
+    if (isStored) {
       this.onEpochStored(epoch, abandon);
       return;
     }
@@ -309,14 +321,15 @@ export class Registration {
     const attempts = this.deps.reports();
     const { epoch } = leader;
     const afterSerial = this.lastReply?.epoch === epoch ? this.lastReply.serial : 0;
+    const fields = { info, epoch, afterSerial, ...(this.isNewcomer && { isNewcomer: true }) };
     try {
-      this.send(leader.masterId, { type: 'register', info, epoch, afterSerial, attempts });
+      this.send(leader.masterId, { type: 'register', ...fields, attempts });
       this.sentAllUpdates = true;
     } catch (error) {
       if (!(error instanceof MesozooError) || error.code !== 'PAYLOAD_TOO_LARGE') throw error;
       // The master needs the states now. The updates are sent separately after the registration.
       const brief = attempts.map((attempt) => ({ ...attempt, unacknowledged: [] }));
-      this.send(leader.masterId, { type: 'register', info, epoch, afterSerial, attempts: brief });
+      this.send(leader.masterId, { type: 'register', ...fields, attempts: brief });
       this.sentAllUpdates = false;
     }
   }
@@ -351,7 +364,8 @@ export class Registration {
   }
 
   private backoffMs(): number {
-    const { registrationBackoffMinMs: min, registrationBackoffMaxMs: max } = this.deps.timing;
+    const { registrationBackoffMinMs: min, registrationBackoffMaxMs } = this.deps.timing;
+    const max = this.isNewcomer ? NEWCOMER_BACKOFF_MAX_MS : registrationBackoffMaxMs;
     const { spreadMs } = this;
     const attempt = this.attemptCount++;
     const jitter = this.deps.random.next();

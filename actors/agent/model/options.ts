@@ -66,6 +66,8 @@ export interface AgentOptions {
   /** If absent, run times are measured with the wall clock. */
   readonly uptime?: () => Uptime;
   readonly uptimeRecord?: UptimeRecord;
+  /** Differs between any two running agents, and lasts through a restart (decision 137). */
+  readonly incarnation?: string | undefined;
   /** Called at shutdown. Defaults to `keep`. */
   readonly tasksAtStop?: () => TasksAtStop;
   /** Without it, a shutdown that has no master neither drains instances nor orders them. */

@@ -29,6 +29,7 @@ import type { MaintenanceStore } from '../state/maintenance.ts';
 import type { MaintenanceSchedule } from '../state/maintenance-schedule.ts';
 import type { VolumeManager } from '../volumes/volume-manager.ts';
 import type { CatalogPublisher } from './catalog-publisher.ts';
+import type { DuplicateDetector } from './duplicates.ts';
 import type { LivenessMonitor } from './liveness.ts';
 import type { RegistrationHandler } from './registration.ts';
 import { validateJoinedAgentMessage } from './validation.ts';
@@ -43,6 +44,7 @@ export interface AgentInboxDeps {
   readonly joinedHosts: JoinedHostProxy;
   readonly users: Pick<UserStore, 'has'>;
   readonly audit: AuditLog;
+  readonly duplicates: DuplicateDetector;
   readonly liveness: LivenessMonitor;
   readonly registration: RegistrationHandler;
   readonly updates: StatusUpdateHandler;
@@ -107,19 +109,14 @@ export class AgentInbox {
     else this.handleFromKnown(message);
   }
 
-  private register({
-    agentId,
-    epoch,
-    info,
-    attempts,
-    afterSerial,
-  }: AgentMessages['register']): void {
+  private register(message: AgentMessages['register']): void {
+    const { agentId, epoch } = message;
     // A leader without a quorum sends no pings, so its agents register again. A reply would make
     // them report that they are ready.
     if (!this.deps.leader.isReachable() && this.deps.agents.isActive(agentId)) return;
     // A registration for another epoch is ignored; the agent retries.
-    if (epoch === this.deps.epoch)
-      this.deps.registration.register(agentId, info, attempts, afterSerial);
+    if (epoch === this.deps.epoch && this.deps.duplicates.admit(message))
+      this.deps.registration.register(message);
   }
 
   /**
@@ -141,6 +138,8 @@ export class AgentInbox {
       if (message.type !== 'leaving') messenger.send(message.agentId, { type: 'registerAgain' });
       return;
     }
+    // One that was replaced gets no pings, so it will register again, and be refused then.
+    if (message.incarnation !== agent.incarnation) return;
     liveness.markAlive(agent);
     const handler = this.handlers[message.type] as (message: AgentMessage, agent: Agent) => void;
     handler(message, agent);
@@ -153,6 +152,7 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
     epochAccepted: ({ agentId, epoch }) => {
       if (epoch === ours) registration.onEpochAccepted(agentId);
     },
+    challengeAnswered: (message, agent) => deps.duplicates.onChallengeAnswered(agent, message),
     pong: (message, agent) => liveness.onPong(agent, message),
     status: ({ agentId, update }) => updates.receive(agentId, update),
     usage: (message, agent) => {

@@ -16,7 +16,7 @@
  * retries rarely, but it is not added to the registry.
  */
 
-import type { AgentInfo, AttemptReport } from '#protocol/agents/messages.ts';
+import type { AgentMessages, AttemptReport } from '#protocol/agents/messages.ts';
 import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
 import { NOTHING, subtractResources } from '#protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
@@ -75,12 +75,8 @@ export class RegistrationHandler {
   }
 
   /** Every report of an agent that sends no `afterSerial` counts as current. */
-  register(
-    agentId: AgentId,
-    info: AgentInfo,
-    attempts: readonly AttemptReport[],
-    afterSerial = this.serial,
-  ): void {
+  register(message: AgentMessages['register']): void {
+    const { agentId, info, attempts, afterSerial = this.serial } = message;
     const { agents, ledger, offers, clock, log } = this.deps;
     const agent = agents.getOrCreate(agentId);
     const { hostname, version } = info;
@@ -100,6 +96,7 @@ export class RegistrationHandler {
     agents.recordLendable(agent);
     agent.registeredAtMs = clock.wallMs();
     agent.registrationCount += 1;
+    agent.incarnation = message.incarnation;
     this.serial += 1;
     agent.lastSeenAtMs = clock.monotonicMs();
     agent.reportRequestedAtMs = agent.lastSeenAtMs;
@@ -263,8 +260,11 @@ export class RegistrationHandler {
   private confirm(agentId: AgentId, abandon: readonly AttemptId[], isRejected = false): void {
     const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
     const { serial } = this;
+    const getIncarnation = () => this.deps.agents.get(agentId)?.incarnation;
+    const incarnation = getIncarnation();
     // The state that makes these attempts orphans must be committed before the agent kills them.
-    this.deps.writes.afterCommit(() =>
+    this.deps.writes.afterCommit(() => {
+      if (getIncarnation() !== incarnation) return;
       this.deps.messenger.send(agentId, {
         type: 'registered',
         pingIntervalMs,
@@ -273,8 +273,8 @@ export class RegistrationHandler {
         ...(isRejected ? { isRejected } : { serial }),
         hasUsers: !this.deps.users.isEmpty,
         clusterVersion: this.deps.clusterVersion.current,
-      }),
-    );
+      });
+    });
   }
 }
 

@@ -14,6 +14,7 @@ import type { Ports } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import { CoordStatusCollector } from '../../shared/coord-status.ts';
 import { CatalogPublisher } from '../agents/catalog-publisher.ts';
+import { DuplicateDetector } from '../agents/duplicates.ts';
 import { AgentInbox } from '../agents/inbox.ts';
 import { LivenessMonitor } from '../agents/liveness.ts';
 import { RegistrationHandler } from '../agents/registration.ts';
@@ -158,7 +159,7 @@ export function addStateLayer(
   });
   const maintenance = new MaintenanceStore();
   const agents = new AgentRegistry(clock, ledger, maintenance, below.clusterVersion);
-  const messenger = new AgentMessenger({ ...below, masterId: options.masterId });
+  const messenger = new AgentMessenger({ ...below, agents, masterId: options.masterId });
   return {
     ...below,
     ledger,
@@ -229,6 +230,7 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
   const liveness = new LivenessMonitor(below);
   const registration = new RegistrationHandler(below);
   const catalog = new CatalogPublisher(below);
+  const duplicates = new DuplicateDetector(below);
   below.volumes.services = catalog;
   return {
     ...below,
@@ -238,12 +240,14 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     liveness,
     registration,
     catalog,
+    duplicates,
     coords: new CoordStatusCollector(
       { ...below, gatherMs: timing.coordStatusWaitMs },
       String(epoch),
     ),
     inbox: new AgentInbox({
       ...below,
+      duplicates,
       joinedHosts,
       relay,
       directories,

@@ -275,6 +275,7 @@ export class Leadership implements ServingLeadership {
       ...this.bundled.warnings(),
       ...this.missingRoutes.warnings(),
       ...this.kernel.coords.warnings(),
+      ...this.kernel.duplicates.warnings(),
       ...(this.kernel.options.describeOtherClusters?.() ?? []),
     ];
   }

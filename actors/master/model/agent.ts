@@ -37,6 +37,8 @@ export interface Agent {
   /** Wall time at which the chart entered its state. */
   sinceMs: number;
   info?: AgentInfo;
+  /** The one that has registered last. Only its messages count, and only it is addressed. */
+  incarnation?: string | undefined;
   /** From the agent's last pong, by volume id. */
   volumeUsageMiB?: Readonly<Record<string, number>>;
   /** Lost attempts whose end a singleton awaits, and whether the agent has confirmed it. */

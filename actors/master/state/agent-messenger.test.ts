@@ -35,6 +35,7 @@ function sendInOneTurn(messages: readonly MasterMessageBody[]) {
   const payloads: Uint8Array[] = [];
   world.ports('agent').transport.subscribe('>', ({ payload }) => payloads.push(payload));
   const messenger = new AgentMessenger({
+    agents: new Map(),
     ...from,
     transport: world.ports('master').transport,
     subjects: createSubjects('mz'),

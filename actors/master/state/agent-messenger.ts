@@ -12,6 +12,7 @@ import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { Transport } from '../../ports/actor.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
+import type { AgentRegistry } from './agent-registry.ts';
 
 export interface AgentMessengerDeps {
   readonly transport: Transport;
@@ -19,6 +20,7 @@ export interface AgentMessengerDeps {
   readonly masterId: MasterId;
   readonly epoch: Epoch;
   readonly seal: Seal;
+  readonly agents: Pick<AgentRegistry, 'get'>;
 }
 
 export class AgentMessenger {
@@ -43,6 +45,11 @@ export class AgentMessenger {
     this.publish(agentId, body);
   }
 
+  /** The only message for an incarnation other than the registered one. */
+  refuse(agentId: AgentId, incarnation: string, holder: string): void {
+    this.publish(agentId, { type: 'duplicate', holder }, incarnation);
+  }
+
   endTurn(): void {
     for (const agentId of this.waiting.keys()) this.flush(agentId);
   }
@@ -53,9 +60,13 @@ export class AgentMessenger {
     if (items !== undefined) sendInParts(items, (part) => this.publish(agentId, toBatch(part)));
   }
 
-  private publish(agentId: AgentId, body: MasterMessageBody): void {
+  private publish(
+    agentId: AgentId,
+    body: MasterMessageBody,
+    incarnation = this.deps.agents.get(agentId)?.incarnation,
+  ): void {
     const { transport, subjects, masterId, epoch } = this.deps;
-    transport.publish(subjects.toAgent(agentId), pack({ ...body, masterId, epoch }));
+    transport.publish(subjects.toAgent(agentId), pack({ ...body, masterId, epoch, incarnation }));
   }
 
   private resealForAgent(agentId: AgentId, info: TaskInfo): TaskInfo {

@@ -290,6 +290,8 @@ export class FakeAgent {
       case 'promote':
         this.promoted.push(message.attemptId);
         return;
+      case 'challenge':
+      case 'duplicate':
       case 'retiring':
         break;
       default:

@@ -122,7 +122,7 @@ export class LocalTaskFiles implements TaskFiles {
     });
   }
 
-  open(agentId: string, attemptIds: readonly string[]): void {
+  open(agentId: string, attemptIds: readonly string[], mayAnswer = () => true): void {
     const { store, readers, getRoots, expandPattern } = this;
     const { seal, subjects } = this.options;
     const { transport } = this.ports;
@@ -150,6 +150,7 @@ export class LocalTaskFiles implements TaskFiles {
     });
     const subscription = transport.subscribe(subjects.filesAt(agentId), ({ payload, reply }) => {
       if (reply === undefined || !isReplySubject(reply, transport.replyPrefixes)) return;
+      if (!mayAnswer()) return;
       server
         .handleBytes(payload, 'nats')
         .then(({ body, error }) => publishReply(transport, reply, body, { error }))
