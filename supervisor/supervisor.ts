@@ -11,7 +11,7 @@ import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import type { ConnectedTransport } from '#runtime/nats/nats.ts';
 import { EXIT_INTERNAL, EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
 import { startIdleGc } from '#runtime/process/idle-gc.ts';
-import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import { runScheduledBackups } from './backup/schedule.ts';
 import type { ChildExit } from './children/child.ts';
 import { ShutdownFollower } from './children/instance-shutdown.ts';
@@ -45,7 +45,12 @@ import { formatPath } from './core/paths.ts';
 import type { Reporter } from './core/reporter.ts';
 import type { TaskStopPolicy } from './core/stop-policy.ts';
 import { LocalHost } from './hosts/local-host.ts';
-import { type ClientContexts, getTlsPaths, readAgentOnlyEnv } from './hosts/model/enrollment.ts';
+import {
+  type ClientContexts,
+  getTlsPaths,
+  readAgentOnlyEnv,
+  readEnrollment,
+} from './hosts/model/enrollment.ts';
 import { createLeftError } from './hosts/up-options.ts';
 import { LoginManager, openEarlySocket, writeHttpLoginFiles } from './logins/login-manager.ts';
 import { closeSession } from './nats/close-session.ts';
@@ -106,6 +111,8 @@ export class Supervisor {
   private zooCfgPath: string | undefined;
   /** Aborts the wait for readiness; set only during that wait. */
   private failStartup: ((error: MesozooError) => void) | undefined;
+  /** Stops the supervisor with an error. */
+  private fail!: (error: Error) => void;
 
   constructor({ options, data, reporter, contexts, args }: SupervisorDeps) {
     this.options = options;
@@ -160,7 +167,9 @@ export class Supervisor {
       const isExpected = error instanceof MesozooError;
       this.reporter.error(isExpected ? error.message : ((error as Error).stack ?? String(error)));
       exitCode = isExpected ? 1 : EXIT_INTERNAL;
-      if (isExpected && error.code === 'UNSUPPORTED_FORMAT') exitCode = EXIT_UNSUPPORTED_FORMAT;
+      // systemd must not restart a refused copy either, which would win when its original restarts.
+      if (isExpected && ['UNSUPPORTED_FORMAT', 'DUPLICATE_IDENTITY'].includes(error.code))
+        exitCode = EXIT_UNSUPPORTED_FORMAT;
       fallBack((error as Error).message);
       if (handover !== undefined) this.taskPolicy = 'keepTasks';
     } finally {
@@ -183,7 +192,8 @@ export class Supervisor {
     if (credentials) readCredentials(credentials);
     // Refuses the data of another release before anything is written.
     data.readCluster();
-    await (handover === undefined ? lockForSupervisor(data) : lockDirectory(data.path));
+    await (handover === undefined ? lockForSupervisor(data) : lockDataDirectory(data.path));
+    if (handover === undefined) await this.claimIdentity();
     if (this.isStopping) return;
     startLogRotation(data);
     host.open();
@@ -272,6 +282,14 @@ export class Supervisor {
     this.onConnected(this.connection, secrets);
     void this.monitor?.recordInitializedCoords((error) => this.recorder.reportFailure(error));
     watchCoords({ data, cluster, reporter, host, isStopping: () => this.isStopping });
+  }
+
+  private async claimIdentity(): Promise<void> {
+    const { data, reporter, stopping, fail: onRefused } = this;
+    const enrollment = readEnrollment(data);
+    if (enrollment === undefined) return;
+    const { claimIdentity } = await import('./hosts/join/identity-claim.ts');
+    await claimIdentity({ data, enrollment, reporter, signal: stopping.signal, onRefused });
   }
 
   /** Stops the children of a previous supervisor that was killed. Their tasks keep running. */
@@ -364,7 +382,15 @@ export class Supervisor {
     if (this.isStopping) return;
     this.reporter.error(formatExit(exit));
     const code = exit.hasUnsupportedFormat ? 'UNSUPPORTED_FORMAT' : 'WRONG_DATA_DIRECTORY';
-    if (this.failStartup === undefined) void this.monitor?.reportRecovery();
+    // A running first host may have the whole quorum, so it loses only that child.
+    if (exit.isDuplicate && (this.failStartup ?? this.host.joinedAs) !== undefined)
+      this.fail(
+        new MesozooError(
+          'DUPLICATE_IDENTITY',
+          `this host stops, because its ${exit.name} is running elsewhere`,
+        ),
+      );
+    else if (this.failStartup === undefined) void this.monitor?.reportRecovery();
     else if (exit.restartInMs === undefined)
       this.failStartup(
         new MesozooError(code, `${exit.name} cannot run: see ${formatPath(exit.log)}`),
@@ -417,11 +443,12 @@ export class Supervisor {
       };
       onStopSignal(this.reporter, this.follower, stop);
       void this.host.whenLeft.then(() => stop('killTasks'));
-      onUncaught((error) => {
+      this.fail = (error) => {
         if (this.isStopping) this.reporter.error(error.stack ?? String(error));
         this.isStopping = true;
         reject(error);
-      });
+      };
+      onUncaught(this.fail);
     });
   }
 

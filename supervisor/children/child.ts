@@ -10,7 +10,11 @@ import { type ChildContext, childMachine } from '#machines/supervisor/child.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
 import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import { spawnWithLog } from '#runtime/basics/log-file.ts';
-import { EXIT_UNSUPPORTED_FORMAT, fatalExitCodes } from '#runtime/process/exit-codes.ts';
+import {
+  EXIT_DUPLICATE_IDENTITY,
+  EXIT_UNSUPPORTED_FORMAT,
+  fatalExitCodes,
+} from '#runtime/process/exit-codes.ts';
 import { type ProcessIdentity, readStartTime } from '../core/process-identity.ts';
 import { adoptProcess } from './adopted-process.ts';
 import { readCrashReason } from './log-file.ts';
@@ -36,6 +40,7 @@ export interface ChildExit {
   /** The number of exits since the process was last stable, including this one. */
   readonly exitsInARow: number;
   readonly hasUnsupportedFormat?: true;
+  readonly isDuplicate?: true;
   /** Undefined after a fatal exit code, which a restart would only repeat. */
   readonly restartInMs?: number;
 }
@@ -177,6 +182,7 @@ export class Child {
       log,
       exitsInARow: this.exitsInARow,
       ...(code === EXIT_UNSUPPORTED_FORMAT && { hasUnsupportedFormat: true }),
+      ...(code === EXIT_DUPLICATE_IDENTITY && { isDuplicate: true }),
       ...(reason !== undefined && { reason }),
       ...(this.lifecycle.matches('backingOff') && { restartInMs: this.backoffMs }),
     });

@@ -5,11 +5,12 @@
  * them.
  */
 
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { END_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
-import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import type { ChildRecord, DataDirectory, ProcessesRecord } from '../config/data-directory.ts';
 import { getCommandName } from '../core/paths.ts';
 import { isAlive, readStartTime, signalProcess } from '../core/process-identity.ts';
@@ -17,6 +18,11 @@ import { type ChildKind, childKinds, stopGraceMs } from '../core/stop-policy.ts'
 
 const RECORDED_WITHIN_MS = 300;
 const POLL_MS = 30;
+/** The types of NFS, SMB, CIFS, Ceph, Lustre, GPFS, BeeGFS, 9P and FUSE in statfs(2). */
+const SHARED_FILE_SYSTEMS = [
+  0x6969, 0xfe534d42, 0xff534d42, 0xc36400, 0xbd00bd0, 0x47504653, 0x19830326, 0x1021997,
+  0x65735546,
+];
 
 /**
  * Locks the data directory for this supervisor. Throws WRONG_DATA_DIRECTORY if another supervisor
@@ -25,7 +31,7 @@ const POLL_MS = 30;
 export async function lockForSupervisor(data: DataDirectory): Promise<() => void> {
   assertNoSupervisor(data);
   try {
-    return await lockDirectory(data.path);
+    return await lockDataDirectory(data.path);
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     // The lock's owner is about to record its pid. Wait for that, so that the error can name it.
@@ -40,6 +46,7 @@ export function assertNoSupervisor(
   data: DataDirectory,
   advice = 'or start another one with --data DIR --port-offset 100',
 ): void {
+  assertNoOtherHost(data);
   const { supervisor } = data.readProcesses();
   if (supervisor !== undefined && isAlive(supervisor))
     throw new MesozooError(
@@ -47,6 +54,22 @@ export function assertNoSupervisor(
       `a cluster is already running from ${data.path} (supervisor is process ${supervisor.pid}): ` +
         `stop it with "${getCommandName()} down --data ${data.path}", ${advice}`,
     );
+}
+
+/**
+ * Throws WRONG_DATA_DIRECTORY if the directory is shared with a host that has started it and not
+ * stopped it. Neither that host's pids nor its lock can be seen from here.
+ */
+export function assertNoOtherHost(data: DataDirectory): void {
+  const { hostname: owner = hostname(), supervisor } = data.readProcesses();
+  // This host may have been renamed.
+  if (owner === hostname() || (supervisor !== undefined && isAlive(supervisor))) return;
+  if (!SHARED_FILE_SYSTEMS.includes(statfsSync(data.path).type)) return;
+  throw new MesozooError(
+    'WRONG_DATA_DIRECTORY',
+    `${data.path} is in use on the host ${owner}: run this command there, or use another directory with --data DIR. ` +
+      `If ${owner} is off for good, delete ${data.resolve('processes.json')}`,
+  );
 }
 
 export function findOrphans(record: ProcessesRecord): readonly ChildRecord[] {

@@ -3,6 +3,7 @@
  * find them.
  */
 
+import { hostname } from 'node:os';
 import type { ChildRecord, DataDirectory, ProcessesRecord } from '../config/data-directory.ts';
 import { readStartTime } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
@@ -38,6 +39,7 @@ export class ProcessRecorder {
         portOffset: this.portOffset,
         ...(zooCfg !== undefined && { zooCfg }),
       }),
+      hostname: hostname(),
       children: [...children],
     });
   }

@@ -7,13 +7,13 @@ import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
-import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isAlive, signalProcess } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { stopGraceMs } from '../core/stop-policy.ts';
 import { areInstancesStopping, ShutdownFollower } from './instance-shutdown.ts';
-import { findChildren, stopOrphans } from './orphans.ts';
+import { assertNoOtherHost, findChildren, stopOrphans } from './orphans.ts';
 import { cleanUpTasks, listAgents, reportStopped, reportStoppedTasks } from './task-cleanup.ts';
 
 /** Longer than the supervisor waits for its children. */
@@ -25,6 +25,7 @@ const POLL_MS = 50;
  * WRONG_DATA_DIRECTORY if another command, such as a restore, keeps the directory locked.
  */
 export function stopCluster(data: DataDirectory, reporter: Reporter, now = false): Promise<void> {
+  assertNoOtherHost(data);
   const follower = new ShutdownFollower(data, reporter);
   if (now) follower.hurry();
   return follower.follow(stopProcesses(data, reporter), '"mesozoo down --now"');
@@ -62,7 +63,7 @@ async function takeOverDirectory(data: DataDirectory, reporter: Reporter) {
     if (await stopSupervisor(data, 'SIGTERM', reporter)) hadSupervisor = true;
     if (!existsSync(data.path)) return { hadSupervisor };
     try {
-      return { hadSupervisor, unlock: await lockDirectory(data.path) };
+      return { hadSupervisor, unlock: await lockDataDirectory(data.path) };
     } catch (error) {
       if (!(error instanceof MesozooError) || waitedMs >= SUPERVISOR_MS) throw error;
     }

@@ -380,7 +380,9 @@ export class LocalHost {
 
   private async createStatusWatcher() {
     const { StatusWatcher } = await import('./join/status-watcher.ts');
+    const { describeClaimant } = await import('./join/identity-claim.ts');
     return new StatusWatcher({
+      claimant: describeClaimant(this.data),
       client: await this.loadJoinClient(),
       signal: this.stopping.signal,
       enrollment: () => this.enrollment!,

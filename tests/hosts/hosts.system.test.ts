@@ -328,6 +328,26 @@ describe.each(servers)(
       });
     }
 
+    test("a copy of a host's disk is refused and reported, and so is its directory on another host", async () => {
+      const { finish } = await startBlockingTask(far, 'copied');
+      const copy = await network.add('copy');
+      const up = `${process.execPath} ${far.path('/usr/local/lib/mesozoo')}/./cli/mesozoo up --no-link --data`;
+      for (const { name, address } of [far, second, first]) {
+        // A running server may delete a file meanwhile.
+        await copy.run(`cp -a ${join(network.directory, name, DATA)} /var/lib/${name}`);
+        const message = `host ${name} is already running on ${name} (${address}), so its copy on copy (${copy.address}) was refused`;
+        expect(await copy.run(`${up} /var/lib/${name}`)).toMatchObject({
+          code: 65,
+          all: expect.stringContaining(message),
+        });
+        await expect
+          .poll(async () => (await first.run('mesozoo status --json')).out, pollOptions)
+          .toContain(message);
+      }
+      expect((await copy.run(`${up} ${far.path(DATA)}`)).all).toContain('is in use');
+      await finish();
+    });
+
     test('the first host is lost permanently: tasks continue, and it is removed from another host', async () => {
       const { finish } = await startBlockingTask(third, 'loss');
       await first.powerOff();

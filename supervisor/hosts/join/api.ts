@@ -14,6 +14,10 @@ import { type Order, releaseSchema, reportSchema } from '../model/upgrade-record
 /** A long poll returns after this time even if nothing has changed. */
 export const LONG_POLL_MS = 60_000;
 
+/** Tells a host from a copy of its disk (decision 137). */
+const claimant = z.object({ incarnation: z.string().max(64), hostname: z.string().max(253) });
+export type Claimant = z.output<typeof claimant>;
+
 export const joinApiRequests = {
   join: z.object({
     version: z.string().max(64),
@@ -34,7 +38,7 @@ export const joinApiRequests = {
    * Returns the host's status. With `knownDigest` it is a long poll that returns when the status
    * has changed.
    */
-  status: z.object({ knownDigest: z.string().max(64).optional() }),
+  status: z.object({ knownDigest: z.string().max(64).optional(), claimant: claimant.optional() }),
   /** Returns whether the host's agent is registered with the leading master. */
   agent: z.object({}),
   /** Issues the certificates of an agent-only host. `httpsKey` is a public P-256 key in PEM. */
@@ -43,6 +47,8 @@ export const joinApiRequests = {
   keyring: z.object({ step: z.string().max(64) }),
   /** Reports that the caller has applied that step. */
   rotated: z.object({ step: z.string().max(64) }),
+  /** Precedes each start of a host. Fails with DUPLICATE_IDENTITY if that host is running elsewhere. */
+  claim: claimant,
   leave: z.object({ now: z.boolean() }),
   /** Stores the host's report on an upgrade, and returns its order. */
   report: reportSchema,
@@ -95,6 +101,7 @@ export interface JoinApiReplies {
   };
   keyring: Keyring;
   rotated: object;
+  claim: object;
   leave: HostStatus;
   report: { readonly order?: Order | undefined };
   release: { readonly base64: string };

@@ -44,6 +44,7 @@ import {
   LONG_POLL_MS,
 } from './api.ts';
 import { buildTrustBundles, loadAuthority } from './authority.ts';
+import { ClaimArbiter } from './claim-arbiter.ts';
 import { buildHostStatus } from './client.ts';
 import { fingerprintServer } from './request.ts';
 import { type Caller, createJoinServer, type JoinApiHandlers } from './server.ts';
@@ -66,10 +67,12 @@ export interface JoinServiceDeps {
 export class JoinService {
   private readonly deps: JoinServiceDeps;
   private readonly files: InstallFiles;
+  private readonly arbiter: ClaimArbiter;
   private listener: { readonly host: string; readonly server: NetServer } | undefined;
 
   constructor(deps: JoinServiceDeps) {
     this.deps = deps;
+    this.arbiter = new ClaimArbiter(deps.data, deps.connection);
     this.files = new InstallFiles(deps.data.resolve('install'));
   }
 
@@ -167,7 +170,14 @@ export class JoinService {
     const { store, connection, applyRegistry, registry, rotator } = this.deps;
     return {
       join: (request, caller) => this.join(request, caller),
-      status: ({ knownDigest }, caller) => this.pollStatus(knownDigest, caller),
+      status: (request, caller) => this.pollStatus(request, caller),
+      claim: async (claimant, caller) => {
+        await this.arbiter.claim(requireHost(registry(), caller), {
+          ...claimant,
+          ip: caller.address,
+        });
+        return {};
+      },
       agent: async (_, caller) => {
         const agents = filterAgentsOnHost(
           requireHost(registry(), caller),
@@ -206,10 +216,18 @@ export class JoinService {
     };
   }
 
-  private async pollStatus(knownDigest: string | undefined, caller: Caller) {
+  private async pollStatus({ knownDigest, claimant }: JoinApiRequest<'status'>, caller: Caller) {
     const { registry, whenChanged } = this.deps;
     const key = requireKey(caller);
-    const signal = AbortSignal.any([caller.signal, AbortSignal.timeout(LONG_POLL_MS)]);
+    if (claimant && findHostByKey(registry(), key))
+      this.arbiter.record(key, { ...claimant, ip: caller.address });
+    const challenged = new AbortController();
+    void this.arbiter.whenChallenged(key, caller.signal).then(() => challenged.abort());
+    const signal = AbortSignal.any([
+      caller.signal,
+      challenged.signal,
+      AbortSignal.timeout(LONG_POLL_MS),
+    ]);
     const getStatus = () => buildHostStatus(registry(), key, this.authority.id);
     while (!signal.aborted && getStatus().digest === knownDigest)
       await whenChanged(signal).catch(() => undefined);

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Enrollment } from '../model/enrollment.ts';
 import type { Server } from '../model/registry.ts';
-import { type HostStatus, hostStatusSchema, LONG_POLL_MS } from './api.ts';
+import { type Claimant, type HostStatus, hostStatusSchema, LONG_POLL_MS } from './api.ts';
 import type { JoinApiClient } from './client.ts';
 
 /** A server that replies this much later than the first has no say in a round. */
@@ -18,6 +18,8 @@ const ROUND_INTERVAL_MS = 200;
 export interface StatusWatcherDeps {
   readonly client: Pick<JoinApiClient, 'call'>;
   readonly signal: AbortSignal;
+  /** Shows the servers that this host is running. */
+  readonly claimant?: Claimant;
   enrollment(): Pick<Enrollment, 'id' | 'servers' | 'version'>;
   reportError(text: string): void;
 }
@@ -83,7 +85,11 @@ export class StatusWatcher {
 
   private async ask(server: Server, signal: AbortSignal, knownDigest?: string) {
     const reply = await this.deps.client
-      .call('status', { knownDigest }, { server, signal, waitMs: LONG_POLL_MS })
+      .call(
+        'status',
+        { knownDigest, claimant: this.deps.claimant },
+        { server, signal, waitMs: LONG_POLL_MS },
+      )
       .catch((error: unknown) => {
         if (!(error instanceof MesozooError)) throw error;
       });

@@ -1,0 +1,74 @@
+/**
+ * Refuses a starting host whose original is running (decision 137). Each running host has a long
+ * poll at each join server. The arbiter ends that poll, and sees whether the host polls again.
+ */
+import { EventEmitter, once } from 'node:events';
+import { setTimeout as pause } from 'node:timers/promises';
+import { createDuplicateError, formatLocation } from '#protocol/cluster/duplicates.ts';
+import { pack } from '#protocol/core/codec.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
+import type { DataDirectory } from '../../config/data-directory.ts';
+import { readEnrollment } from '../model/enrollment.ts';
+import type { Host } from '../model/registry.ts';
+import { type Claimant, LONG_POLL_MS } from './api.ts';
+import { describeClaimant } from './identity-claim.ts';
+
+/** Longer than a host pauses between two polls while another server is down. */
+const ANSWER_TIMEOUT_MS = 5_000;
+const POLL_MS = 50;
+
+type Sighting = Claimant & { readonly ip: string };
+
+export class ClaimArbiter {
+  private readonly data: DataDirectory;
+  private readonly connection: Connection;
+  /** The last poll of each host, by public key. */
+  private readonly sightings = new Map<string, Sighting & { readonly atMs: number }>();
+  private readonly challenges = new EventEmitter().setMaxListeners(0);
+
+  constructor(data: DataDirectory, connection: Connection) {
+    this.data = data;
+    this.connection = connection;
+  }
+
+  record(publicKey: string, sighting: Sighting): void {
+    this.sightings.set(publicKey, { ...sighting, atMs: performance.now() });
+  }
+
+  /** Resolves when the host's long poll must end, or `signal` aborts. */
+  async whenChallenged(publicKey: string, signal: AbortSignal): Promise<void> {
+    await once(this.challenges, publicKey, { signal }).catch(() => undefined);
+  }
+
+  /** Rejects with DUPLICATE_IDENTITY, and then tells the leading master. */
+  async claim(host: Host, newcomer: Sighting): Promise<void> {
+    const isLocal = host.id === readEnrollment(this.data)?.id;
+    const holder = isLocal
+      ? { ...describeClaimant(this.data), ip: host.address }
+      : await this.findHolder(host.publicKey, newcomer);
+    if (holder.incarnation === newcomer.incarnation) return;
+    const report = {
+      name: `host ${host.name}`,
+      holder: formatLocation(holder),
+      refused: formatLocation(newcomer),
+    };
+    const { ports, subjects } = this.connection;
+    ports.transport.publish(subjects.duplicates(), pack(report));
+    throw createDuplicateError(report);
+  }
+
+  private async findHolder(publicKey: string, newcomer: Sighting): Promise<Sighting> {
+    const last = this.sightings.get(publicKey);
+    const sinceMs = performance.now();
+    const isRecent = last !== undefined && sinceMs - last.atMs < LONG_POLL_MS + ANSWER_TIMEOUT_MS;
+    if (isRecent && last.incarnation !== newcomer.incarnation) {
+      this.challenges.emit(publicKey);
+      for (let waitedMs = 0; waitedMs < ANSWER_TIMEOUT_MS; waitedMs += POLL_MS) {
+        await pause(POLL_MS);
+        if (this.sightings.get(publicKey) !== last) return this.sightings.get(publicKey)!;
+      }
+    }
+    // Only a poll shows that a host runs: two that start together must not refuse each other.
+    return newcomer;
+  }
+}
