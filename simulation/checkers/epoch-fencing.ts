@@ -12,6 +12,8 @@ import type { Violations } from '../core/violations.ts';
 import type { VirtualProcess } from '../processes/processes.ts';
 
 export interface EpochCheckerOptions {
+  /** An agent ignores the messages for another incarnation. */
+  readonly getIncarnation?: (agent: string) => string | undefined;
   readonly cluster: string;
   /** The agent's current run number; undefined while the agent is down, paused or shut down. */
   readonly getRun: (agent: string) => number | undefined;
@@ -59,8 +61,10 @@ export class EpochChecker {
   /** Called for every message that a process receives. */
   delivered(to: string, subject: string, payload: Uint8Array): void {
     if (!subject.startsWith(this.toAgents)) return;
-    for (const message of splitMasterMessage(decode(payload).value as unknown as MasterMessage))
-      this.check(to, message);
+    const whole = decode(payload).value as unknown as MasterMessage;
+    if (whole.incarnation !== undefined && whole.incarnation !== this.options.getIncarnation?.(to))
+      return;
+    for (const message of splitMasterMessage(whole)) this.check(to, message);
   }
 
   private check(to: string, message: MasterMessage): void {

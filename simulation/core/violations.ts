@@ -28,6 +28,7 @@ export type CheckerName =
   | 'no-overcommit'
   | 'one-final-state'
   | 'no-second-live-attempt'
+  | 'one-living-agent'
   /** The promises about tasks, which docs/guarantees.md lists. */
   | 'task-command-durable'
   | 'task-reply-true'

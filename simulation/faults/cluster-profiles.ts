@@ -68,6 +68,7 @@ export const clusterProfiles = {
       failDisk: 5000,
       stopAgent: 6000,
       secondCluster: 10_000,
+      copyAgent: 2000,
     },
     kindChance: 0.7,
     network: roughNetwork,

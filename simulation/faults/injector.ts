@@ -7,6 +7,7 @@ import type { NetworkSettings } from '../network/settings.ts';
 import type { ClusterNode } from '../nodes/node.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { type Fault, FaultContext, type FaultTargets } from './kinds/context.ts';
+import { createCopiedAgentFault } from './kinds/copied-agent.ts';
 import { createDiskFaults, keepDisksSlow, wipeIfLogDamaged } from './kinds/disks.ts';
 import { createMessageTypeFaults } from './kinds/message-types.ts';
 import { createNetworkFaults } from './kinds/network.ts';
@@ -65,6 +66,7 @@ export class FaultInjector {
       ...createNetworkFaults(context, this.network, profile.locks?.timeoutsMs ?? []),
       ...createMessageTypeFaults(context),
       ...createDiskFaults(context, logOracle),
+      copyAgent: createCopiedAgentFault(context),
       secondCluster: createSecondClusterFault(context),
     };
   }

@@ -50,6 +50,7 @@ export const faultKinds = [
   'slowLinks',
   'stopMaster',
   'secondCluster',
+  'copyAgent',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 

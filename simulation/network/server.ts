@@ -114,6 +114,8 @@ export class SimulatedServer {
 
   /** Hooks for checkers: called when a process sends a message and when one receives it. */
   onSent: ((from: string, message: Message) => void) | undefined;
+  /** By sender: decides at the moment of arrival whether a node gets a message. */
+  readonly arrivalFilters = new Map<string, (to: string) => boolean>();
   onDelivered: ((to: string, message: Message, queue?: string) => void) | undefined;
 
   /** Message counters, for statistics. */
@@ -272,7 +274,7 @@ export class SimulatedServer {
     const late = unreliable && random.chance(settings.disorderChance);
     const deliver = (delayUs: number, order: Order) =>
       subscription.connection.receive(delayUs, order, message.payload.length, () => {
-        if (!subscription.open) return;
+        if (!subscription.open || this.arrivalFilters.get(from.node)?.(node) === false) return;
         this.delivered++;
         this.trace.record(
           subscription.connection.node,

@@ -9,6 +9,7 @@ import type { Clock } from '#actors/ports/actor.ts';
 import type { HostUsage } from '#actors/ports/host-usage.ts';
 import { REVOCABLE_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import type { Account } from '#protocol/auth/accounts.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { SimulatedShutdown } from '../processes/host-shutdown.ts';
@@ -40,11 +41,15 @@ export interface AgentNodeOptions {
   readonly account?: Account | undefined;
   /** Without it, a stop always leaves the tasks running. */
   readonly shutdown?: SimulatedShutdown;
+  /** Makes the node a second machine with a copy of the agent's disk. */
+  readonly copy?: { readonly name: string; readonly disk: SimulatedDisk };
   readonly onStart: (process: VirtualProcess) => void;
   readonly onEnd: (process: VirtualProcess) => void;
 }
 
 export interface AgentNode extends ClusterNode<AgentActor> {
+  readonly total: Resources;
+  getIncarnation(): string;
   readonly taskProcesses: HostProcesses;
   readonly proxy: SimulatedProxy;
   readonly volumes: SimulatedVolumes;
@@ -54,8 +59,9 @@ export interface AgentNode extends ClusterNode<AgentActor> {
 
 export function makeAgentNode(options: AgentNodeOptions): AgentNode {
   const { world, number, total, account, shutdown, onStart, onEnd } = options;
-  const name = `agent${number}`;
-  const disk = new SimulatedDisk(world.scheduler, world.random.fork(`disk ${name}`));
+  const name = options.copy?.name ?? `agent${number}`;
+  const disk =
+    options.copy?.disk ?? new SimulatedDisk(world.scheduler, world.random.fork(`disk ${name}`));
   const taskProcesses = new HostProcesses({
     hostname: name,
     scheduler: world.scheduler,
@@ -74,8 +80,13 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
     [REVOCABLE_ATTRIBUTE]: 'yes',
   };
   const identity = { name, clusterId: drawClusterId(world), digest: SYSTEM_DIGEST };
+  // After a real reboot, the master first awaits the old incarnation. That would fill most of a run.
+  const showsReboots = world.random.fork('incarnations').chance(0.25);
+  const getIncarnation = () => (showsReboots ? `${name}-${taskProcesses.bootId}` : name);
   return {
     kind: 'agent',
+    total,
+    getIncarnation,
     name,
     attributes,
     account,
@@ -95,7 +106,9 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
         createHostUsage: simulateHealthCheck(world, name),
       }),
       clockError: drawClockError(world, name),
-      isExpectedFailure: isDiskFailure,
+      isExpectedFailure: (error) =>
+        isDiskFailure(error) ||
+        (options.copy !== undefined && (error as MesozooError).code === 'DUPLICATE_IDENTITY'),
       create: (ports) =>
         new AgentActor(withClusterFilter(ports as AgentPorts, identity), {
           cluster: CLUSTER,
@@ -107,6 +120,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           version: 'simulated',
           timing: { starvationMs: STARVATION_MS, ...world.tuning.agentTiming },
           uptime: () => ({ bootId: taskProcesses.bootId, ms: world.nowMs }),
+          incarnation: getIncarnation(),
           digest: SYSTEM_DIGEST,
           tasksAtStop: () => (shutdown?.agents.has(name) ? 'requeue' : 'keep'),
           hostShutdown: shutdown?.attach(name, proxy),

@@ -125,6 +125,7 @@ export class TaskWorkload implements Workload {
     });
     const epochs = new EpochChecker(violations, {
       cluster: CLUSTER,
+      getIncarnation: (agent) => this.agents.find(({ name }) => name === agent)?.getIncarnation(),
       getRun: (agent) => {
         const process = this.agents.find(({ name }) => name === agent)?.process;
         // A stopped agent is about to exit, and neither executes nor rejects messages.

@@ -140,9 +140,9 @@ export class SimulatedDisk {
     if (kind === 'host') for (const file of this.stored.values()) this.loseUnsynced(file);
   }
 
-  /** Returns one state that a power loss could leave now. Writes to the copy never complete. */
-  copyAfterPowerLoss(random: SeededRandom): SimulatedDisk {
-    const copy = new SimulatedDisk(new Scheduler(), random);
+  /** Returns one state that a power loss could leave now. By default, writes to it never complete. */
+  copyAfterPowerLoss(random: SeededRandom, scheduler = new Scheduler()): SimulatedDisk {
+    const copy = new SimulatedDisk(scheduler, random);
     for (const [name, file] of this.stored) {
       const content = file.content.slice(0, file.length);
       copy.stored.set(name, { ...file, content, replaced: [...file.replaced] });

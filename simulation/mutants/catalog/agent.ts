@@ -14,6 +14,17 @@ export const agentMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'copied-agent-accepted',
+    description: 'The master accepts a copy of an agent whose original answers.',
+    edits: [
+      {
+        file: 'actors/master/agents/duplicates.ts',
+        find: 'agent.incarnation === incarnation || !isConnected(agent)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
     name: 'agent-stays-without-route',
     description: 'The agent stays on a NATS server that has no route to the leading master.',
     fix: '74994830',
