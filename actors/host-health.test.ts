@@ -1,8 +1,10 @@
 /** Failed GPUs and health checks (decision 121), with a real master and a real agent on a fake host. */
+
 import { expect, test } from 'vitest';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { NOTHING } from '#protocol/resources/resources.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { Processes } from './ports/processes.ts';
 import { formatPrometheus } from './shared/prometheus.ts';
 import { EndToEndCluster } from './testing/end-to-end-cluster.ts';
 
@@ -163,4 +165,27 @@ test('a series stops at its first failure', () => {
   host.checkError = undefined;
   world.run(INTERVAL_MS);
   expect(count('FAILED', 'FINISHED')).toEqual([1, 40]);
+});
+
+test('a launch that hangs returns to the queue before its time limit begins, or at a shutdown', () => {
+  const { world, cluster, submit, count } = createWorld(0);
+  let giveUp: () => void;
+  const hanging: Partial<Processes> = {
+    launch: (_, started) => {
+      giveUp = () => started({ failure: 'cancelled' });
+    },
+    abandon: () => cluster.world.clock.soon(giveUp),
+    probeDirectory: ({ kind, path }, done) =>
+      cluster.world.clock.after(10_000, () => done({ obstacle: { kind, path, message: 'hangs' } })),
+  };
+  Object.assign(world.processes, hanging);
+  const taskId = submit(1, { cwd: '/data', timeoutSeconds: 1 });
+  world.run(40_000);
+  expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_QUEUED', attempts: 1 });
+  expect(cluster.ask('cluster.state', {}).agents).toMatchObject([{ launchProblems: ['hangs'] }]);
+  submit(1, { cwd: '/other' });
+  world.run(1000);
+  world.agent.stop(() => undefined);
+  world.run(1000);
+  expect(count('QUEUED')).toEqual([2]);
 });

@@ -202,7 +202,10 @@ export class AgentActor implements Actor {
       ...ports,
       lender: this.lender,
       host: this.devices.monitor,
-      onTick: () => this.devices.adoptHostChanges(),
+      onTick: () => {
+        this.devices.checkDisk();
+        this.devices.adoptHostChanges();
+      },
       log,
       attempts,
       registration,

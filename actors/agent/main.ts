@@ -28,7 +28,7 @@ import { removeShutdownReport, writeShutdownReport } from '#runtime/agent/host/s
 import { ShutdownTrigger } from '#runtime/agent/host/shutdown-trigger.ts';
 import { openUptimeRecord, readUptime } from '#runtime/agent/host/uptime.ts';
 import { openVolumeDirectories } from '#runtime/agent/host/volume-directories.ts';
-import { freeDiskForStartup } from '#runtime/agent/sandbox/disk-reserve.ts';
+import { awaitDiskSpace, checkDisk, freeDisk } from '#runtime/agent/sandbox/disk-reserve.ts';
 import { buildAgentUrl, LocalTaskFiles } from '#runtime/agent/task-files/task-files.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { followKeyring, loadLocalSecret } from '#runtime/auth/secrets-file.ts';
@@ -87,8 +87,10 @@ void runProcess({
     makeTraversable(config.data);
     const unlock = await lockDataDirectory(config.data);
     const sandboxes = resolve(config.data, 'sandboxes');
-    await freeDiskForStartup(config.data, sandboxes, log);
-    const storage = openFileStorage(join(config.data, 'state'));
+    await freeDisk(config.data, sandboxes, log);
+    const storage = openFileStorage(join(config.data, 'state'), () =>
+      awaitDiskSpace(config.data, sandboxes, log),
+    );
     // A cleanup starts no task, and finds the cgroups of earlier runs in any mode.
     const isolation = config.recover === 'cleanup' ? 'none' : config.isolation;
     const isPlaced = isolation === 'none' || config.cgroupRoot !== undefined;
@@ -181,7 +183,10 @@ void runProcess({
         ...common,
         files,
         storage,
-        hostUsage: createHostUsage(config, nvidia, detection),
+        hostUsage: {
+          ...createHostUsage(config, nvidia, detection),
+          checkDisk: () => checkDisk(sandboxes),
+        },
         volumes: openVolumeDirectories(join(config.data, 'volumes'), processes.runAsRoot),
         processes,
         http,

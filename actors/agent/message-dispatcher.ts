@@ -22,6 +22,7 @@ import type { ExecSessions } from './exec/exec-sessions.ts';
 import type { OutputStreamer } from './exec/output-streamer.ts';
 import type { Refusal } from './master/refusal.ts';
 import type { Registration } from './master/registration.ts';
+import { withShortMessage } from './model/launch-rejections.ts';
 import type { DeviceAllocator } from './resources/device-allocator.ts';
 import type { CatalogReplica } from './services/catalog-replica.ts';
 import { FileReplacer } from './services/file-replacer.ts';
@@ -170,9 +171,10 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
       }
       send(masterId, { type: 'signalled', requestId, found: attempt !== undefined });
     },
-    probeDirectory: ({ masterId, requestId, path, markerFile, account }) =>
-      processes.probeDirectory({ path, markerFile, account }, (result) =>
-        send(masterId, { type: 'directoryProbed', requestId, ...result }),
-      ),
+    probeDirectory: ({ masterId, requestId, kind = 'directory', path, markerFile, account }) =>
+      processes.probeDirectory({ kind, path: path || undefined, markerFile, account }, (answer) => {
+        const obstacle = answer.obstacle && withShortMessage(answer.obstacle);
+        send(masterId, { type: 'directoryProbed', requestId, ...answer, obstacle });
+      }),
   };
 }

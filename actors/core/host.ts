@@ -335,7 +335,7 @@ export class Host<P extends HostedPorts> {
         processes.launch(spec, (result) => this.input(() => started(result))),
       watch: (sandbox, identity, ended) =>
         processes.watch(sandbox, identity, (end) => this.input(() => ended(end))),
-      abandon: (sandbox) => processes.abandon?.(sandbox),
+      abandon: (sandbox, keepsStarted) => processes.abandon?.(sandbox, keepsStarted),
       networks: processes.networks,
       images: processes.images,
       find: (sandbox) => processes.find(sandbox),

@@ -70,7 +70,7 @@ test('if no agent has the directory, the error names a remedy', () => {
 });
 
 test.each([false, true])(
-  'a submission can be retried while its agent is away (announced: %s)',
+  'a task waits while its only agent is away, and keeps that agent (announced: %s)',
   (restarts) => {
     agent('a1');
     const away = agent('a2', '1:2:3');
@@ -78,19 +78,33 @@ test.each([false, true])(
     if (restarts) away.send({ type: 'leaving', epoch: away.epoch, restarts });
     away.silent = true;
     cluster.run(100);
-    expect(cluster.refusal('task.submit', request).code).toBe('UNAVAILABLE');
+    const { taskId, keepsMarker } = cluster.ask('task.submit', {
+      ...request,
+      resources: { cpus: 99 },
+    });
+    expect(keepsMarker).toBe(true);
+    master = cluster.failOver(master);
+    away.silent = false;
+    cluster.run(15_000);
+    away.directories.delete(`${cwd}/${cwdMarker}`);
+    cluster.failOver(master);
+    expect(cluster.ask('task.explain', { taskId })).toMatchObject({
+      directory: { agents: ['a2'] },
+    });
   },
 );
 
 test('a dry run lists the agents that lack the directory; without agents the task waits', () => {
   cluster.run(4_000);
-  expect(cluster.refusal('task.submit', request).code).toBe('UNAVAILABLE');
+  expect(cluster.ask('task.submit', request).state).toBe('TASK_QUEUED');
   agent('a1', '1:2:3', false);
   cluster.run(100);
   expect(cluster.ask('task.plan', request)).toMatchObject({
     runsNow: false,
     summary: expect.stringContaining('use --no-cwd to run without it'),
-    agents: [{ agentId: 'a1', lacks: [`not allowed: it does not have the directory ${cwd}`] }],
+    agents: [
+      { agentId: 'a1', lacks: [`not allowed: it is not known to share the directory ${cwd}`] },
+    ],
   });
 });
 
@@ -133,7 +147,7 @@ test('an agent that does not answer does not block the submission', () => {
   expect(cluster.get(id).attempt?.agentId).toBe('a1');
 });
 
-test('a gang waits for an agent that answers late, and is refused if that lacks the directory', () => {
+test('a gang waits for an agent that answers late, or that lacks the directory now', () => {
   agent('a1', '1:2:3');
   const slow = agent('a2', '1:2:3');
   cluster.run(4_000);
@@ -149,8 +163,8 @@ test('a gang waits for an agent that answers late, and is refused if that lacks 
 
   slow.directories.clear();
   const unshared = { ...gang, cwdMarker: '1:2:3' };
-  expect(cluster.ask('task.plan', unshared)).toMatchObject({ never: true });
-  expect(cluster.refusal('task.submit', unshared).code).toBe('GANG_TOO_LARGE');
+  expect(cluster.ask('task.plan', unshared)).not.toHaveProperty('never');
+  expect(cluster.ask('task.submit', unshared).state).toBe('TASK_QUEUED');
 });
 
 test('a gang is retried although an agent had not answered the probe of its first submission', () => {
@@ -187,7 +201,7 @@ test('a pending task goes to an agent that registers later, also after a failove
   expect(cluster.ask('task.explain', { taskId: id })).toMatchObject({
     ruledOut: expect.arrayContaining([
       {
-        reason: `not allowed: it does not have the directory ${cwd}`,
+        reason: `not allowed: it is not known to share the directory ${cwd}`,
         agents: 2,
         requirement: 'directory',
       },
@@ -197,6 +211,22 @@ test('a pending task goes to an agent that registers later, also after a failove
   cluster.run(10_000);
   expect(cluster.get(id).attempt?.agentId).toBe('a3');
   expect(cluster.crashes).toEqual([]);
+});
+
+test('a task gains an agent although the one that proved its directory is away by then', () => {
+  const [first, second] = [agent('a1', '1:2:3'), agent('a2', '1:2:3', false)];
+  cluster.run(4_000);
+  cluster.submit({ ...request, exclusive: true });
+  second.silent = true;
+  const { taskId, keepsMarker } = cluster.ask('task.submit', request);
+  expect(keepsMarker).toBeUndefined();
+  for (const each of [first, second]) each.directories.set(cwd, '1:5:5');
+  cluster.run(10_000);
+  first.silent = true;
+  cluster.run(20_000);
+  second.silent = false;
+  cluster.run(15_000);
+  expect(cluster.get(taskId as string).attempt?.agentId).toBe('a2');
 });
 
 test('a held task stays held when another agent with the directory is found', () => {

@@ -26,8 +26,11 @@ function withAgents(count = 3, cluster = new SmallCluster()) {
     const id = cluster.submit(request);
     cluster.run(50);
     const ranks = listRanks(id);
-    for (const { agent, attemptId } of ranks) agent.run(attemptId);
-    cluster.run(50);
+    // Rank 0 of an MPI gang is sent last.
+    for (const { agent, attemptId } of ranks.toReversed()) {
+      agent.run(attemptId);
+      cluster.run(20);
+    }
     return { id, ranks };
   };
   return { cluster, master, agents, listRanks, start };

@@ -2,6 +2,8 @@
 export interface HostUsage {
   /** Returns the TCP and UDP ports that currently have a listener, on any address. */
   listeningPorts(): ReadonlySet<number>;
+  /** Returns why no sandbox can be written. */
+  checkDisk?(): string | undefined;
   readonly hasHealthCheck: boolean;
   /**
    * Absent if the host has nothing to read. `done` is called once, asynchronously, within a bounded

@@ -4,6 +4,7 @@
  */
 
 import type { Resumption, TerminalSize } from '#protocol/agents/attachment.ts';
+import type { Obstacle, Prerequisite, ProbeAnswer } from '#protocol/agents/prerequisites.ts';
 import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { OutputName, ProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
@@ -80,6 +81,8 @@ export interface LaunchSpec extends ProcessSettings {
   readonly container?: ContainerSpec | undefined;
   /** The working directory; defaults to the sandbox. The launch fails if it cannot be entered. */
   readonly directory?: string;
+  /** Checked just before the start. */
+  readonly prerequisites?: readonly Prerequisite[] | undefined;
   /** Files written to the sandbox before the start. Paths are relative to the sandbox. */
   readonly files?: readonly {
     readonly path: string;
@@ -127,7 +130,10 @@ export interface LaunchFailure {
   readonly duringShutdown?: true;
   /** The ids of the volumes whose directories should exist, and do not. */
   readonly missingVolumes?: string[];
+  readonly obstacle?: Obstacle | undefined;
 }
+
+export type ProbeRequest = Prerequisite & { readonly markerFile?: string | undefined };
 
 /** A resource limit that the task hit. It fails the task only if the command failed too. */
 export interface Limitation {
@@ -209,8 +215,9 @@ export interface Processes {
   launch(spec: LaunchSpec, started: (result: ProcessIdentity | LaunchFailure) => void): void;
   /**
    * Cancels a slow launch, such as an image pull. `started` is still called, with either result.
+   * With `keepsStarted`, a container that is already starting is left alone.
    */
-  abandon?(sandbox: string): void;
+  abandon?(sandbox: string, keepsStarted?: boolean): void;
   /** `retain` removes all private networks but those with these keys, each once it is unused. */
   readonly networks?: { retain(keys: readonly string[]): void } | undefined;
   /** `retain` lets the engine delete the local images of services, except those with these ids. */
@@ -277,15 +284,10 @@ export interface Processes {
   /** Connects to a port on this host. If nothing listens there, the pipe closes immediately. */
   connect(port: number, handlers: PipeHandlers): Pipe;
   /**
-   * Returns the fingerprint of a directory (see protocol/tasks/spec/task-info.ts), or
-   * none if `account` cannot see the directory or the marker file in it. `error` says why the
-   * agent cannot probe as that account. The callback is asynchronous, and may never be called if a
-   * remote file system hangs.
+   * Probes a directory or another prerequisite. `done` is called once, asynchronously, also if a
+   * file system or the name service hangs.
    */
-  probeDirectory(
-    request: { readonly path: string; readonly markerFile?: string; readonly account?: string },
-    done: (found: { readonly fingerprint?: string; readonly error?: string }) => void,
-  ): void;
+  probeDirectory(request: ProbeRequest, done: (answer: ProbeAnswer) => void): void;
   /** Lists the sandboxes, oldest first as far as that is known. */
   listSandboxes(): readonly string[];
   /**

@@ -157,6 +157,7 @@ export class Job<Task extends JobTask = TaskView> {
   /** See `explainWaiting`. */
   waitingFor: ExplainReply['waitingFor'];
   quotaSetting: ExplainReply['quotaSetting'];
+  faults: ExplainReply['faults'];
   downNodes: ExplainReply['downNodes'];
   dependencies: ExplainReply['dependencies'];
 
@@ -286,9 +287,10 @@ export class Job<Task extends JobTask = TaskView> {
 
   /** The reason with its details, as squeue prints it. */
   get reasonText(): string {
-    const { reason, downNodes } = this;
-    if (reason !== 'ReqNodeNotAvail' || !downNodes) return reason;
-    return `${reason}, UnavailableNodes:${formatHostList(downNodes)}`;
+    const { reason, downNodes, faults: [fault] = [] } = this;
+    if (reason !== 'ReqNodeNotAvail') return reason;
+    if (downNodes) return `${reason}, UnavailableNodes:${formatHostList(downNodes)}`;
+    return fault ? `${reason}, ${fault.hostname}: ${fault.reason}` : reason;
   }
 
   get reason(): string {

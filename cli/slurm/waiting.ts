@@ -56,6 +56,7 @@ function applyWait(job: JobWith, wait: WaitView): void {
   job.waitingFor = isDependent ? 'dependencies' : cause;
   job.dependencies = wait.dependencies;
   job.quotaSetting = wait.quotaSetting;
+  job.faults = wait.faults;
   job.downNodes = wait.downNodes;
 }
 

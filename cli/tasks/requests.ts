@@ -20,16 +20,18 @@ export const SUBMIT: RequestOptions = { retryTimeoutMs: 30_000 };
 export const LONG_POLL_MS = 3_000;
 export const SLACK_MS = 2_000;
 
-export function submitTask(
+export async function submitTask(
   connection: Connection,
   request: SubmitInput,
   options = SUBMIT,
 ): Promise<TaskReplies['submit']> {
-  return connection.call(
+  const reply = await connection.call(
     'task.submit',
     request.idempotencyKey === undefined ? { ...request, idempotencyKey: createRunKey() } : request,
     options,
   );
+  if (reply.keepsMarker) keptMarkers.add(request.cwdMarker);
+  return reply;
 }
 
 /** Like `submitTask`. After an interrupt, the user learns whether the task may exist, and its key. */
@@ -45,6 +47,9 @@ export async function submitUnlessInterrupted(
     listener.stop();
   }
 }
+
+/** The marker files that a host still has to see. Its agent removes them. */
+export const keptMarkers = new Set<string | undefined>();
 
 /** Returns a random idempotency key. For a job it is the common prefix of the tasks' keys. */
 export function createRunKey(): string {

@@ -43,10 +43,13 @@ export const longText = text(64 * 1024);
 export const requestText = text(limits.taskRequestBytes);
 export const execOutput = text(limits.execOutputBytes);
 
-/** An `AgentFault`. Its reason is printed on terminals. */
+/** It is printed on terminals. */
+export const reasonText = refine(text(limits.agentReasonCharacters), (one) => !/\p{Cc}/u.test(one));
+
+/** An `AgentFault`. */
 export const agentFault = record({
   scope: oneOf(['host', 'gpus'] as const),
-  reason: refine(text(limits.agentReasonCharacters), (reason) => !/\p{Cc}/u.test(reason)),
+  reason: reasonText,
   sinceMs: timestampMs,
 });
 

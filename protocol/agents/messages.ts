@@ -60,6 +60,7 @@ import {
   token,
   topic,
 } from './message-fields.ts';
+import { obstacle, prerequisite, prerequisiteKind, probeResultFields } from './prerequisites.ts';
 import { revocations } from './revocation.ts';
 
 // ── Master to agent ─────────────────────────────────────────────────────────────────────────────────────────
@@ -138,6 +139,8 @@ const launchFields = {
   frameworkAccount: optional(longText),
   /** With an image: whether `owner` has the permission `docker`. A master of release 1.2 never sets it. */
   mayUseDocker: optional(flag),
+  /** Only for a submitted task. The agent rejects the launch if its host lacks one of them. */
+  prerequisites: optional(list(prerequisite)),
   executor: oneOf<ExecutorName>(['process', 'noop']),
   /**
    * The attempt borrows its cpus, and runs at idle priority. The agent rejects it with
@@ -310,12 +313,13 @@ const masterMessages = {
   },
   /**
    * Checks that `account` (default: the agent's) can see the directory, and `markerFile`
-   * if one is named.
+   * if one is named. With `kind` it checks that prerequisite, and `path` may be empty.
    */
   probeDirectory: {
     requestId,
     account: optional(longText),
-    path: text(limits.pathBytes),
+    kind: optional(prerequisiteKind),
+    path: longText,
     markerFile: optional(markerFileName),
   },
 };
@@ -390,6 +394,8 @@ const statusUpdate = record({
   killedWithinAllocation: optional(flag),
   /** The launch failed because the directories of these volumes are missing. */
   missingVolumes: optional(list(volumeId)),
+  /** Why the launch was rejected. */
+  obstacle: optional(obstacle),
   checks: optional(checkResults),
   /** The pid of the started process, or of the task's custom executor. */
   pid: optional(integer()),
@@ -548,11 +554,7 @@ const agentMessages = {
     failure: optional(longText),
   },
   signalled: { requestId, found: flag },
-  /**
-   * `fingerprint` is absent if the directory is missing. A shared directory has the same fingerprint on
-   * every host until it changes.
-   */
-  directoryProbed: { requestId, fingerprint: optional(text(128)), error: optional(longText) },
+  directoryProbed: { requestId, ...probeResultFields },
 };
 
 export type AgentMessages = MessagesOf<typeof agentMessages, RecordOf<typeof fromAgent>>;

@@ -44,8 +44,9 @@ export const EVERYWHERE = '*';
 /**
  * What a task needs of an agent without a written constraint: its directory, a container runtime, or
  * the permission to run its image there. The last has the owner's account in `equals`.
+ * `prerequisite` excludes the agents that lack the one whose key is in `equals`.
  */
-export type Requirement = 'directory' | 'runtime' | 'permission';
+export type Requirement = 'directory' | 'runtime' | 'permission' | 'prerequisite';
 
 /** Only the constraints that the master adds to a task have `requirement`. */
 export type Constraint = z.output<typeof constraint> & { readonly requirement?: Requirement };

@@ -63,8 +63,16 @@ export const taskEndpoints = {
   'task.submit': defineEndpoint({
     description: 'Submits a task; replies once it is committed.',
     request: submitRequest,
-    /** `number` is absent if an idempotency key finds a task that has moved to the history. */
-    reply: replyType<{ taskId: string; number?: number; state: TaskState }>(),
+    /**
+     * `number` is absent if an idempotency key finds a task that has moved to the history. With
+     * `keepsMarker`, a host still has to see the marker file, and its agent removes it.
+     */
+    reply: replyType<{
+      taskId: string;
+      number?: number;
+      state: TaskState;
+      keepsMarker?: boolean;
+    }>(),
     permission: ({ queue }) => ({ right: 'submit', role: queue }),
     audit: (request, reply) => auditFrequent(reply.taskId ?? request.name),
     webUi: true,

@@ -157,7 +157,7 @@ export const submitRequest = z
       )
       .optional()
       .describe(
-        'The name of an empty marker file in `cwd` (`.mesozoo-` and 32 random hexadecimal digits), which the client removes after the reply. The task runs only on agents that see this file, that is, which share the directory',
+        'The name of an empty marker file in `cwd` (`.mesozoo-` and 32 random hexadecimal digits), which the client removes after the reply, unless that has `keepsMarker`. The task runs only on agents that see this file, that is, which share the directory',
       ),
     files: z
       .array(

@@ -199,7 +199,7 @@ export interface ExplainReply {
   }[];
   /** The number of agents that were not considered because they are drained. */
   readonly agentsDrained?: number;
-  /** The first few hosts that have withdrawn resources which the task could use. */
+  /** The first few hosts that have withdrawn what the task could use, or cannot prepare it. */
   readonly faults?: readonly { readonly hostname: string; readonly reason: string }[];
   /**
    * The number of requests ahead of this one, in all roles. Under drf and capacity, only the next
@@ -294,7 +294,10 @@ export interface OutputChunk {
 
 /** The part of `mz.task.explain` that a table shows. */
 export interface WaitView
-  extends Pick<ExplainReply, 'waitingFor' | 'quotaSetting' | 'dependencies' | 'downNodes'> {
+  extends Pick<
+    ExplainReply,
+    'waitingFor' | 'quotaSetting' | 'faults' | 'dependencies' | 'downNodes'
+  > {
   /** With `waitingFor: 'resources'`: whether other requests are ahead of the task. */
   readonly hasOthersAhead?: boolean;
 }

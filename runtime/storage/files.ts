@@ -65,13 +65,20 @@ type Operation =
       readonly saved: SaveCallback;
     };
 
-/** Opens the directory, creating it if necessary. Throws MesozooError DISK_FAILED or DISK_FULL. */
-export function openFileStorage(directory: string): Storage & { close(): Promise<void> } {
-  return new FileStorage(directory);
+/**
+ * Opens the directory, creating it if necessary. Throws MesozooError DISK_FAILED or DISK_FULL. With
+ * `awaitSpace`, a write or `replace` that the disk has refused is repeated after each call of it.
+ */
+export function openFileStorage(
+  directory: string,
+  awaitSpace?: () => Promise<void>,
+): Storage & { close(): Promise<void> } {
+  return new FileStorage(directory, awaitSpace);
 }
 
 class FileStorage implements Storage {
   private readonly directory: string;
+  private readonly awaitSpace: (() => Promise<void>) | undefined;
   private readonly queue: Operation[] = [];
   private current: Operation | undefined;
   private processing: Promise<void> | undefined;
@@ -89,7 +96,8 @@ class FileStorage implements Storage {
    */
   private failure: StorageFailure | undefined;
 
-  constructor(directory: string) {
+  constructor(directory: string, awaitSpace: FileStorage['awaitSpace']) {
+    this.awaitSpace = awaitSpace;
     this.directory = directory;
     withStorageErrors(`open ${directory}`, () => {
       const created = mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -129,7 +137,7 @@ class FileStorage implements Storage {
 
   replace(name: string, content: Uint8Array, saved: SaveCallback): void {
     validateName(name);
-    this.addOperation([name], saved, async () => {
+    const write = async () => {
       const temporary = join(this.directory, TEMPORARY_PREFIX + name);
       const descriptor = await openFile(temporary, 'w', 0o600);
       try {
@@ -139,7 +147,8 @@ class FileStorage implements Storage {
         await closeFile(descriptor);
       }
       await this.renameDurably(temporary, name);
-    });
+    };
+    this.addOperation([name], saved, () => this.withSpace(write));
   }
 
   createAtomic(name: string): AtomicFileWriter {
@@ -296,14 +305,28 @@ class FileStorage implements Storage {
 
   private async writeAndSync(operation: Write): Promise<void> {
     const openFiles = this.openFiles.get(operation.name);
-    const file = openFiles ?? (await OpenFile.open(this.path(operation.name)));
+    const file =
+      openFiles ?? (await this.withSpace(() => OpenFile.open(this.path(operation.name))));
     if (openFiles === undefined) {
       await this.closeOldest();
       this.openFiles.set(operation.name, file);
     }
-    await file.write(operation);
+    await this.withSpace(() => file.write(operation));
     await syncData(file.descriptor);
     if (openFiles === undefined && file.isCreated) await this.syncDirectory();
+  }
+
+  /** Not for the sync of an append: after a failed one, the kernel may have dropped the data. */
+  private async withSpace<Result>(write: () => Promise<Result>): Promise<Result> {
+    for (;;) {
+      try {
+        return await write();
+      } catch (error) {
+        const isRefused = ['ENOSPC', 'EROFS'].includes((error as NodeJS.ErrnoException).code!);
+        if (!isRefused || this.awaitSpace === undefined || this.closed) throw error;
+        await this.awaitSpace();
+      }
+    }
   }
 
   private async closeOldest(): Promise<void> {

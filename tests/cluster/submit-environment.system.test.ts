@@ -171,7 +171,7 @@ describe.runIf(hasNamespaces)('an agent that has a different directory at the sa
     while ((await requestJson(client, 'mz.task.plan', plan)).runsNow !== true) await pause(100);
     const constraint = '--constraint island=yes';
     const dry = await runShell(`mesozoo submit --dry-run ${constraint} -- ls`);
-    expect(dry.output).toContain(`it does not have the directory ${project}`);
+    expect(dry.output).toContain(`it is not known to share the directory ${project}`);
     expect(await runShell(`mesozoo submit ${constraint} --cwd . -- 'pwd; ls'`)).toEqual({
       exitCode: 0,
       output: `${project}\n`,

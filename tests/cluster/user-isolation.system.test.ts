@@ -72,9 +72,11 @@ function submitFromHome(name: string) {
   return call('task.submit', request);
 }
 
-it("a task is rejected with the reason when the agent cannot switch to its owner's account", async () => {
+it("a task gets the reason when the agent cannot switch to its owner's account", async () => {
   const reason = isRoot ? /"ghost" does not exist/ : /only an agent that runs as root/;
-  await expect(submitFromHome('ghost')).rejects.toThrow(reason);
+  // The name service may only be away.
+  if (isRoot) expect(await submitFromHome('ghost')).toMatchObject({ keepsMarker: true });
+  else await expect(submitFromHome('ghost')).rejects.toThrow(reason);
   await ghost('submit', '--no-cwd', '--detach', '--name', 'nowhere', '--', 'true');
   await expect
     .poll(async () => (await ghost('explain', 'nowhere')).output.replaceAll('\n', ' '))

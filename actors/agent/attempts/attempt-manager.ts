@@ -72,7 +72,7 @@ export interface AttemptManagerDeps extends LaunchQueueDeps {
   readonly executors: Executors;
   readonly files?: TaskFiles | undefined;
   readonly seal: Seal;
-  readonly processes: Pick<Processes, 'probe' | 'lending'>;
+  readonly processes: Processes;
   readonly inspection?: Inspection | undefined;
   createHooks(attempts: AttemptManager): AttemptHooks;
   /** Adds the account and GPUs to the task, or returns the status that rejects it. */
@@ -146,7 +146,7 @@ export class AttemptManager implements AttemptLookup {
   // ── Master messages ───────────────────────────────────────────────────────────────────────────────────────
 
   launch(message: MasterMessages['launch']): void {
-    const { attemptId, info, executor, origin, revocable } = message;
+    const { attemptId, info, executor, origin, revocable, prerequisites } = message;
     if (this.attempts.has(attemptId)) {
       if (!revocable) this.promote(attemptId);
       this.deps.updates.resend(attemptId);
@@ -171,6 +171,7 @@ export class AttemptManager implements AttemptLookup {
         info: parsed,
         executor,
         ...(origin && { origin }),
+        ...(prerequisites && { prerequisites }),
         ...(revocable && { revocable }),
       },
       message,
@@ -285,6 +286,7 @@ export class AttemptManager implements AttemptLookup {
   /** Rejects all further launches, because the agent is shutting down. */
   stopAdmitting(): void {
     this.leaving = true;
+    this.runner.giveUpSlowLaunches();
   }
 
   /** Must be called before the journal's commit. */

@@ -37,7 +37,7 @@ import {
   withForcedKill,
 } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
-import { getNeverStartedStatus, toLaunchStatus } from '../model/launch-rejections.ts';
+import { getNeverStartedStatus } from '../model/launch-rejections.ts';
 import { withAllocationCheck, withHostOom } from '../model/revocation.ts';
 import { elapsedMs, getMoment, type Moment, type Uptime, withTimes } from '../model/run-time.ts';
 import type { Status, StopCause, Stopping, Verdict } from '../model/status.ts';
@@ -45,24 +45,26 @@ import type { AssignedTask } from '../model/task.ts';
 import { fetchInputs, storeResults } from './attempt-files.ts';
 import type { AttemptHooks } from './attempt-hooks.ts';
 import { Deadlines } from './deadlines.ts';
+import { Preparation, type PreparationDeps } from './preparation.ts';
 
 /**
  * A slower launch is fetching files or blocked on a directory, and no longer counts as imminent.
  */
 const LAUNCH_EXPECTED_MS = 400;
 
-export interface AttemptRunnerDeps extends Omit<ChecksDeps, 'runner'> {
+export interface AttemptRunnerDeps extends Omit<ChecksDeps, 'runner'>, PreparationDeps {
   readonly clock: Clock;
   readonly uptime?: (() => Uptime) | undefined;
   readonly lastSeen?: Uptime | undefined;
   readonly journal: Journal;
-  readonly processes: Pick<Processes, 'probe' | 'lending'>;
+  readonly processes: Processes;
   readonly executors: Executors;
   readonly files?: TaskFiles | undefined;
 }
 
 export class AttemptRunner implements AttemptControl {
   private readonly launchedAtMs = new Map<Attempt, number>();
+  private readonly preparations = new Map<Attempt, Preparation>();
   private readonly deps: AttemptRunnerDeps;
   private readonly deadlines: Deadlines;
   private readonly hooks: AttemptHooks;
@@ -174,6 +176,12 @@ export class AttemptRunner implements AttemptControl {
     assert(attempt.started === undefined, `attempt ${attempt.attemptId} is started twice`);
     // A start at idle priority may take any time, and ordinary launches must not queue behind it.
     if (!isRevocable(attempt)) this.launchedAtMs.set(attempt, this.deps.clock.monotonicMs());
+    const preparation = new Preparation(this.deps, attempt.task!, (status) => {
+      this.preparations.delete(attempt);
+      attempt.end = attempt.stopping === undefined ? status : getNeverStartedStatus(attempt);
+      attempt.lifecycle.send({ type: 'LAUNCH_FAILED' });
+    });
+    this.preparations.set(attempt, preparation);
     const onLaunched = (result: Launched) => this.onLaunched(attempt, result);
     fetchInputs(
       this.deps.files,
@@ -187,6 +195,13 @@ export class AttemptRunner implements AttemptControl {
       },
       onLaunched,
     );
+  }
+
+  /** Call at a shutdown, which would otherwise wait for a launch that hangs. */
+  giveUpSlowLaunches(): void {
+    this.deps.clock.after(LAUNCH_EXPECTED_MS, () => {
+      for (const preparation of this.preparations.values()) preparation.giveUp();
+    });
   }
 
   /**
@@ -243,12 +258,13 @@ export class AttemptRunner implements AttemptControl {
 
   private onLaunched(attempt: Attempt, result: Launched): void {
     this.launchedAtMs.delete(attempt);
+    const preparation = this.preparations.get(attempt)!;
     if ('failure' in result) {
-      attempt.end =
-        attempt.stopping === undefined ? toLaunchStatus(result) : getNeverStartedStatus(attempt);
-      attempt.lifecycle.send({ type: 'LAUNCH_FAILED' });
+      preparation.onFailed(result);
       return;
     }
+    preparation.close();
+    this.preparations.delete(attempt);
     const { attemptId } = attempt;
     attempt.started = { handle: result, ...this.now() };
     this.deps.journal.add({ kind: 'started', attemptId, ...attempt.started });
@@ -361,6 +377,7 @@ export class AttemptRunner implements AttemptControl {
     if (attempt.lifecycle.matches('terminating')) this.signal(attempt, 'SIGTERM');
     else if (attempt.lifecycle.matches('killing')) this.signal(attempt, 'SIGKILL');
     else if (attempt.lifecycle.matches('running')) this.deadlines.arm(attempt);
+    else this.preparations.get(attempt)?.giveUp();
   }
 
   private getExecutor({ task, attemptId }: Attempt): Executor {

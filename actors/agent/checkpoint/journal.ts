@@ -16,7 +16,7 @@ import {
   replay,
 } from './records.ts';
 
-const FILE = 'attempts.journal';
+export const JOURNAL_FILE = 'attempts.journal';
 
 export interface JournalOptions {
   /**
@@ -54,15 +54,15 @@ export class Journal {
    * status that is reported to a master must survive a host crash. Throws DISK_FAILED.
    */
   recover(): Replayed {
-    const file = this.storage.list().find((entry) => entry.name === FILE);
+    const file = this.storage.list().find((entry) => entry.name === JOURNAL_FILE);
     this.compactAtBytes = this.options.compactBytes;
     if (file === undefined) return replay([]);
-    const content = this.storage.read(FILE);
+    const content = this.storage.read(JOURNAL_FILE);
     const frames = readFrames(content);
     const records = frames.payloads.flatMap((payload) => decodeRecord(payload) ?? []);
     if (frames.corruptBytes > 0 || records.length < frames.payloads.length)
       this.log.error('journal is corrupt: attempts may be missing', {
-        file: FILE,
+        file: JOURNAL_FILE,
         damagedBytes: frames.corruptBytes,
         records: records.length,
       });
@@ -70,7 +70,7 @@ export class Journal {
       this.log.warn('truncated torn tail of the journal', { bytes: content.length - frames.end });
     // Rewrite from offset 0: the file does not record how far it was synced, and compaction keeps
     // it short.
-    this.storage.truncate(FILE, frames.end, 0);
+    this.storage.truncate(JOURNAL_FILE, frames.end, 0);
     this.bytes = frames.end;
     return replay(records);
   }
@@ -97,7 +97,7 @@ export class Journal {
     this.callbacks = [];
     this.urgent = false;
     this.lastLaunched = undefined;
-    this.storage.append(FILE, waiting, (failure) => {
+    this.storage.append(JOURNAL_FILE, waiting, (failure) => {
       throwOnFailure(failure);
       for (const saved of callbacks) saved();
     });
@@ -123,7 +123,7 @@ export class Journal {
     }
     this.bytes = bytes;
     this.compactAtBytes = Math.max(this.options.compactBytes, 4 * bytes);
-    this.storage.replace(FILE, content, throwOnFailure);
+    this.storage.replace(JOURNAL_FILE, content, throwOnFailure);
   }
 
   /** Writes what the launches of one commit have in common only once. */

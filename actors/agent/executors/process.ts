@@ -40,7 +40,7 @@ export function processExecutor(
         lines.unshift(...buildVolumeLinkLines(task.volumes));
       if (task.program !== undefined) lines.push('export MESOS_DIRECTORY="$MESOS_SANDBOX"');
       if (inputs !== undefined) lines.unshift(...buildInputLines(inputs, spec));
-      processes.launch(withPrelude(spec, lines), started);
+      processes.launch({ ...withPrelude(spec, lines), prerequisites: task.prerequisites }, started);
     },
     execInTask: (task, _, exec, handlers) => {
       const filled = buildInterpolatedSpec(task, host, seal, exec);

@@ -242,6 +242,9 @@ export class Registration {
       this.onEpochStored(epoch, abandon);
       return;
     }
+    // On a full disk the epoch waits for space, and the master should know why.
+    const withdrawal = this.deps.withdrawal();
+    if (withdrawal.fault) this.send(message.masterId, { type: 'pong', epoch, ...withdrawal });
     // The epoch may already be on its way to disk. Save again anyway, because this reply has the
     // newer `abandon` list.
     this.highestEpoch = epoch;

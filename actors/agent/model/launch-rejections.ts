@@ -1,4 +1,6 @@
 /** The terminal statuses of attempts that never ran. */
+import type { Obstacle } from '#protocol/agents/prerequisites.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { type Resources, scalarNames } from '#protocol/resources/resources.ts';
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { Attempt } from './attempt.ts';
@@ -59,6 +61,19 @@ export function insufficientResources(reason: string): Status {
     reason: 'REASON_INSUFFICIENT_RESOURCES',
     message: `It never ran: ${reason}`,
   };
+}
+
+/** The master avoids this host until a probe succeeds. */
+export function unprepared(obstacle: Obstacle): Status {
+  const { message, path } = obstacle;
+  const reason = path === undefined ? message : `${path}: ${message}`;
+  return { ...insufficientResources(reason), obstacle: withShortMessage(obstacle) };
+}
+
+/** A master drops a message whose obstacle is not one short line. */
+export function withShortMessage(obstacle: Obstacle): Obstacle {
+  const message = obstacle.message.replace(/\p{Cc}/gu, ' ').slice(0, limits.agentReasonCharacters);
+  return { ...obstacle, message };
 }
 
 /** The leader could not find the task's secrets on any master. */

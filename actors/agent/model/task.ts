@@ -1,5 +1,7 @@
 /** A task as the master assigned it to this agent, with the volumes and GPUs that the agent added. */
+
 import type { ExecutorName, Membership, Origin } from '#protocol/agents/messages.ts';
+import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { ExecutorProgram } from '#protocol/frameworks/executor-api.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
@@ -16,6 +18,8 @@ export interface AssignedTask {
   readonly revocable?: boolean;
   readonly volumes?: readonly AssignedVolume[];
   readonly origin?: Origin;
+  /** Absent for a framework's task, which fails where a submitted one is rejected, as in Mesos. */
+  readonly prerequisites?: readonly Prerequisite[];
   /** The `MESOS_*` variables of a framework's task. The task's own variables override them. */
   readonly mesosVariables?: Readonly<Record<string, string>>;
   readonly membership?: Membership;

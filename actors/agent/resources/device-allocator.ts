@@ -99,8 +99,13 @@ export class DeviceAllocator {
     if (this.monitor.fault !== undefined) this.report();
   }
 
+  checkDisk(): void {
+    if (this.monitor.checkDisk()) this.report();
+  }
+
   /** Returns the status that rejects the task if the host or one of the task's GPUs has failed. */
   checkHealth({ gpus }: AssignedTask): Status | undefined {
+    this.checkDisk();
     const { fault } = this.monitor;
     if (fault === undefined) return undefined;
     const isAffected =

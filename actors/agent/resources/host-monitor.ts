@@ -1,5 +1,5 @@
 /**
- * Reads the host's GPUs and its health check, periodically and on request, and derives the agent's
+ * Reads the host's GPUs, disk and health check, periodically and on request, and derives the agent's
  * fault from the last reading (decision 121).
  */
 import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
@@ -10,6 +10,8 @@ import type { Attempt } from '../model/attempt.ts';
 import type { Gpu } from '../model/gpus.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { Status } from '../model/status.ts';
+
+const UNREAD = 'its first health check is still running';
 
 export interface HostMonitorDeps {
   readonly clock: Clock;
@@ -26,6 +28,7 @@ export class HostMonitor {
   fault: AgentFault | undefined;
   private readonly deps: HostMonitorDeps;
   private isReading = false;
+  private diskError: string | undefined;
   private timer: Timer | undefined;
   /** Counts the events that make all earlier readings stale. */
   private generation = 0;
@@ -42,9 +45,8 @@ export class HostMonitor {
   }
 
   start(): void {
-    const { hostUsage, clock } = this.deps;
-    const reason = 'its first health check is still running';
-    if (hostUsage?.hasHealthCheck) this.fault = { scope: 'host', reason, sinceMs: clock.wallMs() };
+    this.checkDisk();
+    this.updateFault();
     this.invalidate();
     this.read();
   }
@@ -76,6 +78,14 @@ export class HostMonitor {
     return true;
   }
 
+  /** Returns whether the result has changed. */
+  checkDisk(): boolean {
+    const before = this.diskError;
+    this.diskError = this.deps.hostUsage?.checkDisk?.();
+    if (this.diskError !== before) this.updateFault();
+    return this.diskError !== before;
+  }
+
   hasFailed({ id, parentId = id }: Gpu): boolean {
     return this.reading?.gpus?.samples.has(parentId) === false;
   }
@@ -104,15 +114,16 @@ export class HostMonitor {
   }
 
   private updateFault(): void {
-    const { clock, log } = this.deps;
-    const { checkError } = this.reading!;
+    const { clock, log, hostUsage } = this.deps;
+    const isUnread = hostUsage?.hasHealthCheck && this.reading === undefined;
+    const checkError = this.diskError ?? (isUnread ? UNREAD : this.reading?.checkError);
     const scope = checkError === undefined ? 'gpus' : 'host';
     const reason = (checkError ?? this.explainGpuFault())?.slice(0, limits.agentReasonCharacters);
     if (reason === this.fault?.reason) return;
     const sinceMs = this.fault?.scope === scope ? this.fault.sinceMs : clock.wallMs();
     this.fault = reason === undefined ? undefined : { scope, reason, sinceMs };
     if (reason === undefined) log.info('host is healthy');
-    else log.warn('resources withdrawn', { scope, reason });
+    else if (reason !== UNREAD) log.warn('resources withdrawn', { scope, reason });
   }
 
   private explainGpuFault(): string | undefined {

@@ -180,7 +180,9 @@ export class FakeProcesses implements Processes {
     if (result !== undefined) done(result);
   }
 
-  probeDirectory(...[{ path, markerFile }, seen]: Parameters<Processes['probeDirectory']>): void {
+  probeDirectory(
+    ...[{ path = '', markerFile }, seen]: Parameters<Processes['probeDirectory']>
+  ): void {
     const fingerprint = this.directories.get(
       markerFile === undefined ? path : `${path}/${markerFile}`,
     );

@@ -43,11 +43,14 @@ export interface Directory {
   readonly account?: string | undefined;
 }
 
-/**
- * `queried` is the number of agents queried, or 0 if the result is incomplete: a silent or restarting
- * agent may have the directory. `error` says why one of them could not probe.
- */
-export type DirectoryFound = (agents: readonly AgentId[], queried: number, error?: string) => void;
+export interface DirectoryResult {
+  readonly agents: readonly AgentId[];
+  /** False if a host that is away, silent or at fault may have the directory too. */
+  readonly isComplete: boolean;
+  /** Why an agent could not probe. */
+  readonly error?: string | undefined;
+}
+export type DirectoryFound = (result: DirectoryResult) => void;
 
 /** Finds the agents that share one particular directory, not merely a path of the same name. */
 export interface DirectorySearch {
@@ -58,12 +61,13 @@ export interface DirectorySearch {
    */
   find(directory: Directory, marker: string, found: DirectoryFound): void;
   /**
-   * Finds more agents that share the directory with the `known` ones. `found` is called at most
-   * once, asynchronously.
+   * Finds more agents that share the directory with the `known` ones, or that see the `marker`.
+   * `found` is called asynchronously, for each of the two at most once.
    */
   findMore(
     directory: Directory,
     known: readonly AgentId[],
+    marker: string | undefined,
     found: (agents: readonly AgentId[]) => void,
   ): void;
 }

@@ -2,6 +2,7 @@
  * How the bundled framework runs attempts through the master's kernel. Calls in both directions are
  * synchronous, so a task and its launches change together and share one record (decision 9).
  */
+import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Revocation } from '#protocol/agents/revocation.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import type {
@@ -11,6 +12,7 @@ import type {
 } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { AttemptRelay } from './attempt-relay.ts';
 
@@ -60,9 +62,28 @@ export interface BatchTask {
 
 export type Explanation = CallReplies['EXPLAIN'];
 
+/** Which agents lack a prerequisite of a task. Implemented by master/launches/obstacles.ts. */
+export interface LaunchObstacles {
+  /** No agent is avoided, so the prerequisites need not be listed. */
+  readonly isEmpty: boolean;
+  isAvoided(prerequisites: readonly Prerequisite[], agentId: AgentId): boolean;
+  /** Returns constraints for those prerequisites that some agent lacks now. */
+  listConstraints(prerequisites: readonly Prerequisite[]): Constraint[];
+  /** Lists the first few hosts that lack a prerequisite, among those that meet the constraints. */
+  listFaults(
+    prerequisites: readonly Prerequisite[],
+    constraints: readonly Constraint[],
+  ): NonNullable<Explanation['faults']>;
+  /** Avoids the agent until it has answered a probe. */
+  suspect(prerequisites: readonly Prerequisite[], agentId: AgentId): void;
+}
+
 /** Implemented by master/bundled/bundled-owner.ts. */
 export interface LaunchHost {
   readonly relay: AttemptRelay;
+  readonly obstacles: LaunchObstacles;
+  /** Returns the Unix account of a user; undefined for root. */
+  getAccount(owner: string): string | undefined;
   /** Adds or replaces resource requests. */
   request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void;
   /**
@@ -85,12 +106,17 @@ export interface LaunchHost {
   explainRequest(requestId: string, skipQueuePosition?: boolean): Explanation | undefined;
   /** Returns undefined for an ended launch. */
   explainLaunch(attemptId: AttemptId): Explanation | undefined;
+  /** Whether one of the agents could run the request, or one rank of it, if it were idle. */
+  couldFit(requested: ResourcesRequest, agentIds: readonly AgentId[]): boolean;
   /** Explains where and when a request would be placed, without making it. */
   dryRun(requested: ResourcesRequest, lending?: LendingFields): Explanation;
 }
 
 /** Implemented by the bundled framework. */
 export interface LaunchListener {
+  listPrerequisites(attemptId: AttemptId): readonly Prerequisite[];
+  /** Whether the launch must not be sent until the other ranks of its gang have started. */
+  awaitsOtherRanks(attemptId: AttemptId): boolean;
   /** Returns all ranks of the gang that has this one; none for another attempt. */
   listRanks(attemptId: AttemptId): readonly AttemptId[];
   /** A gang's placements are in rank order. Those that are not launched now are released. */

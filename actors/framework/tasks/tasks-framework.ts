@@ -116,6 +116,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       // The user `local` is an operator, and may run tasks under any account.
       getAccount: (owner) => (owner === LOCAL_USER ? undefined : deps.getAccount(owner)),
       onMoreAgents: (task) => {
+        const submitted = task.element?.array ?? task;
+        if (submitted.directoryMarker && !task.chart.isFinal) taskStore.markDirty(submitted);
         // The task may have been launched or held in the meantime.
         if (hasRequest(task)) this.requests.enqueue(task);
       },

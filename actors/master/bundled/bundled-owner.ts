@@ -2,11 +2,15 @@
  * The owner of the bundled framework's launches. It launches a placement in the turn that made it,
  * reports each status with a call, and has the framework store a launch in its task's record.
  */
+
+import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import { assert } from '#protocol/core/errors.ts';
-import type { AttemptId, RequestId, TaskId } from '#protocol/core/ids.ts';
+import type { AgentId, AttemptId, RequestId, TaskId } from '#protocol/core/ids.ts';
 import type { ResourcesRequest, TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
+import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { getReservation } from '#protocol/resources/mesos-resources.ts';
+import { fits } from '#protocol/resources/resources.ts';
 import type { AttemptRelay } from '../../client/system/attempt-relay.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
 import type {
@@ -14,6 +18,7 @@ import type {
   Explanation,
   LaunchHost,
   LaunchListener,
+  LaunchObstacles,
   LaunchRecord,
   LendingFields,
   PlacementRequest,
@@ -33,6 +38,7 @@ import { toMesosResources } from '../model/offer.ts';
 import { type Allocation, attemptsPerAgentMax } from '../scheduling/ledger/ledger.ts';
 import type { Loan } from '../scheduling/ledger/loans.ts';
 import type { PlacedLoan } from '../scheduling/lending/lending-pass.ts';
+import { Constraints } from '../scheduling/placement/constraints.ts';
 import { type PendingRequest, type Placement, toKind } from '../scheduling/placement/request.ts';
 import { toLaunchRecord } from './launch-record.ts';
 
@@ -46,6 +52,7 @@ const RESERVATION_BYTES_MAX = 128 * 1024;
 
 export class BundledOwner implements LaunchOwner, LaunchHost {
   readonly relay: AttemptRelay;
+  readonly obstacles: LaunchObstacles;
   readonly framework: Framework;
   /** Set once the framework has been created, which needs this object. */
   listener!: LaunchListener;
@@ -56,6 +63,7 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   constructor(kernel: Kernel, { id, info }: BundledFrameworkFactory) {
     this.kernel = kernel;
     this.relay = kernel.relay;
+    this.obstacles = kernel.obstacles;
     this.framework = kernel.frameworks.addBundled(id, info, this);
   }
 
@@ -96,6 +104,18 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
 
   listRanks({ attemptId }: Launch): readonly Launch[] {
     return this.listener.listRanks(attemptId).flatMap((id) => this.find(id) ?? []);
+  }
+
+  listPrerequisites({ attemptId }: Launch): readonly Prerequisite[] {
+    return this.listener.listPrerequisites(attemptId);
+  }
+
+  awaitsOtherRanks({ attemptId }: Launch): boolean {
+    return this.listener.awaitsOtherRanks(attemptId);
+  }
+
+  getAccount(owner: string): string | undefined {
+    return this.kernel.users.getAccount(owner);
   }
 
   private toPlaced(
@@ -160,6 +180,10 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   onStatus(launch: Launch, details: TransitionDetails): void {
     const status = buildStatus(launch, launch.chart.state!, details);
     this.listener.onStatus(this.kernel.statuses.record(launch, status), details.revocation);
+    // Rank 0 may have waited for this one.
+    const [first] = status.state === 'TASK_RUNNING' ? this.listRanks(launch) : [];
+    if (first?.updateNumber === 0 && first.dispatchedAtMs === undefined)
+      this.kernel.dispatcher.resend(this.kernel.agents.get(first.agentId)!);
   }
 
   kill(attemptId: AttemptId, graceMs: number, isRequeued: boolean): void {
@@ -209,6 +233,19 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
 
   explainLaunch(attemptId: AttemptId): Explanation | undefined {
     return this.find(attemptId) && this.kernel.explain.explainTask(this.framework, attemptId);
+  }
+
+  couldFit(requested: ResourcesRequest, agentIds: readonly AgentId[]): boolean {
+    const request = this.kernel.calls.createRequest(this.framework, DRY_RUN_ID, requested);
+    const rules = new Constraints(request.constraints);
+    return agentIds.some((agentId) => {
+      const info = this.kernel.agents.get(agentId)?.info;
+      return (
+        info &&
+        rules.allow({ ...info, agentId }) &&
+        fits(info.total, resolveDefaults(info.total, request))
+      );
+    });
   }
 
   dryRun(requested: ResourcesRequest, lending?: LendingFields): Explanation {

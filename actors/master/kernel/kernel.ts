@@ -59,6 +59,7 @@ export function tickKernel(kernel: Kernel): void {
   kernel.relay.tick();
   kernel.joinedHosts.tick();
   kernel.directories.tick();
+  kernel.obstacles.tick();
   kernel.frameworks.tick();
   kernel.offerTimeouts.tick();
   kernel.inverseOffers.tick();

@@ -43,6 +43,7 @@ import { LaunchDispatcher } from '../launches/dispatcher.ts';
 import { ExecutorManager } from '../launches/executors.ts';
 import { createExternalOwner } from '../launches/external-owner.ts';
 import { LaunchLifecycle } from '../launches/lifecycle.ts';
+import { ObstacleTracker } from '../launches/obstacles.ts';
 import { Preemptor } from '../launches/preemptor.ts';
 import { RevocableLaunches } from '../launches/revocable.ts';
 import { StatusSender } from '../launches/status-sender.ts';
@@ -203,6 +204,7 @@ export function addLaunchLayer(below: ReturnType<typeof addOfferLayer>) {
   const { options } = below;
   const dispatcher = new LaunchDispatcher({ ...below, executor: options.executor ?? 'process' });
   const statuses = new StatusSender(below);
+  const obstacles = new ObstacleTracker(below);
   const launchLifecycle = new LaunchLifecycle({ ...below, dispatcher, statuses });
   return {
     ...below,
@@ -210,7 +212,8 @@ export function addLaunchLayer(below: ReturnType<typeof addOfferLayer>) {
     statuses,
     launchLifecycle,
     externalOwner: createExternalOwner({ ...below, statuses }),
-    updates: new StatusUpdateHandler({ ...below, launchLifecycle }),
+    obstacles,
+    updates: new StatusUpdateHandler({ ...below, launchLifecycle, obstacles }),
     executors: new ExecutorManager({ ...below, launchLifecycle }),
     backfillStore: new BackfillStore(below),
     preemptor: new Preemptor({ ...below, launchLifecycle }),

@@ -105,7 +105,8 @@ export class LaunchDispatcher {
   private sendLaunch(launch: Launch): void {
     if (launch.chart.value === 'killing' || launch.executor?.type === 'DEFAULT') return;
     const { agentId, attemptId } = launch;
-    if (!this.canSendTo(agentId)) return;
+    const { launchOwner } = launch.framework;
+    if (!this.canSendTo(agentId) || launchOwner.awaitsOtherRanks?.(launch)) return;
     launch.dispatchedAtMs = this.deps.clock.monotonicMs();
     const { messenger, executor, secrets } = this.deps;
     const info = secrets.withValues(launch.info);
@@ -119,6 +120,7 @@ export class LaunchDispatcher {
       attemptId,
       info,
       executor,
+      prerequisites: launchOwner.listPrerequisites?.(launch),
       ...((launch.revocable === 'lent' || launch.isPromotionUncommitted) && { revocable: true }),
       ...(owner !== LOCAL_USER && { owner }),
       ...(ownerAccount && { ownerAccount }),

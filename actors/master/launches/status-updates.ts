@@ -22,6 +22,7 @@ import type { EventBus } from '../state/event-bus.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
 import type { VolumeManager } from '../volumes/volume-manager.ts';
 import type { LaunchLifecycle } from './lifecycle.ts';
+import type { ObstacleTracker } from './obstacles.ts';
 
 /**
  * Undefined means no transition: an agent may start a kill on its own, at the task's time limit.
@@ -37,10 +38,11 @@ const eventByState: Readonly<Record<AttemptState, LaunchEventType | undefined>> 
 };
 
 /**
- * Whether the update is the agent's rejection of a launch, which is always the attempt's first
- * update.
+ * Whether the update is the agent's rejection of a launch, which is the attempt's first update
+ * unless the launch has hung.
  */
-export function isLaunchRejection({ number, state, reason }: StatusUpdate): boolean {
+export function isLaunchRejection({ number, state, reason, obstacle }: StatusUpdate): boolean {
+  if (obstacle !== undefined) return true;
   return (
     number === 1 && state === 'TASK_LOST' && reason !== undefined && refusalReasons.includes(reason)
   );
@@ -99,6 +101,7 @@ export class StatusUpdateHandler {
     readonly agents: AgentRegistry;
     readonly launchLifecycle: LaunchLifecycle;
     readonly lending: LendingPass;
+    readonly obstacles: ObstacleTracker;
     readonly eventBus: EventBus;
     readonly messenger: AgentMessenger;
     readonly writes: WriteBatcher;
@@ -125,7 +128,7 @@ export class StatusUpdateHandler {
   }
 
   private apply(launch: Launch, received: StatusUpdate): void {
-    const update = withShortMessage(received);
+    const update = this.deps.obstacles.onUpdate(launch, withShortMessage(received));
     launch.updateNumber = update.number;
     const event = chooseEvent(launch, update);
     launch.agentIp ??= this.deps.agents.get(launch.agentId)?.info?.ip;

@@ -2,6 +2,7 @@
  * The owner of a launch: how the kernel reaches the framework that it runs a task for. An external
  * framework has launches/external-owner.ts, and the bundled one bundled/bundled-owner.ts.
  */
+import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { BatchTask } from '../../client/system/launch-host.ts';
 import type { PlacedLoan } from '../scheduling/lending/lending-pass.ts';
 import type { Placement } from '../scheduling/placement/request.ts';
@@ -10,6 +11,9 @@ import type { Launch, TransitionDetails } from './launch.ts';
 export type LaunchChange = 'created' | 'updated' | 'removed';
 
 export interface LaunchOwner {
+  listPrerequisites?(launch: Launch): readonly Prerequisite[];
+  /** Whether the launch must not be sent yet. */
+  awaitsOtherRanks?(launch: Launch): boolean;
   /** Returns the active launches of the launch's gang. */
   listRanks?(launch: Launch): readonly Launch[];
   /**

@@ -16,13 +16,15 @@ import type {
   DirectorySearch,
 } from '../../client/system/bundled-framework.ts';
 import type { Clock } from '../../ports/actor.ts';
-import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { ObstacleTracker } from '../launches/obstacles.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { HostList } from '../state/host-list.ts';
 
 export interface DirectoryProberDeps {
   readonly clock: Clock;
   readonly agents: AgentRegistry;
-  readonly messenger: AgentMessenger;
+  readonly hosts: HostList;
+  readonly obstacles: ObstacleTracker;
   /** Whether all running agents have had time to register with this leader. */
   readonly isSettled: () => boolean;
 }
@@ -37,6 +39,8 @@ interface Probe {
   readonly pending: Set<AgentId>;
   readonly fingerprints: Map<AgentId, string>;
   error?: string | undefined;
+  /** An agent could not tell whether it has the directory. */
+  isInDoubt?: boolean;
   /** Whether to query every active agent, including those that register during the probe. */
   readonly queriesAll: boolean;
   /** Whether the replies so far suffice to end the probe after `GRACE_MS`. */
@@ -75,7 +79,6 @@ export class DirectoryProber implements DirectorySearch {
   private readonly probes = new Map<string, Probe>();
   /** By `getCacheKey`. */
   private readonly cache = new Map<string, CachedResult>();
-  private lastId = 0;
   private restartUntilMs = 0;
 
   constructor(deps: DirectoryProberDeps) {
@@ -100,7 +103,8 @@ export class DirectoryProber implements DirectorySearch {
         queriesAll: false,
         hasMatch: () => false,
         done: ({ fingerprints }) => {
-          if (findMatches(marker, fingerprints).length > 0) found(cached.agents, cached.queried);
+          if (findMatches(marker, fingerprints).length > 0)
+            found({ agents: cached.agents, isComplete: !this.isAnyAway() });
           else this.findAll(directory, marker, found);
         },
       },
@@ -111,41 +115,49 @@ export class DirectoryProber implements DirectorySearch {
   findMore(
     directory: Directory,
     known: readonly AgentId[],
+    marker: string | undefined,
     found: (agents: readonly AgentId[]) => void,
   ): void {
-    const { agents } = this.deps;
+    const { agents, obstacles } = this.deps;
+    const prerequisite = { kind: 'directory', ...directory } as const;
     const knownIds = new Set(known);
-    const others = [...agents.all()].filter(({ id }) => agents.isActive(id) && !knownIds.has(id));
-    const references = known.filter((id) => agents.isActive(id)).slice(0, REFERENCE_AGENTS);
-    const isSuccessor = (id: AgentId) => knownIds.has(toSuccessorPattern(id));
-    if (!others.some(({ id }) => references.length > 0 || isSuccessor(id))) return;
-    this.startProbe(
-      {
-        directory,
-        timeoutMs: PROBE_TIMEOUT_MS,
-        queriesAll: false,
-        hasMatch: () => false,
-        done: ({ fingerprints }) => {
-          const expected = new Set(references.map((id) => fingerprints.get(id)));
-          found(
-            others
-              .map(({ id }) => id)
-              .filter(
-                (id) =>
-                  fingerprints.has(id) && (expected.has(fingerprints.get(id)) || isSuccessor(id)),
-              ),
-          );
+    const all = Array.from(agents.all(), ({ id }) => id);
+    const others = all.filter((id) => agents.isActive(id) && !knownIds.has(id));
+    // While a host is away, the references' fingerprints are kept fresh, in case they leave too.
+    if (others.length === 0 && !this.isAnyAway()) return;
+    const references = known
+      .filter((id) => agents.isActive(id) && !obstacles.isAvoided([prerequisite], id))
+      .slice(0, REFERENCE_AGENTS);
+    const probe = (markerFile: string | undefined, select: (found: Fingerprints) => AgentId[]) =>
+      this.startProbe(
+        {
+          directory,
+          marker: markerFile,
+          timeoutMs: PROBE_TIMEOUT_MS,
+          queriesAll: false,
+          hasMatch: () => false,
+          done: ({ fingerprints }) => found(select(fingerprints).filter((id) => !knownIds.has(id))),
         },
-      },
-      [...references, ...others.map(({ id }) => id)],
-    );
+        [...references, ...others],
+      );
+    if (marker !== undefined)
+      probe(getMarkerFile(marker), (fingerprints) => findMatches(marker, fingerprints));
+    probe(undefined, (fingerprints) => {
+      const expected = new Set(known.map((id) => obstacles.getFingerprint(prerequisite, id)));
+      return [...fingerprints.keys()].filter(
+        (id) => expected.has(fingerprints.get(id)) || knownIds.has(toSuccessorPattern(id)),
+      );
+    });
   }
 
-  onReply({ agentId, requestId, fingerprint, error }: AgentMessages['directoryProbed']): void {
+  onReply(reply: AgentMessages['directoryProbed']): void {
+    const { agentId, requestId, fingerprint, error, obstacle } = reply;
+    this.deps.obstacles.onReply(reply);
     const probe = this.probes.get(requestId);
     if (probe === undefined || !probe.pending.delete(agentId)) return;
     if (fingerprint !== undefined) probe.fingerprints.set(agentId, fingerprint);
     probe.error ??= error;
+    if (obstacle && (obstacle.kind === 'account' || !obstacle.isMissing)) probe.isInDoubt = true;
     this.finishIfDone(requestId, probe);
   }
 
@@ -163,6 +175,12 @@ export class DirectoryProber implements DirectorySearch {
     }
   }
 
+  private isAnyAway(): boolean {
+    const { agents, hosts, clock } = this.deps;
+    if (hosts.listAbsentAgents().length > 0) return true;
+    return !agents.areAllActive() || clock.monotonicMs() < this.restartUntilMs;
+  }
+
   private findAll(directory: Directory, marker: string, found: DirectoryFound): void {
     this.startProbe({
       directory,
@@ -170,14 +188,13 @@ export class DirectoryProber implements DirectorySearch {
       timeoutMs: PROBE_TIMEOUT_MS,
       queriesAll: true,
       hasMatch: (fingerprints) => findMatches(marker, fingerprints).length > 0,
-      done: ({ fingerprints, queried, pending, error }) => {
+      done: ({ fingerprints, queried, pending, error, isInDoubt }) => {
         const agents = findMatches(marker, fingerprints);
         const atMs = this.deps.clock.monotonicMs();
-        if (agents.length > 0 && pending.size === 0)
+        const haveAllAnswered = pending.size === 0 && !isInDoubt;
+        if (agents.length > 0 && haveAllAnswered)
           this.cache.set(getCacheKey(directory), { agents, queried: queried.size, atMs });
-        const mayLackAgent = pending.size > 0 || atMs < this.restartUntilMs;
-        const isIncomplete = mayLackAgent && (agents.length > 0 || error === undefined);
-        found(agents, isIncomplete ? 0 : queried.size, error);
+        found({ agents, isComplete: haveAllAnswered && !this.isAnyAway(), error });
       },
     });
   }
@@ -186,8 +203,8 @@ export class DirectoryProber implements DirectorySearch {
     options: Omit<Probe, 'startedAtMs' | 'queried' | 'pending' | 'fingerprints'>,
     agentIds?: readonly AgentId[],
   ): void {
-    const { clock } = this.deps;
-    const id = String(++this.lastId);
+    const { clock, obstacles } = this.deps;
+    const id = obstacles.createProbe({ kind: 'directory', ...options.directory });
     const probe: Probe = {
       ...options,
       startedAtMs: clock.monotonicMs(),
@@ -210,14 +227,7 @@ export class DirectoryProber implements DirectorySearch {
   private query(requestId: string, probe: Probe, agentId: AgentId): void {
     probe.queried.add(agentId);
     probe.pending.add(agentId);
-    const { directory, marker } = probe;
-    this.deps.messenger.send(agentId, {
-      type: 'probeDirectory',
-      requestId,
-      path: directory.path,
-      ...(directory.account !== undefined && { account: directory.account }),
-      ...(marker !== undefined && { markerFile: marker }),
-    });
+    this.deps.obstacles.query(requestId, agentId, probe.marker);
   }
 
   private finishIfDone(id: string, probe: Probe): void {

@@ -24,7 +24,14 @@ import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { ClusterVersionStore } from './cluster-version.ts';
 import { getBackfillEndMs, type MaintenanceStore, toDrainView } from './maintenance.ts';
 
+const LAUNCH_PROBLEMS_LISTED = 5;
+
 export class AgentRegistry {
+  /**
+   * The keys of the prerequisites that each agent lacks, with the problem if its host is at fault.
+   * They outlast the agent's record.
+   */
+  readonly avoided = new Map<AgentId, Map<string, string | undefined>>();
   private readonly agents = new Map<AgentId, Agent>();
   /** Total measured usage of all agents. */
   readonly usage = new MeasuredSum();
@@ -151,6 +158,7 @@ export class AgentRegistry {
       account,
       externallyUsed,
       hasFailedGpus: fault?.scope === 'gpus',
+      avoided: this.avoided.has(id) ? new Map(this.avoided.get(id)) : undefined,
     };
     const isHealthy = fault?.scope !== 'host';
     if (chart.value === 'active' && isHealthy) this.ledger.open(agent);
@@ -160,6 +168,20 @@ export class AgentRegistry {
         agent,
         untilMs: getBackfillEndMs(this.maintenance.getDrain(id)!),
       });
+  }
+
+  avoid(id: AgentId, key: string, problem: string | undefined): void {
+    const keys = this.avoided.get(id) ?? new Map();
+    const isNew = !keys.has(key);
+    this.avoided.set(id, keys.set(key, problem));
+    if (isNew && this.agents.has(id)) this.open(this.agents.get(id)!);
+  }
+
+  allow(id: AgentId, key: string): void {
+    const keys = this.avoided.get(id);
+    if (!keys?.delete(key)) return;
+    if (keys.size === 0) this.avoided.delete(id);
+    if (this.agents.has(id)) this.open(this.agents.get(id)!);
   }
 
   /** Whether there are agents, and none can run tasks as this account. */
@@ -267,6 +289,9 @@ export class AgentRegistry {
     if (info === undefined || state === 'awaited' || state === 'removed') return undefined;
     const drain = this.maintenance.getDrain(id);
     const lending = state === 'unreachable' ? undefined : this.getLendingView(agent);
+    const launchProblems = [...new Set(this.avoided.get(id)?.values())]
+      .filter((problem) => problem !== undefined)
+      .slice(0, LAUNCH_PROBLEMS_LISTED);
     return {
       agentId: id,
       hostname: info.hostname,
@@ -281,6 +306,7 @@ export class AgentRegistry {
       version: info.version,
       ...(drain !== undefined && { drain: toDrainView(drain, this.clock.wallMs()) }),
       ...(agent.fault && state !== 'unreachable' && { fault: agent.fault }),
+      ...(launchProblems.length > 0 && state !== 'unreachable' && { launchProblems }),
     };
   }
 

@@ -14,6 +14,7 @@ import type {
   StatusUpdate,
   Withdrawal,
 } from '#protocol/agents/messages.ts';
+import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import type { Account } from '#protocol/auth/accounts.ts';
 import { pack, unpack } from '#protocol/core/codec.ts';
 import { formatVersions } from '#protocol/core/formats.ts';
@@ -68,6 +69,8 @@ export class FakeAgent {
   /** If set, every launch is rejected with this reason. */
   refusal: TaskReason | undefined;
   withdrawal: Withdrawal = {};
+  /** The answer to every probe of its kind. */
+  obstacle: Obstacle | undefined;
   /** The grace periods of the kill messages received. */
   readonly graces: number[] = [];
   readonly warningsMs: number[] = [];
@@ -283,7 +286,7 @@ export class FakeAgent {
         this.send({
           type: 'directoryProbed',
           requestId,
-          ...(fingerprint !== undefined && { fingerprint }),
+          ...(this.obstacle?.kind === message.kind ? { obstacle: this.obstacle } : { fingerprint }),
         });
         return;
       }

@@ -305,7 +305,12 @@ export function getPriority(job: JobWith): number {
 }
 
 export function getRestarts({ task, attempt }: Job): number {
-  return Math.max(0, task.attempts - (attempt ? 1 : 0));
+  const ended = [...(task.earlierAttempts ?? []), attempt ? undefined : task.attempt];
+  const neverStarted = ended.filter((one) => one && one.startedAtMs === undefined);
+  const rejections = task.history.filter((one) => one.reason === 'REASON_INSUFFICIENT_RESOURCES');
+  // A rejection in a series leaves no attempt.
+  const uncounted = Math.min(neverStarted.length, rejections.length);
+  return Math.max(0, task.attempts - (attempt ? 1 : 0) - uncounted);
 }
 
 export function getTasksPerNode(job: JobWith<LabelField<'ntasks-per-node'>>): number {

@@ -15,6 +15,7 @@ import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { readRandomBytes } from '#runtime/basics/entropy.ts';
 import type { Platform, WorkingDirectory } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
+import { keptMarkers } from '../requests.ts';
 import { withMpiDefault } from './mpi-options.ts';
 import { findExposedSecret, readSecrets } from './secrets.ts';
 
@@ -148,7 +149,9 @@ function createMarkerFile(directory: string, platform: Platform): MarkerFile {
     const { ino, ctimeNs, mtimeNs } = statSync(directory, { bigint: true });
     return { name: `${ino}:${ctimeNs}:${mtimeNs}`, remove: () => undefined };
   }
-  const erase = () => rmSync(path, { force: true });
+  const erase = () => {
+    if (!keptMarkers.has(name)) rmSync(path, { force: true });
+  };
   const interrupts = platform.onInterrupt((signal) => {
     erase();
     process.exit(signalToExitCode(signal));

@@ -4,6 +4,7 @@
  * See docs/decisions/0035-relay-process-per-container.md.
  */
 
+import { once } from 'node:events';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
@@ -14,6 +15,7 @@ import type {
   FileReplacement,
   LaunchFailure,
   LaunchSpec,
+  ProbeRequest,
   ProcessEnd,
   ProcessIdentity,
   ProcessUsage,
@@ -21,6 +23,7 @@ import type {
   StopTarget,
 } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { ProbeAnswer } from '#protocol/agents/prerequisites.ts';
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
@@ -58,6 +61,9 @@ import { createRunAsRoot } from './docker/root-programs.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
 import type { PreparedLaunch } from './launch/prepared.ts';
+
+/** A busy engine is slow, and a launch that is given up loses its pull. */
+const ENGINE_ANSWER_MS = 30_000;
 
 type Launched = ProcessIdentity | LaunchFailure;
 
@@ -153,7 +159,9 @@ export class ContainerProcesses extends LinuxProcesses {
 
   override launch(spec: LaunchSpec, started: (result: Launched) => void): void {
     const { container } = spec;
+    const obstacle = container && this.prober.findBareMount(spec.prerequisites);
     if (container === undefined) super.launch(spec, started);
+    else if (obstacle) setImmediate(started, { failure: obstacle.message, obstacle });
     else if (super.find(spec.sandbox) !== undefined)
       setImmediate(started, { failure: `the sandbox ${spec.sandbox} has been used already` });
     else
@@ -162,8 +170,19 @@ export class ContainerProcesses extends LinuxProcesses {
       );
   }
 
-  abandon(sandbox: string): void {
+  override abandon(sandbox: string, keepsStarted = false): void {
+    if (keepsStarted && this.containers.has(sandbox)) return;
     this.preparing.get(sandbox)?.abort();
+    super.abandon(sandbox);
+  }
+
+  override probeDirectory(request: ProbeRequest, done: (answer: ProbeAnswer) => void): void {
+    const { kind } = request;
+    if (kind !== 'engine') super.probeDirectory(request, done);
+    else
+      void this.docker.engine
+        .ping(ENGINE_ANSWER_MS)
+        .then((message) => done(message === undefined ? {} : { obstacle: { kind, message } }));
   }
 
   override find(sandbox: string): ProcessIdentity | undefined {
@@ -321,9 +340,12 @@ export class ContainerProcesses extends LinuxProcesses {
     spec: LaunchSpec,
     signal: AbortSignal,
   ): Promise<PreparedLaunch> {
-    const user = await this.resolveOtherUser(spec.user);
+    // The name service and the file systems may hang.
+    const aborted = once(signal, 'abort').then(() => Promise.reject(signal.reason));
+    const user = await Promise.race([this.resolveOtherUser(spec.user), aborted]);
     const work = getFullWork(join(this.sandboxesRoot, spec.sandbox));
-    const mounts = await findMounts(addWorkingDirectory(container.mounts, spec.directory), user);
+    const named = addWorkingDirectory(container.mounts, spec.directory);
+    const mounts = await Promise.race([findMounts(named, user), aborted]);
     const prelude = [...container.prelude, ...buildSourceCreationLines(mounts, work)];
     const checkpointDirectory = this.getCheckpoint(spec.sandbox).directory;
     const context = { user, work, mounts, prelude, signal, checkpointDirectory };

@@ -22,7 +22,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FileChunk, FileEntry, FileReplies } from '#protocol/tasks/spec/task-files.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
-import { fingerprintDirectory, removeMarker } from './directory-fingerprint.ts';
 import { isFull } from './file-errors.ts';
 import { listSandbox, readSandbox } from './sandbox-operations.ts';
 
@@ -41,9 +40,6 @@ const PROBE_BYTES = 4096;
 
 /** Each operation rejects with NO_FILE or a system error. */
 export const operations = {
-  fingerprintDirectory,
-  removeMarker,
-
   async list(
     roots: Roots,
     path: string,

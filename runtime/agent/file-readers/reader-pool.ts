@@ -99,7 +99,8 @@ class Reader {
     // The reader inherits no variables; the agent's environment may hold secrets.
     this.child = fork(file, [source, ...account], {
       cwd: '/',
-      env: {},
+      // Each call that hangs occupies a thread, and must not delay the account's other directories.
+      env: { UV_THREADPOOL_SIZE: '64' },
       execArgv: [],
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],

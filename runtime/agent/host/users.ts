@@ -1,4 +1,5 @@
 /** Looks up users through the system's name service (files, LDAP, …), and caches the results. */
+import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import { runProgram } from '../wrapper/launcher.ts';
 
 export interface User {
@@ -7,9 +8,12 @@ export interface User {
   /** All groups that the user belongs to. */
   readonly groups: readonly number[];
 }
-export type UserLookupResult = User | { readonly failure: string };
+export type UserLookupResult = User | { readonly failure: string; readonly obstacle: Obstacle };
 
-const CACHE_TTL_MS = 60_000;
+/** Short, because a task that starts without the name service cannot look up its own account. */
+const CACHE_TTL_MS = 5_000;
+/** The status of a program that SIGALRM has ended. */
+const TIMED_OUT = 142;
 const LOOKUP_OPTIONS = { timeoutSeconds: 10 };
 
 export class UserResolver {
@@ -32,12 +36,23 @@ export class UserResolver {
   }
 }
 
+/** Returns the ids by which wrapper.pl switches to another account; empty for the agent's own. */
+export function formatOwner(user: User | undefined): string {
+  if (user === undefined || user.uid === process.getuid?.()) return '';
+  return [user.uid, user.gid, ...user.groups].join(' ');
+}
+
+function toFailure(failure: string, isMissing?: true): UserLookupResult {
+  return { failure, obstacle: { kind: 'account', message: failure, isMissing } };
+}
+
 async function lookUp(name: string): Promise<UserLookupResult> {
-  const failed = ({ status, output }: { status: number; output: string }) => ({
-    failure: `the user "${name}" could not be looked up: ${output.trim() || `status ${status}`}`,
-  });
+  const failed = ({ status, output }: { status: number; output: string }) => {
+    const cause = status === TIMED_OUT ? 'the name service does not answer' : output.trim();
+    return toFailure(`the user "${name}" could not be looked up: ${cause || `status ${status}`}`);
+  };
   const entry = await runProgram(['getent', 'passwd', '--', name], LOOKUP_OPTIONS);
-  if (entry.status === 2) return { failure: `the user "${name}" does not exist on this agent` };
+  if (entry.status === 2) return toFailure(`the user "${name}" does not exist on this agent`, true);
   // name:password:uid:gid:…
   const [, login, uid, gid] = /^([^:\n]+):[^:]*:(\d+):(\d+):/m.exec(entry.output) ?? [];
   if (entry.status !== 0 || login === undefined) return failed(entry);

@@ -111,10 +111,26 @@ it('a missing directory is reported, and nothing is started', async () => {
   expect(processes.listSandboxes()).toEqual([]);
 });
 
+it('a launch and a probe agree on a missing directory and a bare mount point', async () => {
+  writeFileSync(join(root, 'sandboxes/.mounts'), `${directory}\n`);
+  for (const [path, cause] of [
+    [directory, 'is not mounted'],
+    [join(root, 'gone'), 'is missing'],
+  ] as const) {
+    const prerequisite = { kind: 'directory', path } as const;
+    await expect
+      .poll(() => new Promise((done) => processes.probeDirectory(prerequisite, done)))
+      .toMatchObject({ obstacle: { message: expect.stringContaining(cause) } });
+    expect(await run('echo no', { prerequisites: [prerequisite] })).toContain(cause);
+  }
+});
+
 it('a directory is identified by its marker file, and has the same fingerprint under every path', async () => {
   const look = (path: string, markerFile?: string) =>
     new Promise<string | undefined>((done) =>
-      processes.probeDirectory({ path, markerFile }, ({ fingerprint }) => done(fingerprint)),
+      processes.probeDirectory({ kind: 'directory', path, markerFile }, ({ fingerprint }) =>
+        done(fingerprint),
+      ),
     );
   const markerFile = `.mesozoo-${'a'.repeat(32)}`;
   expect(await look(directory, markerFile)).toBeUndefined();

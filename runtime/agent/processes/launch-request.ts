@@ -9,7 +9,7 @@ import { assert, MesozooError } from '#protocol/core/errors.ts';
 import { GANG_SECRET_VARIABLE, SRUN_VARIABLE } from '#protocol/tasks/spec/mpi.ts';
 import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
 import { computeOomAdjustment } from '../cgroups/oom-score.ts';
-import type { User } from '../host/users.ts';
+import { formatOwner, type User } from '../host/users.ts';
 import { getRecordPath } from '../sandbox/layout.ts';
 import type { TemporaryDirectory } from '../sandbox/temporary.ts';
 import type { WrapperRequest } from '../wrapper/request.ts';
@@ -55,7 +55,12 @@ export function buildWrapperRequest(
     throw new MesozooError('LAUNCH_FAILED', 'only an agent that runs as root can change the user');
   const environment = buildEnvironment(spec, context);
   const toCreate = joinFiles === undefined ? temporary : undefined;
-  const owner = isOtherAccount(user) ? [user.uid, user.gid, ...user.groups].join(' ') : '';
+  const owner = formatOwner(user);
+  // A container's relay does not have the task's account.
+  const checks = ((!spec.runsAsAgent && spec.prerequisites) || []).flatMap(
+    ({ kind, path }, index) =>
+      path !== undefined || kind === 'sandbox' ? [String(index), kind, path ?? work] : [],
+  );
   const fields = [
     ...[getRecordPath(run, ''), work, spec.directory ?? work, spec.umask ?? ''],
     owner,
@@ -69,6 +74,8 @@ export function buildWrapperRequest(
     joinFiles?.join('\t') ?? '',
     String(spec.argv.length),
     ...spec.argv,
+    String(checks.length),
+    ...checks,
   ];
   fields.forEach(validateField);
   environment.forEach((value, name) => {

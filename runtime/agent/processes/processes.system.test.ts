@@ -162,6 +162,7 @@ describe('a launch', () => {
   it('of an unknown user fails with a message and starts nothing', async () => {
     expect(await shell('true', { user: 'nobody-of-this-name' })).toEqual({
       failure: 'the user "nobody-of-this-name" does not exist on this agent',
+      obstacle: expect.objectContaining({ kind: 'account', isMissing: true }),
     });
     expect(processes.find('task.1')).toBeUndefined();
   });

@@ -26,12 +26,12 @@ import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { hasPeerEnd } from '../../net/tcp-ends.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
-import { DirectoryProber } from '../file-readers/directory-prober.ts';
 import { measureDirectories } from '../host/disk-usage.ts';
 import { type User, type UserLookupResult, UserResolver } from '../host/users.ts';
 import { type ProcessStat, readBootId, readKernelUnits } from '../linux/proc.ts';
 import { ProcessTable } from '../linux/process-table.ts';
 import { prepareTerminals, resizeTerminal } from '../linux/terminal.ts';
+import { Prober } from '../prerequisites/prober.ts';
 import {
   createRun,
   getCgroupName,
@@ -69,6 +69,7 @@ import { type ExecRequest, WrapperExecProcess } from './exec.ts';
 import { connectTo, openInput } from './input.ts';
 import { buildWrapperRequest, isOtherAccount, type RunContext } from './launch-request.ts';
 import { LinuxLending } from './lending.ts';
+import { PendingLaunch } from './pending-launch.ts';
 import { probe } from './probe.ts';
 import { type HostContext, ProcessTree } from './process-tree.ts';
 
@@ -90,7 +91,9 @@ export class LinuxProcesses implements Processes {
   private readonly temporary: TemporaryDirectories;
   private readonly adopted: AdoptedProcessPoller;
   protected readonly users = new UserResolver();
-  private readonly directories = new DirectoryProber();
+  protected readonly prober: Prober;
+  /** Keyed by sandbox. */
+  private readonly launches = new Map<string, PendingLaunch>();
   private readonly autogroups = new AutogroupQueue();
   private readonly wrappers = new WrapperPool();
   /** Keyed by sandbox. */
@@ -116,6 +119,7 @@ export class LinuxProcesses implements Processes {
     };
     makeTraversable(this.root);
     prepareLauncher();
+    this.prober = new Prober(this.root, this.users);
     this.trash = new Trash(this.root, log);
     this.temporary = new TemporaryDirectories(this.root);
     this.adopted = new AdoptedProcessPoller(this.hostContext.table, log);
@@ -136,34 +140,40 @@ export class LinuxProcesses implements Processes {
   }
 
   launch(spec: LaunchSpec, started: (result: Launched) => void): void {
-    if (findOrFence(this.getSandboxPath(spec.sandbox)) !== undefined) {
-      const failure = `the sandbox ${spec.sandbox} has been used already`;
-      setImmediate(started, { failure });
+    const { sandbox, user, prerequisites } = spec;
+    if (findOrFence(this.getSandboxPath(sandbox)) !== undefined) {
+      setImmediate(started, { failure: `the sandbox ${sandbox} has been used already` });
       return;
     }
+    const launch = new PendingLaunch(this.getSandboxPath(sandbox), started);
+    this.launches.set(sandbox, launch);
     const done = (result: Launched) => {
+      this.launches.delete(sandbox);
       // The sandbox holds nothing useful, and nothing would remove it later.
       if ('failure' in result) {
-        this.removeSandbox(spec.sandbox);
-        this.hostContext.cgroups?.release(spec.sandbox);
+        this.removeSandbox(sandbox);
+        this.hostContext.cgroups?.release(sandbox);
       }
-      started(result);
+      const { index = 0, verdict } = launch.job?.lacking ?? {};
+      const obstacle = verdict && this.prober.toObstacle(prerequisites![index]!, verdict);
+      launch.finish(obstacle ? { failure: obstacle.message, obstacle } : result);
     };
-    const spawnAs = (user: User | undefined) => {
+    const spawnAs = (found?: UserLookupResult) => {
+      const obstacle = this.prober.findBareMount(prerequisites);
       try {
-        this.spawn(spec, user, done);
+        if (found !== undefined && 'failure' in found) setImmediate(done, found);
+        else if (obstacle) setImmediate(done, { failure: obstacle.message, obstacle });
+        else launch.begin(() => this.spawn(spec, found, done));
       } catch (error) {
         setImmediate(done, { failure: (error as Error).message });
       }
     };
-    if (spec.user === undefined) {
-      spawnAs(undefined);
-      return;
-    }
-    this.users.find(spec.user, (found) => {
-      if ('failure' in found) setImmediate(done, found);
-      else spawnAs(found);
-    });
+    if (user === undefined) spawnAs();
+    else this.users.find(user, spawnAs);
+  }
+
+  abandon(sandbox: string): void {
+    this.launches.get(sandbox)?.abandon();
   }
 
   watch(sandbox: string, identity: ProcessIdentity, ended: (end: ProcessEnd) => void): void {
@@ -264,8 +274,9 @@ export class LinuxProcesses implements Processes {
 
   readonly connect = connectTo;
 
-  readonly probeDirectory: Processes['probeDirectory'] = (...args) =>
-    this.directories.request(...args);
+  probeDirectory(...[request, done]: Parameters<Processes['probeDirectory']>): void {
+    void this.prober.probe(request).then(done);
+  }
 
   readonly listSandboxes = () => listSandboxes(this.root);
 
@@ -283,7 +294,6 @@ export class LinuxProcesses implements Processes {
     this.adopted.stop();
     for (const tree of this.trees.values()) tree.close();
     this.wrappers.close();
-    this.directories.close();
   }
 
   // ── Launching ─────────────────────────────────────────────────────────────────────────────────────────────
@@ -292,7 +302,7 @@ export class LinuxProcesses implements Processes {
     spec: LaunchSpec,
     user: User | undefined,
     started: (result: Launched) => void,
-  ): void {
+  ): Job {
     const context = this.prepareRun(spec, user);
     const { run } = context;
     const job = this.createJob(
@@ -310,6 +320,7 @@ export class LinuxProcesses implements Processes {
       const terminal = [input.rows, input.columns, user?.uid ?? ''].map(String);
       new Wrapper({ shell: ['terminal.sh', run, ...terminal] }).submit(job);
     }
+    return job;
   }
 
   private prepareRun(spec: LaunchSpec, user: User | undefined): RunContext {

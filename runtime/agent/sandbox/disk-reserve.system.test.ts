@@ -7,11 +7,12 @@ import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 
 const script = `
-  import { appendFileSync, globSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
-  import { adjustReserve, freeDiskForStartup } from ${JSON.stringify(join(import.meta.dirname, 'disk-reserve.ts'))};
+  import { appendFileSync, globSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+  import { adjustReserve, checkDisk, freeDisk } from ${JSON.stringify(join(import.meta.dirname, 'disk-reserve.ts'))};
+  import { openFileStorage } from ${JSON.stringify(join(import.meta.dirname, '../../storage/files.ts'))};
   const data = process.cwd();
   const show = () => console.log(globSync(['reserve', 'sandboxes/*/work']).sort().join(' '));
-  const start = () => freeDiskForStartup(data, data + '/sandboxes', { warn() {} }).then(show);
+  const start = () => freeDisk(data, data + '/sandboxes', { warn() {} }).then(show);
   const end = (name) => symlinkSync('1 0 0 clean', 'sandboxes/' + name + '/run.1/exit');
   const fill = () => { try { appendFileSync('sandboxes/large/work/x', Buffer.alloc(2 ** 24)); } catch {} };
   await start();
@@ -28,9 +29,16 @@ const script = `
   end('large');
   await start();
   adjustReserve(data);
-  show();`;
+  show();
+  const storage = openFileStorage('state', async () => {
+    console.log(checkDisk(data).split(':')[0]);
+    rmSync('sandboxes/large/work/x');
+  });
+  mkdirSync('sandboxes/large/work');
+  fill();
+  storage.append('log', [Buffer.alloc(9)], (failure) => console.log(failure ?? checkDisk(data) ?? 'saved'));`;
 
-it('a full disk frees the reserve, and then the files of the finished task that filled it', async () => {
+it('a full disk frees the reserve, and then the files of the finished task that filled it, and a write waits', async () => {
   const disk = mkdtempSync(join(tmpdir(), 'mesozoo-reserve-'));
   onTestFinished(() => rmSync(disk, { recursive: true }));
   const line =
@@ -50,5 +58,13 @@ it('a full disk frees the reserve, and then the files of the finished task that 
       .replace(/sandboxes\/|\/work/g, '')
       .trim()
       .split('\n'),
-  ).toEqual(['reserve', 'large small', 'large small', 'small', 'reserve small']);
+  ).toEqual([
+    'reserve',
+    'large small',
+    'large small',
+    'small',
+    'reserve small',
+    'the disk is full',
+    'saved',
+  ]);
 }, 120_000);

@@ -1,20 +1,35 @@
 /**
- * Keeps a reserve file that is deleted when the disk is full. An agent stops if it cannot write its
- * journal, and only a running agent kills tasks and deletes sandboxes, so without the reserve one
- * task could prevent it from ever starting again.
+ * Keeps a reserve file that is deleted when the disk is full. An agent reports no result and kills
+ * no task while it cannot write its journal, so without the reserve one task could block it for good.
  */
+
 import { randomBytes } from 'node:crypto';
-import { existsSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { JOURNAL_FILE } from '#actors/agent/checkpoint/journal.ts';
 import type { Logger } from '#actors/ports/actor.ts';
 import { measureDirectories } from '../host/disk-usage.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
+import { runProgram } from '../wrapper/launcher.ts';
 import { getWorkDirectory, listSandboxes } from './layout.ts';
 import { findStarted, readEnd } from './runs.ts';
 
 const MIB = 1024 * 1024;
 const RESERVE_BYTES = 4 * MIB;
 const FULL_BELOW_BYTES = MIB;
+/** More than the reserve, so that its release does not end the fault. */
+const LAUNCH_BYTES_MIN = 2 * RESERVE_BYTES;
+const LAUNCH_INODES_MIN = 32;
+const RETRY_MS = 1000;
 /** Limits the length of du's command line. */
 const MEASURED_MAX = 1000;
 
@@ -28,17 +43,29 @@ export function adjustReserve(data: string): void {
   // Random bytes, because zeros take no space on a compressing file system.
   else if (bytes > 3 * RESERVE_BYTES && !existsSync(path))
     writeFileSync(path, randomBytes(RESERVE_BYTES), { mode: 0o600 });
+  preallocate(join(data, 'state', JOURNAL_FILE));
+}
+
+/** The inode of the journal, and its size in MiB, at the last `preallocate`. */
+let preallocated: string | undefined;
+
+/**
+ * Allocates blocks behind the end of the journal, where the file system can. A program that keeps
+ * filling the disk takes the released reserve, but not these.
+ */
+function preallocate(journal: string): void {
+  const stat = statSync(journal, { throwIfNoEntry: false });
+  const current = stat && `${stat.ino} ${Math.floor(stat.size / MIB)}`;
+  if (stat === undefined || current === preallocated) return;
+  preallocated = current;
+  void runProgram(['fallocate', '-n', '-l', String(stat.size + 2 * MIB), resolve(journal)]);
 }
 
 /**
  * If a task has consumed the reserve too, deletes the files of finished attempts, largest first.
  * Their exit statuses are kept.
  */
-export async function freeDiskForStartup(
-  data: string,
-  sandboxes: string,
-  log: Logger,
-): Promise<void> {
+export async function freeDisk(data: string, sandboxes: string, log: Logger): Promise<void> {
   const isFull = () => freeBytes(data) < FULL_BELOW_BYTES;
   adjustReserve(data);
   if (!isFull() || !existsSync(sandboxes)) return;
@@ -55,6 +82,31 @@ export async function freeDiskForStartup(
     if (!isFull() || bytesOf(sandbox) < FULL_BELOW_BYTES) return;
     log.warn('the disk is full; removing the files of a finished attempt', { sandbox });
     await removeDirectories([getWork(sandbox)]);
+  }
+}
+
+/** Call before a write that has hit a full or read-only disk is tried again. Never rejects. */
+export async function awaitDiskSpace(data: string, sandboxes: string, log: Logger): Promise<void> {
+  await sleep(RETRY_MS);
+  await freeDisk(data, sandboxes, log).catch(() => undefined);
+}
+
+/** See `HostUsage.checkDisk`. */
+export function checkDisk(sandboxes: string): string | undefined {
+  try {
+    accessSync(sandboxes, constants.W_OK);
+    // Some file systems count no blocks or no inodes.
+    const { blocks, bavail, bsize, files, ffree } = statfsSync(sandboxes);
+    if (blocks > 0 && bavail * bsize < LAUNCH_BYTES_MIN)
+      return `the disk is full: free some space for ${sandboxes}`;
+    if (files > 0 && ffree < LAUNCH_INODES_MIN)
+      return `the disk is full: free some inodes for ${sandboxes}`;
+    return undefined;
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    // The next launch creates a directory that was deleted.
+    if (code === 'ENOENT') return undefined;
+    return `the disk ${code === 'EROFS' ? 'is read-only' : `fails with ${code}`}: make ${sandboxes} writable`;
   }
 }
 

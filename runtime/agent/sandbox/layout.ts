@@ -85,6 +85,8 @@ export function removeSandbox(sandbox: string, discard: (directory: string) => v
     ...COMPACT_RECORDS.map((name) => getRecordPath(run, name)),
     ...['stdout', 'stderr'].map((stream) => getDroppedRecordPath(`${work}/${stream}`)),
   ];
+  // A directory that could not be removed, as on a read-only disk, keeps its fence (runs.ts).
+  if (existsSync(work)) return;
   for (const record of records) rmSync(record, { force: true, recursive: true });
 }
 

@@ -3,6 +3,7 @@
  * `cache` in the agent's data directory.
  */
 
+import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -55,6 +56,9 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   NO_FILE: 404,
   TOO_MANY_REQUESTS: 429,
 };
+
+/** A file system that hangs must not keep a cancelled task alive. */
+const END_REPORT_TIMEOUT_MS = 10_000;
 
 export interface TaskFilesOptions extends Pick<ServerDeps, 'runAsRoot'> {
   readonly data: string;
@@ -290,9 +294,9 @@ export class LocalTaskFiles implements TaskFiles {
     if (!stderr || !endReport || !causes) return;
     const path = resolve(this.getRoots(exit)[0]!, this.expandPattern(exit, stderr.path));
     const text = formatEndReport(endReport, causes);
-    await this.readers
-      .forAccount(user)('append', path, text)
-      .catch(() => undefined);
+    const written = this.readers.forAccount(user)('append', path, text);
+    const timeout = once(AbortSignal.timeout(END_REPORT_TIMEOUT_MS), 'abort');
+    await Promise.race([written, timeout]).catch(() => undefined);
   }
 
   private async checkOutput(exit: AttemptExit): Promise<void> {

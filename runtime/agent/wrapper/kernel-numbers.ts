@@ -25,6 +25,7 @@ const NUMBERS = {
   sigpending: [127, 136, 175, 176],
   times: [100, 153, 43, 43],
   openat: [257, 56, 286, 288],
+  statx: [332, 291, 383, 379],
   read: [0, 63, 3, 3],
   write: [1, 64, 4, 4],
   SO_PEERCRED: [17, 17, 21, 17],

@@ -9,6 +9,7 @@
 #   terminal.sh RUN ROWS COLUMNS UID    the same, with a new terminal
 #   exec ID STREAMS [ROWS COLUMNS UID]  a wrapper for one command inside a running task (exec.pl)
 #   program SECONDS DIRECTORY ARGV...   runs a program; replies with stdout and stderr, then NUL and the status
+#   probe OWNER ACTION PATH MARKER      checks a directory (probe.pl)
 use strict;
 our (%NUMBER, $HERE, $agent);
 
@@ -27,7 +28,10 @@ sub serve_agent {
   reply($token);
   my ($kind, @details) = read_message() or exit;
   return @details if $kind eq 'wrapper' or $kind eq 'exec';
-  eval { $kind eq 'program' ? run_program($path, @details) : become_shell($kind, @details) };
+  eval {
+    run_probe(@details) if $kind eq 'probe';
+    $kind eq 'program' ? run_program($path, @details) : become_shell($kind, @details);
+  };
   report_failure($@);
   exit 1;
 }

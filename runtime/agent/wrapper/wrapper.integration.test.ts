@@ -71,7 +71,7 @@ it('a request contains only the changes to the environment', () => {
     );
   const before = requestWith({ SAME: 'x', OTHER: '1', GONE: 'x' });
   const message = encodeRequest(requestWith({ SAME: 'x', OTHER: '2' }), before);
-  expect(message.split('\0').slice(-6)).toEqual(['true', '1', 'GONE', 'OTHER', '2', '']);
+  expect(message.split('\0').slice(-6)).toEqual(['0', '1', 'GONE', 'OTHER', '2', '']);
 });
 
 it('variables do not affect the wrapper, and may be empty or contain any characters', async () => {

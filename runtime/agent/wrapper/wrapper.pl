@@ -7,6 +7,8 @@
 # BOOT is the host's boot id; the numbers are architecture-specific constants (kernel-numbers.ts). Descriptor 3 is a
 # socket to the agent (wrapper.ts). A request is its length in ten bytes, then NUL-terminated fields. Replies are lines:
 #   ready                            once, at startup
+#   checking PID                     before the request's directories are checked, which may hang (probe.pl)
+#   lacks INDEX VERDICT              before `failed`, if such a check has failed
 #   started PID TIME PARENT BOOT     TIME is the start time from /proc/PID/stat
 #   failed REASON                    instead of `started`; NUL encodes a line break
 #   ended STATUS MICROSECONDS KIB    after either: CPU time and peak resident memory from wait4(2); then `clean` if no
@@ -22,12 +24,12 @@ my $role = shift;
 my ($boot, @numbers) = @ARGV;
 our %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @numbers;
 our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
-require "$HERE/$_" for qw(launcher.pl cgroups.pl exec.pl);
+require "$HERE/$_" for qw(launcher.pl cgroups.pl exec.pl probe.pl);
 # Read now, because an upgrade may remove the file while a command runs.
 my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
 my ($AGENT_PATH) = map {/^PATH=(.*)/s} @numbers;
 
-my ($ENOENT, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG, $SIG_SETMASK) = (2, 0x540E, 36, 1, 2);
+my ($ENOENT, $ENOSPC, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG, $SIG_SETMASK) = (2, 28, 0x540E, 36, 1, 2);
 my ($AT_FDCWD, $O_RDONLY, $O_WRONLY, $O_CLOEXEC) = (-100, 0, 1, 0x80000);
 my @IGNORED = qw(HUP INT TERM QUIT USR1 USR2);
 my ($IGNORED_SET, $EMPTY_SET) = (pack('Q', 0x4A07), pack('Q', 0));
@@ -55,9 +57,12 @@ run_exec(@exec_args) if @exec_args;
 reply('ready');
 while (my $request = read_request()) {
   my $end = run($request);
+  my $is_recorded = record_exit($request, $end);
   close STDOUT;
   close STDERR;
   reply("ended $end");
+  # On a full disk the agent cannot checkpoint the result either, and may be restarted.
+  pause(1) until $is_recorded or record_exit($request, $end);
   last if $end !~ / clean/;
   $is_busy = select(my $descriptor_3 = "\x08", undef, undef, $IDLE_SECONDS) > 0;
   remove_cgroups() unless $is_busy;
@@ -81,6 +86,8 @@ sub read_request {
   ) = read_message() or return;
   $request{limits} = [map { [split /:/] } split /,/, $request{limits}];
   $request{argv} = [splice @rest, 0, $count];
+  $count = shift @rest;
+  $request{checks} = [splice @rest, 0, $count];
   # The environment is a delta from the previous command: first the names to remove, then the changed pairs.
   my $gone = shift @rest;
   delete @ENV{ splice @rest, 0, $gone };
@@ -107,8 +114,13 @@ sub run {
   my @host_state = $is_calm ? () : read_host_state();
   remove_temporary();
   my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded, @host_state;
-  symlink $end, "$request->{records}exit";
   return $end;
+}
+
+# Returns false if the disk is full.
+sub record_exit {
+  my ($request, $end) = @_;
+  return symlink($end, "$request->{records}exit") || $! != $ENOSPC || !-l "$request->{records}started";
 }
 
 sub read_host_state {
@@ -170,6 +182,7 @@ sub become_command {
   syscall $NUMBER{setsid};
   attach_terminal() if $request->{terminal};
   my $uid = $request->{owner} && !$request->{keeps_account} ? set_user_groups(split ' ', $request->{owner}) : undef;
+  require_directories($uid, @{ $request->{checks} }) if @{ $request->{checks} };
   enter_directory($request, $uid);
   umask oct $request->{umask} if length $request->{umask};
   my $started = join ' ', $$, start_time(), $wrapper, $boot;
@@ -177,10 +190,19 @@ sub become_command {
   set_limit(@$_) for @{ $request->{limits} };
   syscall $NUMBER{sigprocmask}, $SIG_SETMASK, $EMPTY_SET, 0, 8;
   join_cgroups();
-  symlink $started, "$request->{records}started" or die "$request->{records}started: $!\n" unless @exec_args;
+  record_start($request, $started) unless @exec_args;
   set_uids($uid, $uid, $uid) if defined $uid;
   reply("started $started") unless @exec_args;
   execute($request->{argv});
+}
+
+# While a launch hangs, the agent may give it up and remove its sandbox, and with it the fence.
+sub record_start {
+  my ($request, $started) = @_;
+  symlink $started, "$request->{records}started" or die "$request->{records}started: $!\n";
+  return if -d $request->{work};
+  unlink "$request->{records}started";
+  die "its sandbox was removed\n";
 }
 
 sub restore_signals {

@@ -6,6 +6,10 @@ import { encodeRequest, type WrapperRequest } from './request.ts';
 /** Either `failed` is called, or `started` and then `ended`. runs.ts parses the records. */
 export interface Job {
   readonly request: WrapperRequest;
+  /** The process that checks the request's directories. */
+  checkingPid?: number;
+  /** The prerequisite whose check has failed, by its index, and the verdict of probe.pl. */
+  lacking?: { readonly index: number; readonly verdict: string };
   /** `record` is the exit record; it is missing if the wrapper was killed. */
   failed(reason: string, record?: string): void;
   started(record: string): void;
@@ -88,7 +92,11 @@ export class Wrapper {
     const { current, options } = this;
     if (line === 'ready') options.ready?.();
     else if (current === undefined) return;
-    else if (line.startsWith('started ')) {
+    else if (line.startsWith('checking ')) current.job.checkingPid = Number(line.split(' ')[1]);
+    else if (line.startsWith('lacks ')) {
+      const [, index, ...verdict] = line.split(' ');
+      current.job.lacking = { index: Number(index), verdict: verdict.join(' ') };
+    } else if (line.startsWith('started ')) {
       current.hasStarted = true;
       current.job.started(line.slice('started '.length));
     } else if (line.startsWith('ended ')) {

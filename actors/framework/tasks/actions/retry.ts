@@ -255,6 +255,7 @@ function resubmit(
     payload: payloads.get(task),
     trace: getSubmittedTask(task).trace,
     directoryAgents: getSubmittedTask(task).directoryAgents,
+    directoryMarker: getSubmittedTask(task).directoryMarker,
   });
 }
 

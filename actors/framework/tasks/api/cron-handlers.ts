@@ -1,6 +1,7 @@
 /** The handlers of the endpoints `mz.cron.*`. */
 
 import type { EndpointHandlers, EndpointsIn } from '#actors/shared/scheduler/handlers.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { listJobTasks } from '#protocol/tasks/cron-api.ts';
 import type { ScheduledTask } from '../cron/store.ts';
 import type { SealedRequest } from '../model/submission.ts';
@@ -39,8 +40,15 @@ export function createCronHandlers({
           const submission = { request: next.task, owner };
           directories.findAgents(
             submission,
-            (directoryAgents, ...search) => {
-              requireDirectoryFound(next.task.cwd, directoryAgents, ...search);
+            (found) => {
+              requireDirectoryFound(next.task.cwd, found);
+              const directoryAgents = found?.agents;
+              // A marker file would not last for all runs of a schedule.
+              if (directoryAgents?.length === 0)
+                throw new MesozooError(
+                  'UNAVAILABLE',
+                  `no agent responds yet that could have the directory ${next.task.cwd}`,
+                );
               const onSealed = (sealed: SealedRequest) => {
                 validateSize(
                   { ...submission, ...sealed, directoryAgents },

@@ -1,5 +1,6 @@
 /** The handlers of the endpoints `mz.task.*`. */
 
+import type { DirectoryResult } from '#actors/client/system/bundled-framework.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import type {
   BundledEndpoint,
@@ -8,7 +9,7 @@ import type {
   EndpointsIn,
 } from '#actors/shared/scheduler/handlers.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { AgentId, TaskId } from '#protocol/core/ids.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
@@ -43,7 +44,7 @@ import { applyToMatches, retryMatches } from '../search/bulk-actions.ts';
 import { translateFilter } from '../search/query.ts';
 import { findTask } from '../store/task-store.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
-import { planTask } from '../submit/plan.ts';
+import { needsMarker, planTask } from '../submit/plan.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { submitTask, validateRepeat } from '../submit/submit.ts';
 import { resolveTimeLimit } from '../submit/time-limits.ts';
@@ -69,31 +70,29 @@ export function createTaskHandlers(
     getDefaultMemory,
     requireUsableRole,
   };
-  /** A gang is refused for its directory only if every agent has just answered the probe. */
-  const submit = (submission: Submission, isProbeComplete = false) => {
+  const submit = (submission: Submission) => {
     const { owner, request } = submission;
-    const directoryAgents = isProbeComplete ? submission.directoryAgents : undefined;
     const archived = health.findKeyRecord(request.idempotencyKey, owner);
     if (archived !== undefined) {
       validateRepeat(archived, submission);
       return { taskId: archived.id, state: archived.state };
     }
-    const { id, order, chart } = submitTask(
+    const { id, order, chart, directoryMarker } = submitTask(
       {
         ...actionDeps,
         random,
         getRecordBytesMax: deps.getRecordBytesMax,
         checkVolumes: deps.checkVolumes,
+        // The directory is left out, because a host may lack it only for now.
         explainImpossible: (checked) => {
-          const found = launches.dryRun(
-            toResourceRequest({ request: checked, owner }, directoryAgents),
-          );
+          const found = launches.dryRun(toResourceRequest({ request: checked, owner }));
           return found.never ? found.summary : undefined;
         },
       },
       submission,
     );
-    return { taskId: id, number: order, state: chart.state };
+    const keepsMarker = directoryMarker !== undefined;
+    return { taskId: id, number: order, state: chart.state, ...(keepsMarker && { keepsMarker }) };
   };
   const createRetryDeps = (caller: Caller, refuse: (error: MesozooError) => void): RetryDeps => ({
     taskStore,
@@ -154,16 +153,18 @@ export function createTaskHandlers(
         const request = body as TaskRequest;
         authorizeSubmission(deps, taskStore, { request, owner });
         rejectIfOverloaded();
-        const sealAndSubmit = (
-          directoryAgents?: readonly AgentId[],
-          probed?: number,
-          error?: string,
-        ) => {
-          requireDirectoryFound(request.cwd, directoryAgents, probed, error);
+        const sealAndSubmit = (found?: DirectoryResult) => {
+          requireDirectoryFound(request.cwd, found);
+          const directory = {
+            directoryAgents: found?.agents,
+            directoryMarker: needsMarker(launches, { request, owner }, found)
+              ? request.cwdMarker
+              : undefined,
+          };
           const onSealed = (sealed: SealedRequest) =>
             leases.refresh(
               [sealed],
-              () => respond(submit({ ...sealed, owner, trace, directoryAgents }, probed !== 0)),
+              () => respond(submit({ ...sealed, owner, trace, ...directory })),
               refuse,
             );
           sealRequest(deps, { request, owner }, onSealed, refuse);
@@ -332,10 +333,10 @@ export function createTaskHandlers(
         const submission = { request, owner };
         authorizeSubmission(deps, taskStore, submission);
         if (body.volumes !== undefined) deps.checkVolumes(body.volumes, owner);
-        const plan = (directoryAgents?: readonly AgentId[], probed?: number) => {
-          const reply = planTask({ taskStore, launches, clock }, submission, directoryAgents);
-          if (!reply.never || probed !== 0) return respond(reply);
-          // An agent that has not answered the probe may still make the task possible.
+        const plan = (found?: DirectoryResult) => {
+          const reply = planTask({ taskStore, launches, clock }, submission, found?.agents);
+          if (!reply.never || launches.dryRun(toResourceRequest(submission)).never)
+            return respond(reply);
           const summary = `it would wait for an agent that has not yet confirmed its directory; without that agent, ${reply.summary}`;
           respond({ ...reply, never: undefined, summary });
         };

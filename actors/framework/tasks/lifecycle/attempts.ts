@@ -12,6 +12,7 @@ import type {
 import type { ServiceHost } from '#actors/client/system/service-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Revocation } from '#protocol/agents/revocation.ts';
 import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
 import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
@@ -31,6 +32,7 @@ import { GangController } from './gangs.ts';
 import { listLaunched } from './launches.ts';
 import type { MetricsCollector } from './metrics.ts';
 import { toPrefetchedId } from './prefetcher.ts';
+import { hasStepServers, listPrerequisites } from './prerequisites.ts';
 import type { ResourceRequests } from './resource-requests.ts';
 import { buildMasterStatus, isLive, recordReport, toDetails, toTaskEvent } from './statuses.ts';
 import type { TaskLifecycle, TaskObserver } from './task-lifecycle.ts';
@@ -74,7 +76,7 @@ export class AttemptController implements LaunchListener {
           ranks.some(({ agentId }) => !serviceHost.isImageAllowed(task.owner, agentId));
         // The allocation belongs to the first task, which has been withdrawn.
         const lacksAllocation = taskId !== id && series === undefined;
-        if (isDenied || lacksAllocation) {
+        if (isDenied || lacksAllocation || this.isAvoided(task, ranks)) {
           requests.enqueue(task);
           continue;
         }
@@ -104,6 +106,19 @@ export class AttemptController implements LaunchListener {
 
   listRanks(attemptId: AttemptId): readonly AttemptId[] {
     return this.findTask(attemptId)?.attempt?.ranks?.map((rank) => rank.attemptId) ?? [];
+  }
+
+  listPrerequisites(attemptId: AttemptId): readonly Prerequisite[] {
+    const task = this.findTask(attemptId);
+    return task === undefined ? [] : listPrerequisites(this.deps.launches, task);
+  }
+
+  /** The user's command starts last, so that it has not run if another host rejects its rank. */
+  awaitsOtherRanks(attemptId: AttemptId): boolean {
+    const task = this.findTask(attemptId);
+    const ranks = task?.attempt?.ranks;
+    if (ranks?.[0]?.attemptId !== attemptId || !hasStepServers(task!)) return false;
+    return ranks.some(({ startedAtMs }, rank) => rank > 0 && startedAtMs === undefined);
   }
 
   findBatchTask(attemptId: AttemptId): BatchTask | undefined {
@@ -165,6 +180,14 @@ export class AttemptController implements LaunchListener {
       attempt.startedAtMs &&= Math.round((status.timestamp - wallSeconds) * 1000);
     if (rank === undefined) this.applyStatus(task, attempt, status);
     else this.gangs.applyStatus(task, attempt as Gang, rank, status);
+  }
+
+  /** A request that is older than an obstacle has no constraint for it yet. */
+  private isAvoided(task: Task, ranks: readonly TaskPlacement[]): boolean {
+    const { launches } = this.deps;
+    if (launches.obstacles.isEmpty) return false;
+    const prerequisites = listPrerequisites(launches, task);
+    return ranks.some(({ agentId }) => launches.obstacles.isAvoided(prerequisites, agentId));
   }
 
   private findTask(attemptId: AttemptId): Task | undefined {

@@ -6,12 +6,14 @@
  */
 
 import type { LaunchHost } from '#actors/client/system/launch-host.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { Used } from '#protocol/tasks/task-views.ts';
 import type { TaskEventType } from '../model/chart.ts';
 import type { Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { killLaunches } from './launches.ts';
+import { hasStepServers, listPrerequisites } from './prerequisites.ts';
 import { isLive, isLostWithAgent, recordReport, toDetails, toTaskEvent } from './statuses.ts';
 import type { TaskLifecycle } from './task-lifecycle.ts';
 
@@ -98,16 +100,20 @@ export class GangController {
   }
 
   /**
-   * A bad host refuses its rank only after a reading, during which the other ranks run. They must
-   * not run twice without `requeue`.
+   * A bad host refuses its rank only after a reading or a probe, during which the other ranks run.
+   * The user's command must not run twice without `requeue`.
    */
-  private mustCountRefusal({ request }: Task, { firstFailure, ranks }: Gang): boolean {
+  private mustCountRefusal(task: Task, { firstFailure, ranks }: Gang): boolean {
+    const { launches } = this.deps;
+    const isBad = ({ agentId }: Rank) =>
+      launches.hasFault(agentId) ||
+      launches.obstacles.isAvoided(listPrerequisites(launches, task), agentId as AgentId);
     const hasRun = ({ startedAtMs }: Rank) => startedAtMs !== undefined;
     return (
       firstFailure?.event === 'ATTEMPT_REFUSED' &&
-      request.requeue === false &&
-      ranks.some(hasRun) &&
-      ranks.some((rank) => !hasRun(rank) && this.deps.launches.hasFault(rank.agentId))
+      task.request.requeue === false &&
+      (hasStepServers(task) ? hasRun(ranks[0]!) : ranks.some(hasRun)) &&
+      ranks.some((rank) => !hasRun(rank) && isBad(rank))
     );
   }
 

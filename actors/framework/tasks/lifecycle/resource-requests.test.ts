@@ -21,7 +21,10 @@ test('tasks that change while a long queue is being sent end up with their curre
       sentCount += added.length;
     },
   };
-  const requests = new ResourceRequests(host as LaunchHost, { monotonicMs: () => 0 } as Clock);
+  const requests = new ResourceRequests(
+    { ...host, obstacles: { isEmpty: true } } as LaunchHost,
+    { monotonicMs: () => 0 } as Clock,
+  );
   const tasks = Array.from({ length: TASKS }, (_, order) => createTask(order));
   for (const task of tasks) requests.enqueue(task);
   requests.flush();

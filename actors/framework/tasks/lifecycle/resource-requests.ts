@@ -7,6 +7,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { getBorrowsAfterMs, toLendingFields } from '../model/revocable.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { mayPrefetch } from './prefetcher.ts';
+import { listPrerequisites } from './prerequisites.ts';
 import { toResourceRequest } from './translation.ts';
 
 /** A new leader has a request for every queued task. Each `flush` sends at most this much. */
@@ -87,7 +88,7 @@ export class ResourceRequests {
       tasks.push(task);
     }
     if (this.nextUnsent === unsent.length) unsent.length = this.nextUnsent = 0;
-    return tasks.map(toPlacementRequest);
+    return tasks.map((task) => toPlacementRequest(this.host, task));
   }
 }
 
@@ -96,10 +97,14 @@ export function hasRequest(task: Task): boolean {
   return task.requestState !== undefined;
 }
 
-function toPlacementRequest(task: Task): PlacementRequest {
+function toPlacementRequest(host: LaunchHost, task: Task): PlacementRequest {
   const { id, order, element } = task;
   const { revocable, hasImage } = toLendingFields(task);
   const requested = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
+  if (!host.obstacles.isEmpty) {
+    const more = host.obstacles.listConstraints(listPrerequisites(host, task));
+    requested.constraints = [...(requested.constraints ?? []), ...more];
+  }
   return {
     id,
     requested,

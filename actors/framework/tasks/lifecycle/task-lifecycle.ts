@@ -33,6 +33,7 @@ import type { TaskEventPublisher } from './events.ts';
 import { amendLaunches, killLaunches, listLaunched } from './launches.ts';
 import { LeaseTracker } from './lease-tracker.ts';
 import type { MetricsCollector } from './metrics.ts';
+import { recallRejections } from './prerequisites.ts';
 import type { ResourceRequests } from './resource-requests.ts';
 import { PAST_DEADLINE, withCause } from './statuses.ts';
 import { TimerQueue } from './timer-queue.ts';
@@ -179,6 +180,7 @@ export class TaskLifecycle implements TaskTransitions {
     this.armTimers(task);
     this.leases.track(task);
     this.dependencies.resume(task, unreadable);
+    recallRejections(this.deps.launches, task);
     if (value === 'queued') this.enqueue(task);
     if (value !== 'retrying') return;
     // The clock may have been set back since the retry was scheduled.

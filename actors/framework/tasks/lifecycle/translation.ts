@@ -187,9 +187,9 @@ function toAmounts(requested: TaskRequest['resources'], cpus: number, mem: numbe
   return amounts as Resources;
 }
 
-/** The reason given for an agent that lacks the working directory. */
+/** The reason given for an agent that lacks the working directory, or has not answered. */
 export function formatMissingDirectory(path: string): string {
-  return `it does not have the directory ${path}`;
+  return `it is not known to share the directory ${path}`;
 }
 
 /**

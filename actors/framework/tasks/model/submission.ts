@@ -40,6 +40,7 @@ export interface Submission extends SealedRequest {
   readonly artifacts?: ArrayArtifacts | undefined;
   /** The agents that found the marker file; undefined if the task can run on any agent. */
   readonly directoryAgents?: readonly AgentId[] | undefined;
+  readonly directoryMarker?: string | undefined;
 }
 
 export function toPayloadView({ variables, files, secrets }: SealedPayload): PayloadView {

@@ -38,6 +38,7 @@ export interface TaskNode {
   readonly trace?: TraceContext | undefined;
   /** As found at submission. A new leader searches for further agents itself. */
   readonly directoryAgents?: readonly AgentId[];
+  readonly directoryMarker?: string | undefined;
 }
 
 /** The data of `/mesozoo/tasks/<bucket>/<id>/state`, rewritten at each change. */
@@ -50,6 +51,8 @@ export interface TaskStateNode extends Readonly<StoredTaskFields> {
     readonly held?: boolean | undefined;
   };
   readonly changes?: TaskChanges;
+  /** With `directoryMarker`: all agents found so far, because the marker does not stay. */
+  readonly directoryAgents?: readonly AgentId[] | undefined;
   /** While the attempt is active: the master's state of each rank; null for one that has ended. */
   readonly launches?: readonly (LaunchRecord | null)[] | undefined;
   readonly history: readonly HistoryEntry[];
@@ -62,11 +65,20 @@ export interface TaskStateNode extends Readonly<StoredTaskFields> {
 export type StateEncoder = (task: Task) => Uint8Array | undefined;
 
 export function toTaskNode(task: Task): TaskNode {
-  const { order, submittedAtMs, element, payload, directoryAgents } = task;
+  const { order, submittedAtMs, element, payload, trace, directoryAgents, directoryMarker } = task;
   const request = task.changed?.from ?? task.request;
   const owner = task.owner === LOCAL_USER ? undefined : task.owner;
   if (element === undefined)
-    return { order, submittedAtMs, request, owner, payload, trace: task.trace, directoryAgents };
+    return {
+      order,
+      submittedAtMs,
+      request,
+      owner,
+      payload,
+      trace,
+      directoryAgents,
+      directoryMarker,
+    };
   const createdAtMs = task.history[0]?.atMs;
   return { order, submittedAtMs, createdAtMs, element: { ...element, array: element.array.id } };
 }
@@ -128,6 +140,7 @@ export function toStateNode(task: Task): TaskStateNode {
     leaseEnd: task.leaseEnd,
     changes: task.changed?.changes,
     heldBy: task.heldBy,
+    directoryAgents: task.directoryMarker === undefined ? undefined : task.directoryAgents,
     priorityMax: task.priorityMax,
     attempt: task.attempt,
     earlier: task.earlier,
@@ -190,7 +203,8 @@ export function restoreTask(
     element: array && { ...element!, array },
     payload,
     trace: node.trace && parseTraceContext(node.trace.traceparent, node.trace.tracestate),
-    directoryAgents,
+    directoryAgents: stored.directoryAgents ?? directoryAgents,
+    directoryMarker: node.directoryMarker,
     chart: taskChart.restore({ value, context: { attemptsLeft, killRequested, held } }),
     attempts: stored.attempts,
     losses: stored.losses,

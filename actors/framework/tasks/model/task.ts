@@ -89,6 +89,8 @@ export interface Task extends StoredTaskFields {
   readonly trace?: TraceContext | undefined;
   /** The agents known to have the working directory; undefined if the task can run on any agent. */
   directoryAgents?: readonly AgentId[];
+  /** The marker that the submitter has left in that directory, for a host that could not look yet. */
+  readonly directoryMarker?: string | undefined;
   chart: TaskChart;
   /** Set if this task is an array. */
   readonly array?: ArrayProgress | undefined;

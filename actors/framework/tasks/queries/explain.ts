@@ -1,9 +1,11 @@
 import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { Requirement } from '#protocol/resources/constraints.ts';
 import { containerConstraints } from '#protocol/tasks/spec/container-request.ts';
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
+import { listPrerequisites } from '../lifecycle/prerequisites.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { formatChecks } from '../model/checks.ts';
@@ -52,10 +54,39 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
     ...(mayControl ? reply : redactPath(reply, path)),
     ...(directory &&
       excludesAllAgents('directory', reply) && {
-        summary: `no connected agent has the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
+        summary: `no connected agent is known to share the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
       }),
     ...explainMissingRuntime(task, reply),
+    ...(!chart.isActive && explainObstacles(deps, task, reply)),
     ...(known.lending && reply.lending && { lending: `${known.lending}. ${reply.lending}` }),
+  };
+}
+
+/** Names the hosts that cannot prepare the launch. The reasons have no path of a user. */
+function explainObstacles(
+  { launches }: ExplainDeps,
+  task: Task,
+  { faults = [], waitingFor, tooLarge, never, ruledOut = [] }: Partial<ExplainReply>,
+): Partial<Explanation> {
+  if (
+    !ruledOut.some((one) => one.requirement === 'directory' || one.requirement === 'prerequisite')
+  )
+    return {};
+  const prerequisites = listPrerequisites(launches, task);
+  // The directory of this user is probed with the agent's account at the submission.
+  if (task.owner === LOCAL_USER) prerequisites.push({ kind: 'directory', path: task.request.cwd });
+  const found = launches.obstacles.listFaults(prerequisites, task.request.constraints);
+  const [first] = found;
+  if (first === undefined) return {};
+  const isStuck = (waitingFor === 'constraints' && !task.request.singleton) || tooLarge || never;
+  return {
+    faults: [...found, ...faults],
+    ...(isStuck && {
+      summary: `it waits for a host that can prepare its launch; on ${first.hostname}, ${first.reason}`,
+      waitingFor: 'agents',
+      remedy: 'repair that host, or submit it from another directory',
+      never: undefined,
+    }),
   };
 }
 
@@ -95,7 +126,11 @@ export function findNextElement({ array }: Task): Task | undefined {
   const areAllParked = toArrayView(array!).waiting <= parked.size;
   return live
     .values()
-    .find((element) => element.attempts === 0 && (areAllParked || !parked.has(element)));
+    .find(
+      (element) =>
+        (element.attempts === 0 || element.chart.value === 'queued') &&
+        (areAllParked || !parked.has(element)),
+    );
 }
 
 /**
@@ -103,7 +138,7 @@ export function findNextElement({ array }: Task): Task | undefined {
  */
 function redactPath(reply: Partial<ExplainReply>, path: string): Partial<ExplainReply> {
   const redact = (text: string) =>
-    text.replaceAll(formatMissingDirectory(path), 'it does not have its directory');
+    text.replaceAll(formatMissingDirectory(path), 'it is not known to share its directory');
   const { summary, ruledOut, agents } = reply;
   return {
     ...reply,

@@ -67,11 +67,12 @@ function pick(source: object, names: readonly string[]): Fields {
 }
 
 function explainWait(context: ProjectionDeps, task: Task): WaitView {
-  const { waitingFor, quotaSetting, dependencies, downNodes } = explainTask(
+  const { waitingFor, quotaSetting, dependencies, downNodes, faults } = explainTask(
     { ...context, skipQueuePosition: true },
     task,
   );
-  if (waitingFor !== 'resources') return { waitingFor, quotaSetting, dependencies, downNodes };
+  if (waitingFor !== 'resources')
+    return { waitingFor, quotaSetting, dependencies, downNodes, faults };
   const { id } = task.array === undefined ? task : findNextElement(task)!;
   return { waitingFor, hasOthersAhead: context.deps.hasRequestsAhead(id) };
 }

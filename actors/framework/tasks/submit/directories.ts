@@ -5,7 +5,11 @@
  * known to have the directory.
  */
 
-import type { DirectoryFound, DirectorySearch } from '#actors/client/system/bundled-framework.ts';
+import type {
+  DirectoryFound,
+  DirectoryResult,
+  DirectorySearch,
+} from '#actors/client/system/bundled-framework.ts';
 import type { CommitSlicer, WeightedSteps } from '#actors/core/commit-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -29,12 +33,11 @@ export interface DirectoriesDeps {
 const CACHE_TTL_MS = 60_000;
 /** The interval between probes of newly joined agents. */
 const PROBE_INTERVAL_MS = 5_000;
-/** The number of directories probed per interval, those of the longest-waiting tasks first. */
+/** The number of directories probed per interval; the others get their turn later. */
 const DIRECTORIES_PER_PROBE = 16;
 
 interface CachedProbe {
-  readonly agents: readonly AgentId[];
-  readonly probes: number;
+  readonly result: DirectoryResult;
   usedMs: number;
 }
 
@@ -43,18 +46,20 @@ export class TaskDirectories {
   private readonly known = new Map<string, CachedProbe>();
   private readonly probes = new Map<string, DirectoryFound[]>();
   private probedAtMs = 0;
+  /** The position of the directory with which the next interval begins. */
+  private nextDirectory = 0;
 
   constructor(deps: DirectoriesDeps) {
     this.deps = deps;
   }
 
   /**
-   * Calls `found` with the arguments of `DirectoryFound`, or without arguments if any agent will do.
+   * Calls `found` without a result if any agent will do.
    * If `found` runs asynchronously, an error that it throws is passed to `refuse`.
    */
   findAgents(
     { request: { cwd, cwdMarker }, owner }: Pick<Task, 'request' | 'owner'>,
-    found: (agents?: readonly AgentId[], probes?: number, probeError?: string) => void,
+    found: (result?: DirectoryResult) => void,
     refuse: (error: MesozooError) => void,
   ): void {
     if (cwd === undefined || cwdMarker === undefined) {
@@ -66,12 +71,12 @@ export class TaskDirectories {
     const before = this.known.get(key);
     if (before !== undefined) {
       before.usedMs = nowMs;
-      found(before.agents, before.probes);
+      found(before.result);
       return;
     }
-    const notify: DirectoryFound = (...answer) => {
+    const notify: DirectoryFound = (result) => {
       try {
-        found(...answer);
+        found(result);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         refuse(error);
@@ -85,10 +90,10 @@ export class TaskDirectories {
     const all = [notify];
     this.probes.set(key, all);
     const directory = { path: cwd, account: this.deps.getAccount(owner) };
-    this.deps.search.find(directory, cwdMarker, (agents, probes, probeError) => {
+    this.deps.search.find(directory, cwdMarker, (result) => {
       this.probes.delete(key);
-      if (agents.length > 0) this.known.set(key, { agents, probes, usedMs: nowMs });
-      for (const each of all) each(agents, probes, probeError);
+      if (result.agents.length > 0) this.known.set(key, { result, usedMs: nowMs });
+      for (const each of all) each(result);
     });
   }
 
@@ -107,27 +112,32 @@ export class TaskDirectories {
     // Tasks share their list of agents, which may be long, so each list is serialized once.
     const [numbersByList, numbersByText] = [new Map<object, number>(), new Map<string, number>()];
     for (const task of queued) {
-      const { directoryAgents } = getSubmittedTask(task);
+      const { directoryAgents, directoryMarker } = getSubmittedTask(task);
       if (directoryAgents === undefined) continue;
       if (!numbersByList.has(directoryAgents)) {
         const text = directoryAgents.join();
         if (!numbersByText.has(text)) numbersByText.set(text, numbersByText.size);
         numbersByList.set(directoryAgents, numbersByText.get(text)!);
       }
-      const key = `${numbersByList.get(directoryAgents)} ${task.owner} ${task.request.cwd}`;
+      const key = `${numbersByList.get(directoryAgents)} ${directoryMarker} ${task.owner} ${task.request.cwd}`;
       const same = directories.get(key);
       if (same !== undefined) same.push(task);
-      else if (directories.size < DIRECTORIES_PER_PROBE) directories.set(key, [task]);
+      else directories.set(key, [task]);
       yield 0;
     }
-    for (const tasks of directories.values()) this.probeNewAgents(tasks);
+    const first = this.nextDirectory < directories.size ? this.nextDirectory : 0;
+    this.nextDirectory = first + DIRECTORIES_PER_PROBE;
+    for (const tasks of directories.values().drop(first).take(DIRECTORIES_PER_PROBE))
+      this.probeNewAgents(tasks);
   }
 
   private probeNewAgents(tasks: readonly Task[]): void {
-    const { owner, request, directoryAgents: known = [] } = getSubmittedTask(tasks[0]!);
+    const { owner, request, directoryAgents = [], directoryMarker } = getSubmittedTask(tasks[0]!);
     const directory = { path: request.cwd!, account: this.deps.getAccount(owner) };
-    this.deps.search.findMore(directory, known, (more) => {
-      if (more.length > 0) this.deps.slicer.run(tasks, this.setAgents(tasks, [...known, ...more]));
+    const agents = new Set(directoryAgents);
+    this.deps.search.findMore(directory, directoryAgents, directoryMarker, (more) => {
+      for (const agentId of more) agents.add(agentId);
+      if (more.length > 0) this.deps.slicer.run(tasks, this.setAgents(tasks, [...agents]));
     });
   }
 
@@ -140,26 +150,13 @@ export class TaskDirectories {
   }
 }
 
-/**
- * Throws NO_DIRECTORY if no agent has the directory, or UNAVAILABLE, which clients retry, if there
- * was no agent to probe.
- */
-export function requireDirectoryFound(
-  path: string | undefined,
-  agents?: readonly AgentId[],
-  probes?: number,
-  probeError?: string,
-): void {
-  if (agents?.length !== 0) return;
-  if (probes === 0)
-    throw new MesozooError(
-      'UNAVAILABLE',
-      `no agent responds yet that could have the directory ${path}`,
-    );
-  if (probeError !== undefined)
+/** Throws NO_DIRECTORY if every host has answered that it lacks the directory. */
+export function requireDirectoryFound(path: string | undefined, result?: DirectoryResult): void {
+  if (result?.agents.length !== 0 || !result.isComplete) return;
+  if (result.error !== undefined)
     throw new MesozooError(
       'NO_DIRECTORY',
-      `no agent can enter the directory ${path} for you: ${probeError}`,
+      `no agent can enter the directory ${path} for you: ${result.error}`,
     );
   throw new MesozooError(
     'NO_DIRECTORY',

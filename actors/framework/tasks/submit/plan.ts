@@ -1,3 +1,4 @@
+import type { DirectoryResult } from '#actors/client/system/bundled-framework.ts';
 import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
@@ -49,4 +50,14 @@ export function planTask(
       summary: `it would be held; once released, ${summary}`,
     };
   return { ...common, runsNow: placement !== undefined, summary, ...placement, ...rest };
+}
+
+/** Whether the task needs a host that could not look for its marker file, which must then stay. */
+export function needsMarker(
+  launches: LaunchHost,
+  task: Pick<Task, 'request' | 'owner'>,
+  found: DirectoryResult | undefined,
+): boolean {
+  if (found === undefined || found.isComplete) return false;
+  return !launches.couldFit(toResourceRequest(task), found.agents);
 }

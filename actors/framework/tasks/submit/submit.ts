@@ -47,6 +47,7 @@ export function submitTask(
     request,
     payload,
     directoryAgents,
+    directoryMarker,
     artifacts,
     priorityMax,
     trace,
@@ -97,6 +98,7 @@ export function submitTask(
     payload,
     trace,
     directoryAgents,
+    directoryMarker,
     // For an array, the retry limit applies to each element.
     chart: request.array
       ? createTaskChart(1)

@@ -75,7 +75,7 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
   /** No agent fits at the moment. */
   isExhausted = false;
   readonly preference: Preference;
-  private readonly demands: Demands;
+  readonly demands: Demands;
   protected readonly candidates: Candidates;
   private readonly requested: Quantities;
   private largest: { readonly version: number; readonly quantities: Quantities } | undefined;

@@ -35,6 +35,8 @@ export interface OpenAgent {
   /** Resources beyond `total` that are in use by programs outside the cluster, or have failed. */
   readonly externallyUsed?: Resources | undefined;
   readonly hasFailedGpus?: boolean;
+  /** Has the keys of the prerequisites that it lacks. */
+  readonly avoided?: ReadonlyMap<string, unknown> | undefined;
   readonly account?: UnixAccount | undefined;
 }
 

@@ -114,6 +114,7 @@ function compileConstraint(constraint: Constraint): Rule['holds'] {
   const { equals, not, in: among, like, exists, unique, atMost } = constraint;
   if (constraint.requirement === 'permission')
     return (agent) => mayRunImage({ mayUseDocker: false, account: equals }, agent.account);
+  if (constraint.requirement === 'prerequisite') return (agent) => !agent.avoided?.has(equals!);
   const isLike = like === undefined ? undefined : compileMatcher(like);
   const values = among && new Set(among);
   const needsValue = unique === true || atMost !== undefined;

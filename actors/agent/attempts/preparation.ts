@@ -1,0 +1,93 @@
+/**
+ * Follows a launch until its command starts. If the launch fails or is slow, the task's
+ * prerequisites are probed, and an obstacle turns the launch into a rejection (decision 140).
+ */
+import type { Obstacle } from '#protocol/agents/prerequisites.ts';
+import type { Clock, Timer } from '../../ports/actor.ts';
+import type { LaunchFailure, Processes } from '../../ports/processes.ts';
+import { rejectedAtShutdown, toLaunchStatus, unprepared } from '../model/launch-rejections.ts';
+import type { Status } from '../model/status.ts';
+import type { AssignedTask } from '../model/task.ts';
+
+const PROBE_INTERVAL_MS = 5_000;
+
+export interface PreparationDeps {
+  readonly clock: Clock;
+  readonly processes: Pick<Processes, 'probeDirectory' | 'abandon'>;
+  checkHealth(task: AssignedTask): Status | undefined;
+}
+
+export class Preparation {
+  private readonly deps: PreparationDeps;
+  private readonly task: AssignedTask;
+  /** Undefined once the launch has started or ended. */
+  private onEnded: ((status: Status) => void) | undefined;
+  private timer: Timer | undefined;
+  private hasFailed = false;
+  /** The status of a launch that is being given up. Its command may still win the race and start. */
+  private rejection: Status | undefined;
+
+  constructor(deps: PreparationDeps, task: AssignedTask, onEnded: (status: Status) => void) {
+    this.deps = deps;
+    this.task = task;
+    this.onEnded = onEnded;
+    if (task.prerequisites?.length) this.probeLater();
+  }
+
+  close(): void {
+    this.timer?.cancel();
+    this.onEnded = undefined;
+  }
+
+  onFailed(failure: LaunchFailure): void {
+    const { task, deps } = this;
+    this.hasFailed = true;
+    const status = toLaunchStatus(failure);
+    if (this.rejection !== undefined || task.prerequisites === undefined || failure.duringShutdown)
+      this.end(this.rejection ?? status);
+    else if (failure.obstacle !== undefined) this.end(unprepared(failure.obstacle));
+    else {
+      const unhealthy = deps.checkHealth(task);
+      this.probe((obstacle) => this.end(unhealthy ?? (obstacle ? unprepared(obstacle) : status)));
+    }
+  }
+
+  /** Ends the launch with this status, unless its command has started. */
+  giveUp(rejection = rejectedAtShutdown): void {
+    if (this.task.prerequisites === undefined) return;
+    this.rejection = rejection;
+    if (this.hasFailed) this.end(rejection);
+    else this.deps.processes.abandon?.(this.task.attemptId, true);
+  }
+
+  private probeLater(): void {
+    this.timer = this.deps.clock.after(PROBE_INTERVAL_MS, () =>
+      this.probe((obstacle) => {
+        this.probeLater();
+        if (obstacle !== undefined) this.giveUp(unprepared(obstacle));
+      }),
+    );
+  }
+
+  /** Calls `done` with the first obstacle, or when all probes have succeeded. */
+  private probe(done: (obstacle?: Obstacle) => void): void {
+    const { prerequisites = [], info } = this.task;
+    let remaining = prerequisites.length;
+    if (remaining === 0) done();
+    for (const one of prerequisites)
+      this.deps.processes.probeDirectory(
+        { ...one, account: info.command!.user },
+        ({ obstacle }) => {
+          if (remaining === 0 || this.onEnded === undefined) return;
+          remaining = obstacle === undefined ? remaining - 1 : 0;
+          if (remaining === 0) done(obstacle);
+        },
+      );
+  }
+
+  private end(status: Status): void {
+    const { onEnded } = this;
+    this.close();
+    onEnded?.(status);
+  }
+}

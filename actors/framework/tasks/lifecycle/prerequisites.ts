@@ -1,0 +1,52 @@
+/** What a task needs of a host before its command can start (decision 140). */
+
+import type { LaunchHost } from '#actors/client/system/launch-host.ts';
+import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
+
+export function listPrerequisites(host: LaunchHost, task: Task): Prerequisite[] {
+  const { cwd, user, image, sandbox, volumes, output, container } = task.request;
+  const { directoryAgents, payload, owner } = getSubmittedTask(task);
+  const own = host.getAccount(owner);
+  // A probe must not act as an account that the owner may not use.
+  const account = owner === LOCAL_USER ? (user ?? own) : (own ?? user);
+  const all: Prerequisite[] = [];
+  if (account !== undefined) all.push({ kind: 'account', account, isUnproved: account !== own });
+  const isUnproved = directoryAgents === undefined;
+  // A container's directory may exist only inside one of its mounts.
+  const kind = isUnproved && (sandbox || image !== undefined) ? 'fileSystem' : 'directory';
+  if (cwd !== undefined) all.push({ kind, account, path: cwd, isUnproved });
+  const others = [output?.stdout, output?.stderr]
+    .map((pattern) => getFixedDirectory(pattern, cwd))
+    .concat(container?.mounts?.map(({ source }) => source) ?? []);
+  for (const path of new Set(others))
+    if (path?.startsWith('/') && path !== cwd) all.push({ kind: 'fileSystem', account, path });
+  // Any other task enters its sandbox before its account changes.
+  const usesSandboxPath = sandbox || volumes?.length || (cwd && payload?.files.length);
+  if (image !== undefined) all.push({ kind: 'engine' });
+  else if (account !== undefined && usesSandboxPath) all.push({ kind: 'sandbox', account });
+  return all;
+}
+
+/** Returns the directory of a file name, up to its first placeholder. */
+function getFixedDirectory(pattern = '', cwd: string | undefined): string | undefined {
+  const directory = /^([^%]+)\//.exec(pattern)?.[1];
+  return directory && cwd && !directory.startsWith('/') ? `${cwd}/${directory}` : directory;
+}
+
+/** Makes a new leader probe the agents that have rejected a waiting task, before it tries them. */
+export function recallRejections(host: LaunchHost, task: Task): void {
+  const { reason, chart, attempt, earlier } = task;
+  if (reason !== 'REASON_INSUFFICIENT_RESOURCES' || chart.isFinal || attempt === undefined) return;
+  for (const one of [...(earlier?.attempts ?? []), attempt])
+    for (const { agentId, startedAtMs } of one.ranks ?? [one])
+      if (startedAtMs === undefined)
+        host.obstacles.suspect(listPrerequisites(host, task), agentId as AgentId);
+}
+
+/** Whether only rank 0 runs the user's command, while the others wait for its steps. */
+export function hasStepServers({ request: { gang, labels } }: Task): boolean {
+  return gang !== undefined && (gang.mpi === true || labels?.['slurm.kind'] !== undefined);
+}

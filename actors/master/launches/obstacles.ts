@@ -1,0 +1,270 @@
+/**
+ * What each agent has last answered about a prerequisite, in a probe or by rejecting a launch. Tasks
+ * avoid an agent that lacks one of theirs until a probe succeeds there (decision 140).
+ */
+import type { AgentMessages, StatusUpdate } from '#protocol/agents/messages.ts';
+import type { Obstacle, Prerequisite, ProbeAnswer } from '#protocol/agents/prerequisites.ts';
+import type { AgentId, Epoch } from '#protocol/core/ids.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { LaunchObstacles } from '../../client/system/launch-host.ts';
+import type { Clock } from '../../ports/actor.ts';
+import type { Launch } from '../model/launch.ts';
+import type { Allocator } from '../scheduling/allocator/allocator.ts';
+import { Constraints } from '../scheduling/placement/constraints.ts';
+import type { AgentMessenger } from '../state/agent-messenger.ts';
+import type { AgentRegistry } from '../state/agent-registry.ts';
+
+export interface ObstacleTrackerDeps {
+  readonly clock: Clock;
+  readonly epoch: Epoch;
+  readonly agents: AgentRegistry;
+  readonly allocator: Allocator;
+  readonly messenger: AgentMessenger;
+}
+
+const PROBE_INTERVAL_MS = 5_000;
+const PROBES_PER_TICK = 4;
+/** The number of other agents that are asked whether they have what one agent misses. */
+const WITNESSES = 3;
+const HOSTS_LISTED = 5;
+/** Also the time for which a late reply is accepted. */
+const EXPIRY_INTERVAL_MS = 60_000;
+/** A prerequisite that no task has needed for this long is forgotten, with its obstacles. */
+const UNUSED_TTL_MS = 1_800_000;
+const ENTRIES_MAX = 10_000;
+
+interface Answer {
+  /** When the agent was asked. All times are monotonic. */
+  readonly atMs: number;
+  readonly obstacle: Obstacle | undefined;
+  /** When the agent began to lack the prerequisite. */
+  readonly sinceMs: number;
+  /** The agent has had the prerequisite, or was given a task that needs it. */
+  readonly isExpected: boolean;
+  /** From the last probe that found the directory. */
+  readonly fingerprint: string | undefined;
+}
+
+interface Entry {
+  readonly key: string;
+  prerequisite: Prerequisite;
+  readonly answers: Map<AgentId, Answer>;
+  usedAtMs: number;
+}
+
+export class ObstacleTracker implements LaunchObstacles {
+  private readonly deps: ObstacleTrackerDeps;
+  private readonly entries = new Map<string, Entry>();
+  /** The entries that have an obstacle, with the time of their next probe. */
+  private readonly watched = new Map<Entry, number>();
+  private readonly requests = new Map<string, { entry: Entry; atMs: number }>();
+  private lastId = 0;
+  private expiredAtMs = 0;
+
+  constructor(deps: ObstacleTrackerDeps) {
+    this.deps = deps;
+  }
+
+  get isEmpty(): boolean {
+    return this.watched.size === 0;
+  }
+
+  isAvoided(prerequisites: readonly Prerequisite[], agentId: AgentId): boolean {
+    const avoided = this.deps.agents.avoided.get(agentId);
+    return avoided !== undefined && prerequisites.some((one) => avoided.has(toKey(one)));
+  }
+
+  listConstraints(prerequisites: readonly Prerequisite[]): Constraint[] {
+    const because = 'it cannot prepare the launch';
+    return prerequisites
+      .map(toKey)
+      .filter((key) => this.watched.has(this.entries.get(key)!))
+      .map((key) => ({
+        attribute: 'prerequisite',
+        equals: key,
+        requirement: 'prerequisite',
+        because,
+      }));
+  }
+
+  listFaults(prerequisites: readonly Prerequisite[], constraints: readonly Constraint[]) {
+    const rules = new Constraints(constraints);
+    const reasons = new Map<string, string>();
+    for (const one of prerequisites)
+      for (const [agentId, { obstacle }] of this.entries.get(toKey(one))?.answers ?? []) {
+        const info = obstacle && this.deps.agents.get(agentId)?.info;
+        if (info && reasons.size < HOSTS_LISTED && rules.allow({ ...info, agentId }))
+          reasons.set(info.hostname, obstacle.message);
+      }
+    return Array.from(reasons, ([hostname, reason]) => ({ hostname, reason }));
+  }
+
+  suspect(prerequisites: readonly Prerequisite[], agentId: AgentId): void {
+    const message = 'it has rejected the task, and has not answered a probe since';
+    for (const one of prerequisites) {
+      const entry = this.use(one);
+      if (entry.answers.has(agentId)) continue;
+      this.record(entry, agentId, { obstacle: { kind: one.kind, message } });
+      // That is no problem of the host until it says so.
+      this.deps.agents.avoid(agentId, entry.key, undefined);
+    }
+  }
+
+  getFingerprint(prerequisite: Prerequisite, agentId: AgentId): string | undefined {
+    return this.entries.get(toKey(prerequisite))?.answers.get(agentId)?.fingerprint;
+  }
+
+  /** Returns the id of a new probe, for `query`. */
+  createProbe(prerequisite: Prerequisite, entry = this.use(prerequisite)): string {
+    const id = `${this.deps.epoch}-${++this.lastId}`;
+    this.requests.set(id, { entry, atMs: this.deps.clock.monotonicMs() });
+    return id;
+  }
+
+  query(requestId: string, agentId: AgentId, markerFile?: string): void {
+    const request = this.requests.get(requestId);
+    if (request === undefined) return;
+    // An agent of release 1.2 requires a path.
+    const { kind, account, path = '' } = request.entry.prerequisite;
+    const message = { type: 'probeDirectory', requestId, kind, account, path, markerFile } as const;
+    this.deps.messenger.send(agentId, message);
+  }
+
+  onReply(reply: AgentMessages['directoryProbed']): void {
+    const { agentId, requestId, obstacle, error } = reply;
+    const { entry, atMs } = this.requests.get(requestId) ?? {};
+    if (entry === undefined || this.entries.get(entry.key) !== entry) return;
+    this.record(entry, agentId, reply, atMs);
+    // Every probe also tells about its account.
+    const { kind, account, isUnproved } = entry.prerequisite;
+    if (kind !== 'directory' || account === undefined || (error && !obstacle)) return;
+    const answer = obstacle?.kind === 'account' ? { obstacle } : {};
+    this.record(this.use({ kind: 'account', account, isUnproved }), agentId, answer, atMs);
+  }
+
+  /** Records a rejection. Returns a failure instead if the user has named what no agent has. */
+  onUpdate(launch: Launch, update: StatusUpdate): StatusUpdate {
+    const { obstacle } = update;
+    if (obstacle === undefined) return update;
+    const lacking = launch.framework.launchOwner
+      .listPrerequisites?.(launch)
+      .find(({ kind, path }) => kind === obstacle.kind && path === obstacle.path);
+    if (lacking === undefined) return update;
+    const entry = this.use(lacking);
+    this.record(entry, launch.agentId, { obstacle });
+    if (!obstacle.isMissing || !this.isMistake(entry)) return update;
+    return { ...update, state: 'TASK_FAILED', reason: 'REASON_LAUNCH_FAILED' };
+  }
+
+  tick(): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    if (nowMs - this.expiredAtMs >= EXPIRY_INTERVAL_MS) this.expire(nowMs);
+    const due = this.watched.entries().filter(([, dueMs]) => dueMs <= nowMs);
+    for (const [entry] of due.take(PROBES_PER_TICK).toArray()) {
+      this.watched.delete(entry);
+      if (!entry.answers.values().some(isBlocking)) continue;
+      this.watched.set(entry, nowMs + PROBE_INTERVAL_MS);
+      this.probeAgain(entry);
+    }
+  }
+
+  private probeAgain(entry: Entry): void {
+    const { answers, prerequisite } = entry;
+    const active = this.listActive();
+    const lacking = active.filter((id) => isBlocking(answers.get(id)));
+    const isMissing = lacking.some((id) => answers.get(id)!.obstacle!.isMissing);
+    const witnesses = active.filter((id) => isMissing && !answers.get(id)?.obstacle);
+    const id = this.createProbe(prerequisite, entry);
+    const asked = prerequisite.isUnproved ? active : [...lacking, ...witnesses.slice(0, WITNESSES)];
+    for (const agentId of asked) this.query(id, agentId);
+  }
+
+  /** Without `askedAtMs`, the answer is the rejection of a launch. */
+  private record(entry: Entry, agentId: AgentId, result: ProbeAnswer, askedAtMs?: number): void {
+    const { agents, clock } = this.deps;
+    const { obstacle, fingerprint } = result;
+    const before = entry.answers.get(agentId);
+    const atMs = askedAtMs ?? clock.monotonicMs();
+    if (before !== undefined && atMs < before.atMs) return;
+    const answer: Answer = {
+      atMs,
+      obstacle,
+      sinceMs: before?.obstacle ? before.sinceMs : clock.monotonicMs(),
+      isExpected: before?.isExpected || askedAtMs === undefined || obstacle === undefined,
+      fingerprint: fingerprint ?? before?.fingerprint,
+    };
+    entry.answers.set(agentId, answer);
+    if (isBlocking(answer) && !this.watched.has(entry)) this.watched.set(entry, atMs);
+    // The task's next launch fails.
+    if (obstacle?.isMissing && this.isMistake(entry)) this.allowAll(entry);
+    else if (isBlocking(answer)) agents.avoid(agentId, entry.key, describeProblem(entry, answer));
+    else agents.allow(agentId, entry.key);
+  }
+
+  private isMistake({ prerequisite, answers }: Entry): boolean {
+    const isMissingOn = (id: AgentId) => answers.get(id)?.obstacle?.isMissing;
+    if (!prerequisite.isUnproved || this.deps.agents.isAnyReturning()) return false;
+    return this.listActive().every(isMissingOn);
+  }
+
+  private use(prerequisite: Prerequisite): Entry {
+    const key = toKey(prerequisite);
+    const entry = this.entries.get(key) ?? { key, prerequisite, answers: new Map(), usedAtMs: 0 };
+    if (!prerequisite.isUnproved) entry.prerequisite = prerequisite;
+    entry.usedAtMs = this.deps.clock.monotonicMs();
+    this.entries.set(key, entry);
+    return entry;
+  }
+
+  private expire(nowMs: number): void {
+    for (const [id, { atMs }] of this.requests)
+      if (atMs < this.expiredAtMs) this.requests.delete(id);
+    this.expiredAtMs = nowMs;
+    for (const { demands } of this.isEmpty ? [] : this.deps.allocator.pending.classes.values())
+      for (const { requirement, equals } of demands.constraints) {
+        const entry = requirement === 'prerequisite' && this.entries.get(equals!);
+        if (entry) entry.usedAtMs = nowMs;
+      }
+    for (const entry of this.entries.values()) {
+      const isSurplus = this.entries.size > ENTRIES_MAX && !this.watched.has(entry);
+      if (nowMs - entry.usedAtMs < UNUSED_TTL_MS && !isSurplus) continue;
+      this.allowAll(entry);
+      this.entries.delete(entry.key);
+      this.watched.delete(entry);
+    }
+  }
+
+  private allowAll({ key, answers }: Entry): void {
+    for (const agentId of answers.keys()) this.deps.agents.allow(agentId, key);
+  }
+
+  private listActive(): AgentId[] {
+    const { agents } = this.deps;
+    return Array.from(agents.all(), ({ id }) => id).filter((id) => agents.isActive(id));
+  }
+}
+
+function toKey({ kind, account, path }: Prerequisite): string {
+  return JSON.stringify([kind, account, path]);
+}
+
+/** No task goes to an agent that has never had its directory, so that needs no further probe. */
+function isBlocking(answer: Answer | undefined): boolean {
+  return answer?.obstacle !== undefined && (answer.isExpected || !answer.obstacle.isMissing);
+}
+
+/**
+ * Returns undefined unless the host is at fault. What it misses may have been deleted everywhere,
+ * so another host must have had the same account or directory since.
+ */
+function describeProblem({ answers, prerequisite }: Entry, own: Answer): string | undefined {
+  const { message, isMissing } = own.obstacle!;
+  if (!isMissing) return message;
+  const getInode = ({ fingerprint }: Answer) => fingerprint?.split(':')[0];
+  const hasIt = (other: Answer) =>
+    other.obstacle === undefined &&
+    other.atMs >= own.sinceMs &&
+    (prerequisite.kind === 'account' || (own.fingerprint && getInode(other) === getInode(own)));
+  const isLost = !prerequisite.isUnproved && answers.values().some(hasIt);
+  return isLost ? `${message}, although another host has it` : undefined;
+}

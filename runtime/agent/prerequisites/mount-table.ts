@@ -1,0 +1,81 @@
+/**
+ * Remembers where this host has had file systems, because a bare mount point looks like any other
+ * directory. It reads only the kernel's table, which answers even if a file system hangs.
+ */
+import { appendFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { tryReadText } from '../../basics/try-read.ts';
+
+/** A burst of launches shares one reading. */
+const READING_TTL_MS = 20;
+/** These are remembered even before a task has used them. */
+const REMOTE_TYPE = /^(nfs4?|cifs|smb3|ceph|lustre|gpfs|beegfs|virtiofs|fuse(\..*)?)$/;
+
+interface Mount {
+  readonly id: string;
+  readonly point: string;
+  readonly type: string;
+}
+
+export class MountTable {
+  /** Has one mount point on each line. */
+  readonly file: string;
+  private mounts: readonly Mount[] = [];
+  private remembered: string[] = [];
+  private readAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(file: string) {
+    this.file = file;
+    this.read();
+  }
+
+  /** Returns the mounts above a path, without following links, and remembers them. */
+  listAbove(path: string): Mount[] {
+    this.read();
+    const above = this.mounts.filter(({ point }) => contains(point, path));
+    this.remember(above);
+    return above;
+  }
+
+  /** Returns a remembered mount point above the path that has no file system now. */
+  findBare(path: string): string | undefined {
+    const mounted = this.listAbove(path).map(({ point }) => point);
+    return this.remembered.find((point) => contains(point, path) && !mounted.includes(point));
+  }
+
+  private read(): void {
+    if (performance.now() - this.readAtMs < READING_TTL_MS) return;
+    this.readAtMs = performance.now();
+    const all = (tryReadText('/proc/self/mountinfo') ?? '').split('\n').flatMap(parseMount);
+    // The automounter removes its mounts when they are idle.
+    const automatic = all.filter(({ type }) => type === 'autofs');
+    this.mounts = all.filter(
+      (one) => one.type === 'autofs' || !automatic.some(({ point }) => contains(point, one.point)),
+    );
+    this.remembered = tryReadText(this.file)?.split('\n').filter(Boolean) ?? [];
+    this.remember(this.mounts.filter(({ type }) => REMOTE_TYPE.test(type)));
+  }
+
+  private remember(mounts: readonly Mount[]): void {
+    try {
+      for (const { point } of mounts) {
+        if (this.remembered.includes(point)) continue;
+        appendFileSync(this.file, `${point}\n`);
+        this.remembered.push(point);
+      }
+    } catch {
+      // The disk is full. A later call tries again.
+    }
+  }
+}
+
+/** Parses a line of proc_pid_mountinfo(5). Leaves out the root, and the mounts of users and their sessions. */
+function parseMount(line: string): Mount[] {
+  const [, id, point, type] = /^(\d+) \S+ \S+ \S+ (\/\S+) .* - (\S+)/.exec(line) ?? [];
+  if (point === undefined || point.startsWith('/run/') || /,user_id=[1-9]/.test(line)) return [];
+  return [{ id: id!, point: point.replaceAll('\\040', ' '), type: type! }];
+}
+
+function contains(directory: string, path: string): boolean {
+  return `${resolve(path)}/`.startsWith(`${directory}/`);
+}
