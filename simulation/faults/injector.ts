@@ -21,6 +21,7 @@ import { Triggers } from './triggers.ts';
 /** Routes stay cut for long, so more frequent cuts would rarely leave a quorum. */
 const ROUTE_CUT_EVERY_MS = 10_000;
 const MASTER_STOP_EVERY_MS = 10_000;
+const MOUNT_FAULT_EVERY_MS = 3_000;
 
 export interface InjectorOptions extends FaultTargets {
   readonly logOracle: LogOracle;
@@ -173,6 +174,8 @@ function deriveEveryMs({ everyMs, agents, masters }: Profile, kind: FaultKind): 
     return 2 * everyMs.isolateLeader;
   if (kind === 'stopMaster' && agents > 0 && masters > 1 && everyMs.pause !== undefined)
     return MASTER_STOP_EVERY_MS;
+  if (kind === 'breakMount')
+    return agents > 0 && everyMs.crashInTurn ? MOUNT_FAULT_EVERY_MS : undefined;
   if (kind === 'stopNatsServer') return everyMs.restartNats;
   if (kind !== 'cutRoute' || everyMs.partition === undefined) return undefined;
   return Math.max(everyMs.partition, ROUTE_CUT_EVERY_MS);

@@ -32,6 +32,7 @@ export const faultKinds = [
   'failDisk',
   'wipeDisk',
   'rotDisk',
+  'breakMount',
   'storm',
   'stopAgent',
   'busyHost',

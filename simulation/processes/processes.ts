@@ -72,6 +72,8 @@ export class HostProcesses {
   launchFailureChance = 0;
   /** Directory fingerprints, keyed by the path of the directory or of its marker file. */
   readonly directories = new Map<string, string>();
+  /** While it is active, a launch that has a directory fails or hangs. */
+  mountFault: { message: string; hangs: boolean; isActive(): boolean } | undefined;
   /** Called before the first signal to a process takes effect. */
   onSignal: ((process: VirtualProcess) => void) | undefined;
   /** Called for each SIGKILL from the agent. */
@@ -122,6 +124,9 @@ export class HostProcesses {
       const process = this.sandboxes.get(sandbox)?.process;
       return process?.end === undefined ? process : undefined;
     };
+    const abandoned = new Set<string>();
+    const findFault = (path?: string) =>
+      path && this.mountFault?.isActive() ? this.mountFault : undefined;
     const lending: Lending = {
       yieldsToImages: true,
       runsImages: true,
@@ -138,13 +143,24 @@ export class HostProcesses {
       launch: (spec, started) => {
         if (!lifetime.mayCall()) return;
         this.observer?.onLaunch(spec.sandbox);
-        // The fork may happen even if the agent dies before it gets the result.
-        scheduler.after(random.between(100, 5000), () => {
-          if (!lifetime.isAlive && random.chance(0.5)) return;
-          const result = this.launch(spec);
-          soon(() => started(result));
-        });
+        const start = (hasHung: boolean) => {
+          // The fork may happen even if the agent dies before it gets the result. The next agent
+          // process fences off one that hangs.
+          if (!lifetime.isAlive && (hasHung || random.chance(0.5))) return;
+          const { directory: path, sandbox } = spec;
+          const fault = findFault(path);
+          if (hasHung && abandoned.has(sandbox)) soon(() => started({ failure: 'cancelled' }));
+          else if (fault?.hangs) scheduler.after(50_000, () => start(true));
+          else {
+            const obstacle =
+              fault && ({ kind: 'directory', path, message: fault.message } as const);
+            const result = obstacle ? { failure: obstacle.message, obstacle } : this.launch(spec);
+            soon(() => started(result));
+          }
+        };
+        scheduler.after(random.between(100, 5000), () => start(false));
       },
+      abandon: (sandbox) => void abandoned.add(sandbox),
       watch: (sandbox, identity, ended) => {
         if (!lifetime.mayCall()) return;
         const process = this.sandboxes.get(sandbox)?.process;
@@ -220,11 +236,12 @@ export class HostProcesses {
         if (lifetime.mayCall()) soon(() => handlers.ended({ exitCode: 127 }));
         return { ...closedPipe, resize: () => undefined, signal: () => undefined };
       },
-      probeDirectory: ({ path, markerFile }, seen) => {
+      probeDirectory: ({ kind, path = '', markerFile }, seen) => {
         const fingerprint = this.directories.get(
           markerFile === undefined ? path : `${path}/${markerFile}`,
         );
-        soon(() => seen({ fingerprint }));
+        const message = findFault(path)?.message;
+        soon(() => seen(message ? { obstacle: { kind, path, message } } : { fingerprint }));
       },
       listSandboxes: () => [...this.sandboxes.keys()].sort(),
       // Scripts use no significant disk space.

@@ -14,6 +14,8 @@ import type { StoredAttempt, StoredTask } from './stored-task.ts';
 
 /** Allows for the drift and the rounding of an agent's clock. */
 const CLOCK_TOLERANCE = 0.99;
+/** A new leader has no record of a rejection in a series. */
+const REJECTIONS_PER_FAULT_MAX = 2;
 
 const failures: readonly TaskReason[] = ['REASON_COMMAND_EXITED', 'REASON_COMMAND_SIGNALLED'];
 const losses: readonly TaskReason[] = [
@@ -142,6 +144,10 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   );
   const refusals = count(['REASON_INSUFFICIENT_RESOURCES'], partlyStarted);
   const usedMax = used + (isRequeued ? 0 : count(evictions) + refusals);
+  const { message } = attempts.at(-1)!.outcome ?? {};
+  const repeats = attempts.filter(({ outcome }) => outcome?.message === message).length;
+  if (message?.includes('is broken until') && repeats > REJECTIONS_PER_FAULT_MAX)
+    yield `was sent to a host ${repeats} times during one fault (${message})`;
   const allowed = request.retry.attempts;
   if (task.isActive && usedMin >= allowed)
     yield `starts again after ${usedMin} of ${allowed} attempts`;

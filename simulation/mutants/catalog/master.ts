@@ -234,6 +234,28 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'unprepared-launch-fails',
+    description: 'A task fails on a host that has lost its directory.',
+    edits: [
+      {
+        file: 'actors/master/launches/obstacles.ts',
+        find: 'if (!obstacle.isMissing || !this.isMistake(entry)) return update;',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'unprepared-host-not-avoided',
+    description: 'A task returns to the host that has just rejected it for its directory.',
+    edits: [
+      {
+        file: 'actors/master/launches/obstacles.ts',
+        find: 'if (lacking === undefined) return update;',
+        replace: 'if (launch) return update;',
+      },
+    ],
+  },
+  {
     name: 'retry-without-backoff',
     description: 'The delay between attempts does not grow.',
     edits: [

@@ -26,6 +26,7 @@ export function drawPlainRequest({ random, known }: DrawContext, key: string): S
   const trap = random.chance(0.1) ? "trap '' TERM; " : '';
   return {
     name: key,
+    cwd: '/home/user',
     command: `${trap}sleep ${seconds}; exit ${exitCode}`,
     env: {
       [taskEnvironment.key]: key,
