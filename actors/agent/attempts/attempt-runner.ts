@@ -37,7 +37,7 @@ import {
   withForcedKill,
 } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
-import { getNeverStartedStatus } from '../model/launch-rejections.ts';
+import { getNeverStartedStatus, rejectedAtShutdown } from '../model/launch-rejections.ts';
 import { withAllocationCheck, withHostOom } from '../model/revocation.ts';
 import { elapsedMs, getMoment, type Moment, type Uptime, withTimes } from '../model/run-time.ts';
 import type { Status, StopCause, Stopping, Verdict } from '../model/status.ts';
@@ -179,6 +179,8 @@ export class AttemptRunner implements AttemptControl {
     const preparation = new Preparation(this.deps, attempt.task!, (status) => {
       this.preparations.delete(attempt);
       attempt.end = attempt.stopping === undefined ? status : getNeverStartedStatus(attempt);
+      // The verdict of a shutdown is for a command that may have started.
+      if (attempt.stopping?.cause === 'agentShutdown') attempt.end = rejectedAtShutdown;
       attempt.lifecycle.send({ type: 'LAUNCH_FAILED' });
     });
     this.preparations.set(attempt, preparation);
