@@ -100,8 +100,8 @@ export const agentMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/agent/checkpoint/journal.ts',
-        find: 'truncate(FILE, frames.end, 0)',
-        replace: 'truncate(FILE, frames.end)',
+        find: 'truncate(JOURNAL_FILE, frames.end, 0)',
+        replace: 'truncate(JOURNAL_FILE, frames.end)',
       },
     ],
   },
