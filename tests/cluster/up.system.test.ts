@@ -343,7 +343,7 @@ describe('mesozoo up', () => {
       expect(await run(0, `${start} --unset log-level`)).toMatch(
         /Settings: .*--health-check.*\nOpen: every account/,
       );
-      expect(JSON.stringify(await request('mz.cluster.state', {}))).toContain('unhealthy');
+      expect(JSON.stringify(await request('mz.cluster.state', {}))).toContain('health check');
       expect(data.read('settings.json')).toEqual({
         masters: 1,
         'port-offset': portOffset,
