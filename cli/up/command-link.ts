@@ -19,10 +19,14 @@ export interface CommandLocation {
   readonly slurmHint?: string;
 }
 
-/** Never replaces another program. `program` is the path of cli/mesozoo. */
+/**
+ * Never replaces another program. `program` is the path of cli/mesozoo. Without `mayCreate`, only
+ * adds Slurm's commands beside an existing link.
+ */
 export function linkCommand(
   program: string,
   { PATH = '', HOME = '' }: Readonly<Record<string, string | undefined>>,
+  mayCreate = true,
 ): CommandLocation {
   // Drop the directories that npm prepends to the PATH while it runs a script.
   const directories = PATH.split(':').filter(
@@ -37,6 +41,7 @@ export function linkCommand(
         slurmHint: linkSlurmCommands(dirname(existing), directories),
       }),
     };
+  if (!mayCreate) return { name: 'mesozoo', hint: existing ?? program };
   if (existing !== undefined && !isStaleLink(existing, '/cli/mesozoo'))
     return {
       name: program,

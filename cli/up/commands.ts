@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
-import { version } from '#runtime/process/version.ts';
+import { isPackage, version } from '#runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
 import { enterServerScope } from '#supervisor/boot/server-scope.ts';
 import { removeShutdownUnit, startShutdownUnit } from '#supervisor/boot/shutdown-unit.ts';
@@ -159,7 +159,7 @@ export function addHostOptions(command: Command): Command {
       '--at-boot',
       'run as a systemd service, now and after each reboot; restarting it leaves tasks running',
     )
-    .option('--no-link', 'do not link the mesozoo command into a directory on the PATH');
+    .option('--no-link', 'do not link mesozoo and the Slurm commands into a directory on the PATH');
 }
 
 /** `external` is `rawOptions.nats` with its login. */
@@ -190,11 +190,11 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
     );
   }, kept && `Saved settings: ${kept}; --unset NAME removes one.`);
   if (options.atBoot) {
-    linkIfInteractive(options);
+    const command = linkCommands(options);
     const terminal = createStdoutTerminal();
     if (await startAtBoot(data, { settings, saved, coords: options.coords }, terminal)) {
       printSettings(data, plan, terminal);
-      return printUnitLogins({ terminal, options, data, command: undefined });
+      return printUnitLogins({ terminal, options, data, command });
     }
     if (isRunning(data)) {
       keepLogin?.();
@@ -211,7 +211,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
     stream.removeAllListeners('error').on('error', () => undefined);
   const write = isDetached() ? writeDetached : writeStdout;
   const terminal = createTerminal(write, wantsColour(process.stdout));
-  const command = linkIfInteractive(options);
+  const command = linkCommands(options);
   terminal.line(
     `${terminal.bold(`mesozoo ${version}`)} ${terminal.dim(`(data directory: ${data.path})`)}`,
   );
@@ -254,13 +254,14 @@ async function exitOnError<Result>(act: () => Result, hint?: string): Promise<Aw
 }
 
 /**
- * Links the command only in an interactive session, so that tests and scripts never change the
- * PATH's directories.
+ * A clone is linked only in an interactive session, so that tests and scripts never change the
+ * PATH's directories. A package that is on the PATH always gets Slurm's commands beside it.
  */
-function linkIfInteractive({ link }: UpOptions): CommandLocation | undefined {
+function linkCommands({ link }: UpOptions): CommandLocation | undefined {
   const isInteractive =
     process.stdin.isTTY && process.stdout.isTTY && (process.env.CI ?? '') === '';
-  return link && isInteractive ? linkCommand(COMMAND_PATH, process.env) : undefined;
+  if (!link || !(isInteractive || isPackage())) return undefined;
+  return linkCommand(COMMAND_PATH, process.env, isInteractive === true);
 }
 
 export function addDown(program: Command): void {

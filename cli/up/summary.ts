@@ -18,6 +18,7 @@ import { EXTERNAL_NATS_FILE, formatPath, getCommandName } from '#supervisor/core
 import { describeClosedSandboxes } from '#supervisor/diagnostics/settings-checks.ts';
 import { formatWebUiUrl, loginFiles, readLocalLogin } from '#supervisor/logins/login-files.ts';
 import type { ReadyCluster } from '#supervisor/supervisor.ts';
+import { SLURM_PATH_HINT } from '../slurm/links.ts';
 import type { CommandLocation } from './command-link.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -42,6 +43,7 @@ export function printSummary(deps: SummaryDeps, ready: ReadyCluster): void {
 /** Prints the logins of a cluster that a systemd unit has started, whose summary is in the journal. */
 export function printUnitLogins(deps: SummaryDeps): void {
   const { terminal, options, data } = deps;
+  printCommands(terminal, deps.command);
   warnOfClosedSandboxes(deps);
   const [login, { natsUrl }] = [readLocalLogin(data), data.readProcesses()];
   if (login === undefined || natsUrl === undefined) return;
@@ -98,8 +100,13 @@ function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): v
     terminal.line(line);
   if (logins !== undefined) terminal.line(`Access: ${logins.summary}`);
   terminal.line(`Logs: ${formatPath(data.resolve('logs'))}/`);
-  if (command !== undefined) terminal.line(`Command: ${command.hint}`);
-  if (command?.slurmHint !== undefined) terminal.line(`Slurm commands: ${command.slurmHint}`);
+  printCommands(terminal, command);
+}
+
+function printCommands(terminal: Terminal, command: CommandLocation | undefined): void {
+  if (command === undefined) return;
+  terminal.line(`Command: ${command.hint}`);
+  terminal.line(`Slurm commands: ${command.slurmHint ?? SLURM_PATH_HINT}`);
 }
 
 function printNextSteps({ terminal, options, data, command }: SummaryDeps, cluster: Cluster): void {
@@ -134,9 +141,9 @@ function printJoinedSummary(
   const dataOption = data.path === findDefaultData() ? '' : ` --data ${formatPath(data.path)}`;
   terminal.line(`This host has joined as ${terminal.bold(name)} and is ready to run tasks.`);
   terminal.line(`Logs: ${formatPath(data.resolve('logs'))}/`);
-  if (command !== undefined) terminal.line(`Command: ${command.hint}`);
+  printCommands(terminal, command);
   if (isAgentOnly)
-    terminal.line('To run commands here, log in: eval "$(ssh FIRST-HOST mesozoo whoami --env)"');
+    terminal.line('Logins: "mesozoo whoami" tells each account its user, or how to log in here.');
   terminal.line(
     terminal.dim(
       `"mesozoo down${dataOption}" stops this host, "up" restarts it, and "leave" removes it from the cluster.`,

@@ -12,8 +12,6 @@ import { DATA, type HostOptions, LabHost, type Site } from './host.ts';
 import { installOnce } from './packages.ts';
 import { hold, quote, run, runOk } from './shell.ts';
 
-const LINK_SLURM = 'command -v sbatch || ln -s "$(mesozoo slurm path)"/* /usr/local/bin';
-
 export interface LabOptions {
   /** The npm package to install. Default: that of this checkout. */
   readonly packageFile?: string | undefined;
@@ -67,7 +65,6 @@ export class Lab implements Site {
   async startCluster(upOptions = ''): Promise<LabHost> {
     const head = await this.addInstalledHost('head');
     await head.runOk(`mesozoo up --at-boot --no-example --data ${DATA} ${upOptions}`);
-    await head.runOk(LINK_SLURM);
     return head;
   }
 
@@ -75,7 +72,6 @@ export class Lab implements Site {
   async join(host: LabHost, inviteOptions = '', joinOptions = ''): Promise<void> {
     const command = await this.hosts[0]!.runOk(`mesozoo host invite ${inviteOptions}`);
     await host.runOk(`${command} --at-boot ${joinOptions}`);
-    await host.runOk(LINK_SLURM);
   }
 
   /** Returns a host that is off, with a snapshot of the disks of `original`, and a new address. */
