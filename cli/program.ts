@@ -164,7 +164,7 @@ export async function createProgram(
       'after',
       `
 Examples:
-  mesozoo up                          start a cluster on this host (same as npm start)
+  mesozoo up                          start a cluster on this host
   mesozoo submit -- echo hi           run a command on an agent and wait for it
   mesozoo ps                          list waiting and running tasks
   mesozoo logs 12                     print the output of task 12

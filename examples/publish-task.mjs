@@ -12,7 +12,7 @@ if (body === undefined || rest.length > 0)
 const { NATS_URL: servers = '127.0.0.1:4222', NATS_USER: user, NATS_PASSWORD: pass } = process.env;
 const nats = await connect({ servers, user, pass }).catch(({ message }) =>
   fail(
-    `cannot connect to ${servers}: ${message}. Check NATS_URL, NATS_USER and NATS_PASSWORD; "npm start" prints a line that sets them.`,
+    `cannot connect to ${servers}: ${message}. Check NATS_URL, NATS_USER and NATS_PASSWORD; "mesozoo up" prints a line that sets them.`,
   ),
 );
 

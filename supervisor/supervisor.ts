@@ -6,6 +6,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
+import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import type { ConnectedTransport } from '#runtime/nats/nats.ts';
 import { EXIT_INTERNAL, EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
@@ -54,7 +55,7 @@ import { createLeftError } from './hosts/up-options.ts';
 import { LoginManager, openEarlySocket, writeHttpLoginFiles } from './logins/login-manager.ts';
 import { closeSession } from './nats/close-session.ts';
 import { connectSupervisor } from './nats/connect.ts';
-import { acceptsConnections, assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
+import { assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
 import { awaitSoleCluster } from './nats/other-clusters.ts';
 import { buildServersSection, openServerLogins, type ServerLogins } from './nats/server-logins.ts';
 import { openTreeSession, type TreeSession } from './nats/tree-session.ts';

@@ -66,7 +66,8 @@ async function submitApplication(
   const settings = resolveSettings(given, context.env, home);
   const isDriverTask = isClusterMode(settings);
   // A driver in cluster mode may run on another host, where a loopback address is of no use.
-  const outside = isDriverTask && (await readExternalAddress(context.connection));
+  const isRemote = isDriverTask || context.connection.membership !== undefined;
+  const outside = isRemote && (await readExternalAddress(context.connection));
   const driverAddress = outside
     ? { ...address, url: outside.url, tls: { ca: encodeCaData(outside.authority) } }
     : address;

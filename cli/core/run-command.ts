@@ -11,7 +11,7 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type Connection, NoConnectionError } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
-import { parseLoopbackPort } from '#runtime/nats/user-connection.ts';
+import { findMembership, parseLoopbackPort } from '#runtime/nats/user-connection.ts';
 import { abbreviateTaskIds } from './abbreviate.ts';
 import { type Context, createContext, type Platform } from './context.ts';
 import { addClusterOptions, getOption, resolveClusterOptions } from './options.ts';
@@ -21,6 +21,8 @@ const OWN_JOB_COMMANDS = ['ps', 'explain', 'kill', 'scontrol', 'squeue', 'sacct'
 const BRIEF_LOGIN_MS = 200;
 /** How long such a job waits for a supervisor, before it asks its agent. */
 const URGENT_LOGIN_MS = 3_000;
+/** The same for other commands on an agent-only host, which may issue no logins anyway. */
+const JOINED_LOGIN_MS = 30_000;
 const CLUSTER_OPTIONS = ['nats', 'cluster', 'context', 'config'];
 
 /** The dependencies that every command receives. */
@@ -100,14 +102,18 @@ export async function connectCommand(
   try {
     const { address, warnings } = await resolveClusterOptions(command, env);
     for (const warning of warnings) report?.(warning);
-    const isUnlikely =
-      env[AGENT_ONLY_VARIABLE] &&
-      !isNamed &&
-      !address.credentials &&
-      parseLoopbackPort(address.url) !== undefined;
-    const isBrief = isUnlikely && OWN_JOB_COMMANDS.includes(name);
-    if (isBrief) return await platform.connect(address, report, { timeoutMs: BRIEF_LOGIN_MS });
-    const timeouts = isUrgent && hasAgent ? { loginTimeoutMs: URGENT_LOGIN_MS } : {};
+    const mayUseAgent = hasAgent && OWN_JOB_COMMANDS.includes(name);
+    const isJoined = env[AGENT_ONLY_VARIABLE] && !address.credentials;
+    // The submitter's address on loopback leads nowhere on this host.
+    if (
+      mayUseAgent &&
+      isJoined &&
+      parseLoopbackPort(address.url) &&
+      !(await findMembership(address))
+    )
+      return await platform.connect(address, report, { timeoutMs: BRIEF_LOGIN_MS });
+    const loginTimeoutMs = isUrgent ? URGENT_LOGIN_MS : JOINED_LOGIN_MS;
+    const timeouts = mayUseAgent && (isUrgent || isJoined) ? { loginTimeoutMs } : {};
     return await platform.connect(address, report, timeouts);
   } catch (error) {
     if (!hasAgent) throw error;
@@ -126,7 +132,7 @@ function explainMissingLogin(cause: unknown): Error {
   if (cause instanceof MesozooError)
     return new MesozooError(cause.code, explain(cause.message), { cause });
   if (!(cause instanceof NoConnectionError)) throw cause;
-  // The message of its cause has no remedy, which would be the second one.
+  // The message of its cause does not suggest starting a cluster.
   const { message } = cause.cause instanceof Error ? cause.cause : cause;
   return new NoConnectionError(explain(message), { cause });
 }

@@ -1,8 +1,8 @@
 /** Reserves loopback ports among the test clusters of one host, until this process exits. */
 import { randomInt } from 'node:crypto';
 import { createServer, type Server } from 'node:net';
+import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import { BLOCKED_PORTS } from '#supervisor/config/http-ports.ts';
-import { acceptsConnections } from '#supervisor/nats/nats-server.ts';
 
 /** Below the task ports and the kernel's ephemeral ports. */
 export const SINGLE_PORTS = [20_000, 30_000] as const;

@@ -24,7 +24,7 @@ export const RELAYED_BYTES_MAX = 2048;
 export const RELAY_TIMEOUT_MS = 10_000;
 
 export const OWN_JOB_ONLY =
-  'without a login, a task can only read, signal and requeue its own job, named by its number; for more, run \'eval "$(mesozoo whoami --env)"\' before you submit it, which gives your password to its hosts';
+  'without a login, a task can only read, signal and requeue its own job, named by its number; for more, its host must be trusted with its accounts, or you run \'eval "$(mesozoo whoami --env)"\' before you submit it, which gives your password to its hosts';
 
 /** Set for a task on an agent-only host, where no server of its cluster listens on loopback. */
 export const AGENT_ONLY_VARIABLE = 'MESOZOO_AGENT_ONLY';

@@ -33,3 +33,18 @@ export function getClaimedOwner({ user, password }: Login): string | undefined {
 export function getLoginOwner(login: Login | undefined): string {
   return (login && getClaimedOwner(login)) ?? LOCAL_USER;
 }
+
+/**
+ * Returns a login name that states the user's account. If NATS accepts it, a client knows that the
+ * user is its own. `hostId` is that of a host that vouches for the account.
+ */
+export function toAccountLoginName(owner: string, account: string, hostId?: string): string {
+  const host = hostId === undefined ? '' : `host_${hostId.replaceAll('-', '_')}_`;
+  const bytes = [...new TextEncoder().encode(account)];
+  return `${host}A${bytes.map((byte) => byte.toString(16).padStart(2, '0')).join('')}~${owner}`;
+}
+
+/** Whether a host has obtained the login by vouching for an account. It is valid only for NATS. */
+export function isVouched(login: Login | undefined): boolean {
+  return /^host_\w+~/.test(login?.user ?? '');
+}

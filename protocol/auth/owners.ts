@@ -29,9 +29,13 @@ export function unescapeToken(token: string): string {
   );
 }
 
-/** Returns the inbox prefix to which only this user may subscribe. */
-export function getInboxPrefix(owner: string): string {
-  return owner === LOCAL_USER ? '_INBOX' : `_MZ_INBOX.user.${escapeToken(owner)}`;
+/**
+ * Returns the inbox prefix to which only this user may subscribe. A host that vouches for the user
+ * has another, because replies to the user's other clients may contain the password.
+ */
+export function getInboxPrefix(owner: string, isVouched = false): string {
+  if (owner === LOCAL_USER) return '_INBOX';
+  return `_MZ_INBOX.user.${escapeToken(owner)}${isVouched ? '~host' : ''}`;
 }
 
 const ORIGIN_LENGTH_MAX = 64;

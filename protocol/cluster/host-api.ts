@@ -1,5 +1,5 @@
 /**
- * Host management (public API): `mz.host.invite`, `list`, `leave` and `rotate`. The
+ * Host management (public API): `mz.host.invite`, `trust`, `list`, `leave` and `rotate`. The
  * leading master authorizes a request, and a supervisor (`mesozoo up`) executes it.
  */
 import { z } from 'zod';
@@ -40,6 +40,7 @@ export const hostEndpoints = {
     request: z.strictObject({
       coord: z.boolean().default(false).describe('The new host also runs a coord'),
       master: z.boolean().default(false).describe('The new host also runs a master'),
+      trustAccounts: z.boolean().optional().describe('As for `host.trust`'),
       address: hostAddress
         .optional()
         .describe('The address at which the new host reaches the inviting host'),
@@ -55,6 +56,19 @@ export const hostEndpoints = {
     }>(),
     permission: 'operator',
     audit: auditSettings,
+    webUi: false,
+  }),
+  'host.trust': defineEndpoint({
+    description: 'Lets a joined host vouch for its accounts, or ends that with all its logins.',
+    request: z.strictObject({
+      name: hostName,
+      trustAccounts: z
+        .boolean()
+        .describe('Its accounts need no password; root there can act as any ordinary user'),
+    }),
+    reply: replyType<Record<string, never>>(),
+    permission: 'operator',
+    audit: ({ name, trustAccounts }) => auditSettings({ name, trustAccounts: `${trustAccounts}` }),
     webUi: false,
   }),
   'host.list': defineEndpoint({
@@ -151,6 +165,8 @@ export interface HostView {
   readonly tasks: number;
   /** By the cluster's clock. Absent for the first host. */
   readonly joinedAtMs?: number;
+  /** Whether its accounts log in without a password, as they always do beside a coord or master. */
+  readonly trustAccounts?: boolean;
   /** Why decommissioning is blocked, other than by running tasks. */
   readonly problem?: string;
 }

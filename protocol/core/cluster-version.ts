@@ -15,6 +15,7 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 /** What the previous release would misread, with the cluster version from which it may be written. */
 const features = {
   namedSenders: { since: '1.3', name: 'ignoring a coord that does not name its cluster' },
+  accountTrust: { since: '1.3', name: 'trusting a host with its accounts' },
   addressSources: { since: '1.3', name: "a coord's address that names its source" },
   defaultMemory: { since: '1.3', name: "a role's default memory" },
 } as const satisfies Record<string, { since: string; name: string }>;

@@ -64,6 +64,7 @@ const repeatable: {
   'cron.pause': true,
   'cron.resume': true,
   'host.leave': true,
+  'host.trust': true,
   'host.list': true,
   'host.rotate': true,
   'metrics.get': true,

@@ -87,6 +87,17 @@ export function userPermissions(cluster: string, user: string, isOperator: boole
   };
 }
 
+/** A host that vouches for a user can neither ask for the user's password nor overhear it. */
+export function vouchedPermissions(cluster: string, user: string): Permissions {
+  const { publish, denyPublish = [], subscribe } = userPermissions(cluster, user, false);
+  const events = subscribe.filter((subject) => !subject.startsWith(getInboxPrefix(user)));
+  return {
+    publish,
+    denyPublish: [...denyPublish, createSubjects(cluster, user).endpoint('user.password')],
+    subscribe: [...events, `${getInboxPrefix(user, true)}.>`],
+  };
+}
+
 /**
  * Whether the subject is prefixed with `as.<owner>` for users: true for requests to the master, and
  * for task events and logs.

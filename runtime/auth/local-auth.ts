@@ -7,20 +7,27 @@
  * reach as loopback: `{owner?}` → `{directory}`; then `{}` once the proof exists → `{login}`, `{}`
  * (connect anonymously) or `{error}`.
  */
+
 import { mkdirSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { getLoginOwner, type Login } from '#protocol/auth/logins.ts';
+import { getLoginOwner, type Login, toAccountLoginName } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from './current-account.ts';
+import { type Membership, parseMembership } from './membership.ts';
 
 /**
  * Includes the sticky bit, which no umask produces, so a directory that was created for another
  * purpose is not a valid proof.
  */
 export const PROOF_MODE = 0o1700;
-const LINE_LENGTH_MAX = 4096;
+const LINE_LENGTH_MAX = 8192;
+
+/** On an agent-only host, a login comes with the servers at which it is valid. */
+export interface LocalLogin extends Login {
+  readonly membership?: Membership | undefined;
+}
 
 export function getLoginSocketAddress(natsPort: number): string {
   return `\0mesozoo-login-${natsPort}`;
@@ -39,6 +46,8 @@ export interface ProofOptions {
   readonly owner?: string | undefined;
   /** The timeout for the server's first message. */
   readonly timeoutMs: number;
+  /** The timeout for its second one. */
+  readonly replyTimeoutMs?: number;
   /** Ends the attempt as a timeout does. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -64,8 +73,8 @@ export const PROOF_TIMEOUT_MS = 15_000;
 /** Makes one attempt. Rejects with AUTH_FAILED, or with the error of creating the user. */
 export async function proveAccount(
   natsPort: number,
-  { owner, timeoutMs, signal }: ProofOptions,
-): Promise<Login | NoLogin> {
+  { owner, timeoutMs, replyTimeoutMs = PROOF_TIMEOUT_MS, signal }: ProofOptions,
+): Promise<LocalLogin | NoLogin> {
   if (process.platform !== 'linux') return 'notIssued';
   const socket = connect(getLoginSocketAddress(natsPort));
   const nextMessage = createMessageReader(socket);
@@ -82,25 +91,33 @@ export async function proveAccount(
     const { directory } = challenge;
     if (typeof directory !== 'string') return 'notIssued';
     const hasProof = createProof(join(directory, getProofName(natsPort)));
-    socket.setTimeout(PROOF_TIMEOUT_MS);
+    socket.setTimeout(replyTimeoutMs);
     send(socket, {});
     const reply = await nextMessage();
     if (reply === undefined) return 'noAnswer';
     // Only now, because a server that drops a slow caller also removes its directory.
     if (!hasProof) return 'notIssued';
-    const { login, error } = reply as { login?: Login; error?: ErrorBody };
+    const { login, error } = reply as { login?: LocalLogin; error?: ErrorBody };
     if (error !== undefined) throw MesozooError.fromBody(error);
     if (typeof login?.user !== 'string' || typeof login.password !== 'string') return 'notIssued';
-    // Any account can bind the socket if the cluster has not. Accepting an attacker's login would
-    // make the attacker the owner of this client's tasks and secrets.
-    const loginOwner = getLoginOwner(login);
-    return loginOwner === LOCAL_USER || loginOwner === owner || loginOwner === getCurrentAccount()
-      ? login
-      : 'notIssued';
+    if (!isOwnLogin(login, owner)) return 'notIssued';
+    const { user, password, membership } = login;
+    return { user, password, membership: parseMembership(membership) };
   } finally {
     signal?.removeEventListener('abort', close);
     close();
   }
+}
+
+/**
+ * Any account can bind the socket if the cluster has not. Accepting an attacker's login would make
+ * the attacker the owner of this client's tasks and secrets.
+ */
+function isOwnLogin(login: Login, requestedOwner: string | undefined): boolean {
+  const owner = getLoginOwner(login);
+  if (owner === LOCAL_USER || owner === requestedOwner) return true;
+  const account = getCurrentAccount();
+  return owner === account || login.user.endsWith(toAccountLoginName(owner, account));
 }
 
 /** Fails in a sandbox that has its own /tmp. */

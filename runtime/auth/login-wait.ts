@@ -28,6 +28,14 @@ const UNKNOWN_SERVER_TIMEOUT_MS = 4_000;
 const FIRST_ATTEMPT_MS = 1_000;
 const NOTICE_MS = 2_000;
 const POLL_MS = 250;
+const OUTAGE_POLL_MS = 1_000;
+
+/** Its message is complete, and does not depend on the address that the client has asked for. */
+export class LoginUnavailableError extends MesozooError {
+  constructor(message: string) {
+    super('UNAVAILABLE', message);
+  }
+}
 
 /** Whether a supervisor runs, but has yet to answer. */
 export function isLoginPending(natsPort: number, reason: NoLogin): boolean {
@@ -54,6 +62,28 @@ export class LoginWait {
   /** Grows with the wait, so that a silent socket delays neither the notice nor a timeout by much. */
   get attemptTimeoutMs(): number {
     return Math.min(FIRST_ATTEMPT_MS + performance.now() - this.startedMs, PROOF_TIMEOUT_MS);
+  }
+
+  /** A job that is about to end cannot wait for a supervisor that waits for its cluster. */
+  get replyTimeoutMs(): number {
+    const { loginTimeoutMs = LOGIN_TIMEOUT_MS } = this.options;
+    return Math.min(FIRST_ATTEMPT_MS + loginTimeoutMs, PROOF_TIMEOUT_MS);
+  }
+
+  /**
+   * Resolves when the next attempt is due during an outage, or rejects with LoginUnavailableError.
+   * A person can try again, but a task would fail, so it waits longer.
+   */
+  async awaitRecovery(problem: string): Promise<void> {
+    const { loginTimeoutMs = LOGIN_TIMEOUT_MS, requestedOwner, signal } = this.options;
+    const waitedMs = performance.now() - this.startedMs;
+    if (
+      waitedMs > loginTimeoutMs ||
+      (requestedOwner === undefined && waitedMs > RESTART_TIMEOUT_MS)
+    )
+      throw new LoginUnavailableError(problem);
+    await pause(waitedMs > NOTICE_MS ? OUTAGE_POLL_MS : POLL_MS);
+    signal?.throwIfAborted();
   }
 
   /** An anonymous connection acts as `local`, so it must not replace the login of another user. */

@@ -16,6 +16,8 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { AbortedError, isTransient, MesozooError, toIndefinite } from '#protocol/core/errors.ts';
 import { mayRepeat } from '#protocol/nats/calls.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import { LoginUnavailableError } from '../auth/login-wait.ts';
+import type { Membership } from '../auth/membership.ts';
 import { systemClock } from '../basics/clock.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
 import { silentLog } from '../basics/silent-log.ts';
@@ -23,7 +25,7 @@ import { version } from '../process/version.ts';
 import type { NatsAddress } from './login/address.ts';
 import { formatConnectFailure } from './nats.ts';
 import { type SharingOptions, shareConnection } from './shared-connection.ts';
-import { connectUser, readRequestedOwner } from './user-connection.ts';
+import { type ConnectedUser, connectUser, readRequestedOwner } from './user-connection.ts';
 
 export interface ClusterAddress extends NatsAddress {
   /** First token of every subject. */
@@ -38,9 +40,11 @@ export interface Connection {
   readonly subjects: Subjects;
   /**
    * The credentials in use, whether supplied or obtained by local authentication. They are valid
-   * for HTTP too.
+   * for HTTP too, unless `isVouched`.
    */
   readonly login?: Login | undefined;
+  /** Set if an agent-only host has directed the connection to its cluster's servers. */
+  readonly membership?: Membership | undefined;
   /**
    * Resolves with the error when the server stops accepting the login, or the application closes a
    * shared connection. From then on, `call` rejects with that error.
@@ -85,8 +89,9 @@ export class NoConnectionError extends Error {
   override readonly name = 'NoConnectionError';
 }
 
-const HINT_INSIDE_TASK =
-  'specify one with --nats URL. On an agent-only host, a task uses the login that it was submitted with: run \'eval "$(mesozoo whoami --env)"\' before you submit it';
+/** The reader may be a colleague, who should not start a second cluster. */
+const NO_CLUSTER_HINT =
+  'if it is stopped, its operator can start it with "mesozoo up"; to reach another, use --nats URL';
 const CONNECT_TIMEOUT_MS = 2_000;
 const RETRY_DELAY_MS = 200;
 const RETRY_TIMEOUT_MS = 10_000;
@@ -109,7 +114,7 @@ export async function connectCluster(
   const loginRevoked = new Promise<MesozooError>((resolve) => {
     revokeLogin = resolve;
   });
-  const connected =
+  const connected: Omit<ConnectedUser, 'drain' | 'certificateExpiryMs'> =
     shareConnection(options, silentLog, revokeLogin) ??
     (await connectUser({
       signal: options.signal,
@@ -127,9 +132,11 @@ export async function connectCluster(
       version,
       ...(tls !== undefined && { tls }),
     }).catch((cause: unknown) => {
+      if (cause instanceof LoginUnavailableError)
+        throw new NoConnectionError(cause.message, { cause });
       if (cause instanceof MesozooError && cause.code === 'UNAVAILABLE')
         throw new NoConnectionError(
-          `No cluster answers at ${url}${formatConnectFailure(cause.cause)}: ${process.env.MESOZOO_TASK_ID ? HINT_INSIDE_TASK : 'start one with "npm start", or name another with --nats URL'}.`,
+          `No cluster answers at ${url}${formatConnectFailure(cause.cause)}: ${NO_CLUSTER_HINT}.`,
           { cause },
         );
       throw cause;
@@ -150,6 +157,7 @@ export async function connectCluster(
   return {
     ...connection,
     login: connected.login,
+    membership: connected.membership,
     loginRevoked,
     // `Promise.race` with `loginRevoked` would retain every reply for the lifetime of the
     // connection.

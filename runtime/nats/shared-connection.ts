@@ -5,8 +5,8 @@
 import { hostname } from 'node:os';
 import type { NatsConnection, Status, Subscription } from 'nats';
 import type { Logger, Transport } from '#actors/ports/actor.ts';
-import { getLoginOwner, type Login } from '#protocol/auth/logins.ts';
-import { LOCAL_USER, USER_NAME } from '#protocol/auth/owners.ts';
+import { getLoginOwner, isVouched, type Login } from '#protocol/auth/logins.ts';
+import { getInboxPrefix, LOCAL_USER, USER_NAME } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { NatsTransport } from './transport.ts';
 
@@ -73,7 +73,7 @@ export function shareConnection(
     isShared: true,
     owner,
     // Any other user may subscribe only under the prefix that mesozoo has given it.
-    inboxPrefix: owner === LOCAL_USER ? inboxPrefix : undefined,
+    inboxPrefix: owner === LOCAL_USER ? inboxPrefix : getInboxPrefix(owner, isVouched(login)),
     origin: hostname(),
     log,
     onClosed,

@@ -2,13 +2,27 @@
  * Connects a user's command or framework to NATS, with explicit credentials or by local
  * authentication of the Unix account.
  */
+
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import { getLoginOwner, type Login } from '#protocol/auth/logins.ts';
-import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
-import { PROOF_TIMEOUT_MS, proveAccount } from '../auth/local-auth.ts';
+import { getLoginOwner, isVouched, type Login } from '#protocol/auth/logins.ts';
+import { getInboxPrefix, LOCAL_USER } from '#protocol/auth/owners.ts';
+import { isTransient, MesozooError } from '#protocol/core/errors.ts';
+import {
+  type LocalLogin,
+  type NoLogin,
+  PROOF_TIMEOUT_MS,
+  proveAccount,
+} from '../auth/local-auth.ts';
 import { isLoginPending, LoginWait, type LoginWaitOptions } from '../auth/login-wait.ts';
+import {
+  findMembershipByCa,
+  findMembershipByPort,
+  type Membership,
+  toAddress,
+} from '../auth/membership.ts';
+import { acceptsConnections } from '../basics/accepts-connections.ts';
+import type { NatsAddress } from './login/address.ts';
 import type { Credentials } from './login/servers.ts';
 import { type ConnectedTransport, type ConnectOptions, connectTransport } from './nats.ts';
 
@@ -17,11 +31,21 @@ export type UserConnectOptions = Omit<ConnectOptions, 'role' | 'owner'> & LoginW
 export interface ConnectedUser extends ConnectedTransport {
   /** Undefined unless the connection uses a user name and password. */
   readonly login: Login | undefined;
+  /** Set if an agent-only host has directed the connection to its cluster's servers. */
+  readonly membership?: Membership | undefined;
 }
 
 /** The NATS server learns a new password shortly after the master has issued it. */
 const RELOAD_TIMEOUT_MS = 1_500;
 const RELOAD_POLL_MS = 100;
+
+const hostProblems: Readonly<Record<NoLogin, string>> = {
+  noSocket:
+    'mesozoo is not running here: run the command there, or ask an operator to start this host',
+  noAnswer: 'its supervisor does not answer: try again, or run the command there',
+  notIssued:
+    'this process cannot prove its account in /tmp: log in with the output of "mesozoo whoami --env"',
+};
 
 /**
  * Inside a task, returns the task's owner, which is `local` unless the agent sets MESOZOO_OWNER.
@@ -37,12 +61,32 @@ export function readRequestedOwner(env: Readonly<Record<string, string | undefin
 export async function connectUser(options: UserConnectOptions): Promise<ConnectedUser> {
   const { credentials, requestedOwner: owner, signal } = options;
   const hasLogin = credentials !== undefined || options.tls?.cert !== undefined;
-  const port = hasLogin ? undefined : parseLoopbackPort(options.url);
-  if (port === undefined) return connectWith(options, credentials);
+  if (hasLogin) return connectWith(options, credentials);
+  const membership = await findMembership(options);
+  const port = membership?.natsPort ?? parseLoopbackPort(options.url);
+  if (port === undefined) return connectWith(options, undefined);
   const wait = new LoginWait(port, options);
   for (;;) {
-    const outcome = await proveAccount(port, { owner, timeoutMs: wait.attemptTimeoutMs, signal });
-    if (typeof outcome !== 'string') return connectLocally(options, port, outcome);
+    const { attemptTimeoutMs: timeoutMs, replyTimeoutMs } = wait;
+    const outcome = await proveAccount(port, { owner, timeoutMs, replyTimeoutMs, signal }).catch(
+      (error: Error) =>
+        isTransient(error) ? wait.awaitRecovery(error.message) : Promise.reject(error),
+    );
+    if (outcome === undefined) continue;
+    if (typeof outcome !== 'string') {
+      if (outcome.membership === undefined && port === parseLoopbackPort(options.url))
+        return connectLocally(options, port, outcome);
+      const connected = await connectVouched(options, port, outcome, membership);
+      if (typeof connected !== 'string') return connected;
+      await wait.awaitRecovery(connected);
+      continue;
+    }
+    if (membership !== undefined) {
+      const problem = `${membership.description}, but ${hostProblems[outcome]}`;
+      if (outcome === 'notIssued') throw new MesozooError('AUTH_FAILED', problem);
+      await wait.awaitRecovery(problem);
+      continue;
+    }
     const anonymous = wait.externalRejection ?? (await tryAnonymous(options));
     if (anonymous instanceof MesozooError) {
       await wait.awaitRetry(outcome, anonymous);
@@ -51,6 +95,38 @@ export async function connectUser(options: UserConnectOptions): Promise<Connecte
     if (!mayBeManaged(anonymous) || wait.acceptsAnonymous(outcome)) return anonymous;
     await anonymous.close();
     await wait.awaitRetry(outcome);
+  }
+}
+
+/** Returns the membership of this agent-only host, if the address means its cluster. */
+export async function findMembership({ url, tls }: NatsAddress): Promise<Membership | undefined> {
+  const port = parseLoopbackPort(url);
+  return port === undefined ? findMembershipByCa(url, tls?.ca) : findMembershipByPort(port);
+}
+
+/**
+ * Connects to the servers of an agent-only host, or resolves with the problem. Any account can bind
+ * a free login socket, so the host's own file decides which servers those are. Without that file,
+ * the socket is believed only if its owner could as well have listened on the NATS port.
+ */
+async function connectVouched(
+  options: UserConnectOptions,
+  port: number,
+  login: LocalLogin,
+  known: Membership | undefined,
+): Promise<ConnectedUser | string> {
+  const membership = known ?? login.membership;
+  if (!membership || !login.membership || (!known && (await acceptsConnections(port))))
+    throw new MesozooError(
+      'AUTH_FAILED',
+      `cannot log in, because a joined host and another program both claim port ${port}: stop that program, or name a cluster and a login with --context`,
+    );
+  try {
+    return { ...(await connectLocally(options, port, login, membership)), membership };
+  } catch (error) {
+    // Each server learns of a login at its own time.
+    if (!isAuthError(error) && !isUnavailable(error)) throw error;
+    return `${membership.description}, but no server accepts the login at ${membership.url}: try again later`;
   }
 }
 
@@ -68,14 +144,24 @@ function mayBeManaged({ serverInfo }: ConnectedTransport): boolean {
 }
 
 /** Repeats local authentication after a rejection, because the password may have been rotated. */
-function connectLocally(options: UserConnectOptions, port: number, login: Login) {
+function connectLocally(
+  options: UserConnectOptions,
+  port: number,
+  login: Login,
+  membership?: Membership,
+) {
   const credentials = { kind: 'user' as const, ...login };
   let renewedAtMs = Number.NEGATIVE_INFINITY;
   let isPending = false;
   const renew = async () => {
     const proof = { owner: options.requestedOwner, timeoutMs: PROOF_TIMEOUT_MS };
-    const next = await proveAccount(port, proof).catch(() => undefined);
-    isPending = typeof next === 'string' && isLoginPending(port, next);
+    const next = await proveAccount(port, proof).catch((error: unknown) =>
+      isTransient(error) ? ('noAnswer' as const) : undefined,
+    );
+    // On an agent-only host, only a refusal is final: the server that has rejected may be lagging.
+    isPending = membership
+      ? next !== undefined
+      : typeof next === 'string' && isLoginPending(port, next);
     if (typeof next !== 'object' || next.password === credentials.password) return;
     if (getLoginOwner(next) !== getLoginOwner(login)) return;
     Object.assign(credentials, next);
@@ -88,8 +174,8 @@ function connectLocally(options: UserConnectOptions, port: number, login: Login)
     if (performance.now() > renewedAtMs + RELOAD_TIMEOUT_MS) options.onAuthRejected?.(error, count);
   };
   // Not `localhost`: on ::1, any local user could be listening on the same port.
-  const url = `nats://127.0.0.1:${port}`;
-  return connectWith({ ...options, url, onAuthRejected }, credentials, renew);
+  const address = membership ? toAddress(membership) : { url: `nats://127.0.0.1:${port}` };
+  return connectWith({ ...options, ...address, onAuthRejected }, credentials, renew);
 }
 
 /** `renew` updates the login in `credentials`. */
@@ -100,7 +186,8 @@ async function connectWith(
 ): Promise<ConnectedUser> {
   const login = credentials?.kind === 'user' ? credentials : undefined;
   const owner = getLoginOwner(login);
-  const identity = { credentials, owner, origin: hostname() };
+  const inboxPrefix = options.inboxPrefix ?? getInboxPrefix(owner, isVouched(login));
+  const identity = { credentials, owner, inboxPrefix, origin: hostname() };
   const untilMs = performance.now() + (owner === LOCAL_USER && !renew ? 0 : RELOAD_TIMEOUT_MS);
   for (;;) {
     try {

@@ -14,6 +14,7 @@ import type { HostReplies, HostRequest } from '#protocol/cluster/host-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findLocalIp } from '#runtime/net/local-address.ts';
 import { encodePublicKey } from '#runtime/net/tls/host-key.ts';
@@ -23,6 +24,7 @@ import { getKeyring } from '../config/keyring.ts';
 import { writeSettingsFile } from '../config/settings.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
+import type { LoginManager } from '../logins/login-manager.ts';
 import type { HostStatus } from './join/api.ts';
 import { buildHostStatus } from './join/client.ts';
 import { JoinService } from './join/service.ts';
@@ -30,6 +32,7 @@ import { reconcileLocalCoords } from './local-coords.ts';
 import {
   deriveHostName,
   type Enrollment,
+  getLocalAccount,
   getTlsPaths,
   loadOrCreateKey,
   writeCertificates,
@@ -45,6 +48,7 @@ import {
   updateHost,
 } from './model/registry.ts';
 import { buildAgentHostsSection } from './nats-sections.ts';
+import { readAccountTrust, setAccountTrust } from './registry/account-trust.ts';
 import { advanceDecommission, buildHostView, fetchAgents } from './registry/decommission.ts';
 import {
   createEmptyRegistry,
@@ -62,6 +66,7 @@ export interface HostControllerDeps
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly cluster: Cluster;
+  readonly logins: LoginManager;
   readonly connection: Connection;
   readonly tree: Pick<CoordClient, 'follow'>;
   readonly portOffset: number;
@@ -167,6 +172,12 @@ export class HostController {
     return {};
   }
 
+  async trust({ name, trustAccounts }: HostRequest<'trust'>): Promise<HostReplies['trust']> {
+    const nonce = trustAccounts ? randomUUID() : undefined;
+    await this.applyRegistry(await this.store.update((each) => setAccountTrust(each, name, nonce)));
+    return {};
+  }
+
   async rotate(request: HostRequest<'rotate'>): Promise<HostReplies['rotate']> {
     this.watch();
     await this.rotator.request(request);
@@ -259,6 +270,7 @@ export class HostController {
     if (!registry.hasJoined) return this.openWhileInvited(local);
     clearTimeout(this.closeTimer);
     await this.deps.cluster.configureNats('hosts', buildAgentHostsSection(registry));
+    await this.deps.logins.setTrust(readAccountTrust(registry, getLocalAccount(local)));
     await this.deps.applyStatus(buildHostStatus(registry, local.publicKey));
     this.monitorRoutes();
     await this.joinService.open(local);
@@ -296,7 +308,7 @@ export class HostController {
     if (local === undefined || local.leaving !== undefined) return;
     const { present: coords, lastNumber } = data.readCoords();
     const registry = await this.store.update((previous) => ({
-      ...updateHost(previous, local.id, { coords, masters, agents }),
+      ...updateHost(previous, local.id, { coords, masters, agents, account: getCurrentAccount() }),
       lastCoordNumber: Math.max(previous.lastCoordNumber, lastNumber),
     }));
     if (!registry.hasJoined) return;

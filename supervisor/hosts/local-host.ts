@@ -26,6 +26,7 @@ import { buildChildArguments, isNeededByOthers } from './child-arguments.ts';
 import type { HostController } from './controller.ts';
 import type { HostStatus } from './join/api.ts';
 import type { JoinApiClient } from './join/client.ts';
+import { LoginRelay } from './join/login-relay.ts';
 import { followRotation } from './join/rotation-follower.ts';
 import type { StatusWatcher } from './join/status-watcher.ts';
 import { cleanUpAfterLeave } from './leave-cleanup.ts';
@@ -74,6 +75,7 @@ export class LocalHost {
   private cluster: Cluster | undefined;
   private server: NatsServer | undefined;
   private logins: LoginManager | undefined;
+  private loginRelay: LoginRelay | undefined;
   private onRotationStep: ((step: string | undefined) => void) | undefined;
   private controller: Promise<HostController> | undefined;
   private certificates: CertificateRenewer | undefined;
@@ -148,6 +150,7 @@ export class LocalHost {
       data: this.data,
       cluster,
       signal: this.stopping.signal,
+      portOffset: this.options.portOffset,
       enrollment: () => this.enrollment,
       loadJoinClient: () => this.loadJoinClient(),
       reportError: (text: string) => this.reporter.error(text),
@@ -163,6 +166,7 @@ export class LocalHost {
       saveKeyring: (keyring) =>
         this.enroll({ ...this.enrollment!, hostSecret: keyring.current, keyring }),
     });
+    if (this.natsUrl !== undefined) this.loginRelay = new LoginRelay(shared);
     this.addresses = new AddressMonitor({
       ...shared,
       reporter: this.reporter,
@@ -179,6 +183,7 @@ export class LocalHost {
     });
     await this.addresses.check();
     await this.dropRemovedServers();
+    await this.loginRelay?.open();
     await this.certificates.prepare();
     await this.configureRoutes();
     this.watchStatus();
@@ -263,7 +268,8 @@ export class LocalHost {
       name: HostRequestName;
       request: HostRequest<'invite'> &
         HostRequest<'leave'> &
-        HostRequest<'rotate'> & { omitsAgents?: true };
+        HostRequest<'rotate'> &
+        HostRequest<'trust'> & { omitsAgents?: true };
     };
     if (reply === undefined || this.isForAnotherHost(request.address)) return;
     try {
@@ -306,6 +312,7 @@ export class LocalHost {
       data,
       reporter,
       cluster: this.cluster!,
+      logins: this.logins!,
       tree: tree.client,
       portOffset: options.portOffset,
       masters: options.masters,
@@ -330,6 +337,7 @@ export class LocalHost {
     writeEnrollment(this.data, enrollment);
     if (this.enrollment === undefined) void this.addresses!.check();
     this.enrollment = enrollment;
+    this.loginRelay?.writeMembership();
   }
 
   private async applyStatus(status: HostStatus): Promise<void> {

@@ -1,7 +1,10 @@
 /** Looks up this host's Unix accounts, for local authentication. */
+
 import { execFile } from 'node:child_process';
+import { hostname } from 'node:os';
 import { promisify } from 'node:util';
 import type { Account } from '#protocol/auth/accounts.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { tryReadText } from '#runtime/basics/try-read.ts';
 
 export interface HostAccount extends Account {
@@ -14,6 +17,11 @@ const UID_MIN = 1000;
 /** Some distributions give `nobody` a shell. */
 const NOBODY_UID = 65_534;
 const LOOKUP_MS = 10_000;
+/** Bounds the processes that wait for a name service. */
+const LOOKUPS_MAX = 64;
+
+/** The lookups in progress, which all callers share. */
+const lookups = new Map<string, Promise<HostAccount | undefined>>();
 
 /** Returns the accounts in /etc/passwd. Tests pass another directory. */
 export function listAccounts(directory = '/etc'): HostAccount[] {
@@ -23,15 +31,53 @@ export function listAccounts(directory = '/etc'): HostAccount[] {
   );
 }
 
-/** Also looks in directory services. Returns undefined for a uid without a name. */
+/**
+ * Also looks in directory services. Returns undefined for a uid without a name. Rejects as
+ * `lookUpAccount` does.
+ */
 export async function findAccount(uid: number): Promise<HostAccount | undefined> {
   const listed = listAccounts().find((account) => account.uid === uid);
   if (listed !== undefined) return listed;
-  const { stdout } = await promisify(execFile)('getent', ['passwd', String(uid)], {
-    timeout: LOOKUP_MS,
-  }).catch(() => ({ stdout: '' }));
+  const account = await lookUpAccount(String(uid));
   // A directory service may assign any uid to a person.
-  return parsePasswd(stdout).map((account) => ({ ...account, isHuman: true }))[0];
+  return account && { ...account, isHuman: true };
+}
+
+/** Asks the name service for a name or uid. Rejects with UNAVAILABLE if that takes too long. */
+export async function lookUpAccount(key: string): Promise<HostAccount | undefined> {
+  if (!lookups.has(key) && lookups.size >= LOOKUPS_MAX) throw createSilenceError(key);
+  if (!lookups.has(key))
+    lookups.set(
+      key,
+      runGetent(key).finally(() => lookups.delete(key)),
+    );
+  return lookups.get(key);
+}
+
+/** A name service that is down gives the same answer as for an unknown uid, so this is retried. */
+export function createUnknownUidError(uid: number): MesozooError {
+  return new MesozooError(
+    'UNAVAILABLE',
+    `cannot log in, because uid ${uid} has no account name on ${hostname()}: its name service may be down; try again when "getent passwd ${uid}" shows the account`,
+  );
+}
+
+function createSilenceError(key: string): MesozooError {
+  return new MesozooError(
+    'UNAVAILABLE',
+    `cannot log in, because the name service of ${hostname()} does not answer: try again when "getent passwd ${key}" does`,
+  );
+}
+
+async function runGetent(key: string): Promise<HostAccount | undefined> {
+  try {
+    const options = { timeout: LOOKUP_MS, killSignal: 'SIGKILL' } as const;
+    const { stdout } = await promisify(execFile)('getent', ['passwd', '--', key], options);
+    return parsePasswd(stdout, tryReadText('/etc/login.defs'))[0];
+  } catch (error) {
+    if ((error as { killed?: boolean }).killed) throw createSilenceError(key);
+    return undefined;
+  }
 }
 
 function parsePasswd(passwd: string, loginDefinitions = ''): HostAccount[] {

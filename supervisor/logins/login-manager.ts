@@ -1,18 +1,23 @@
 /**
  * Manages access to the supervisor's own nats-server: logins for the users stored in the znode
- * tree, local authentication for this host's accounts, and anonymous access if it was asked for.
+ * tree, local authentication for this host's accounts and those of the hosts that are trusted
+ * with theirs, and anonymous access if it was asked for.
  */
 
 import { EventEmitter, once } from 'node:events';
 import { z } from 'zod';
 import { followUsers, type Users } from '#actors/client/watches/known-users.ts';
+import { parseGrants } from '#actors/shared/auth/grants.ts';
 import { deriveLogins, userLogins } from '#actors/shared/auth/user-logins.ts';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
-import type { Login } from '#protocol/auth/logins.ts';
-import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { userRecord } from '#protocol/auth/user-api.ts';
+import { type Login, toAccountLoginName } from '#protocol/auth/logins.ts';
+import { LOCAL_USER, USER_NAME } from '#protocol/auth/owners.ts';
+import { EVERYBODY, type Grant, userRecord } from '#protocol/auth/user-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { NatsLogin } from '#protocol/nats/nats-config.ts';
+import { userPermissions } from '#protocol/nats/permissions.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import { createConnection } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { findOrphans } from '../children/orphans.ts';
@@ -21,12 +26,24 @@ import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
 import { readReplyPrefixes, type UpOptions } from '../config/options.ts';
 import type { Reporter } from '../core/reporter.ts';
-import { acceptsConnections } from '../nats/nats-server.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
-import { findAccount } from './accounts.ts';
+import {
+  createUnknownUidError,
+  findAccount,
+  type HostAccount,
+  listAccounts,
+  lookUpAccount,
+} from './accounts.ts';
 import { writeLoginFiles } from './login-files.ts';
 import { type LoginSocket, openLoginSocket } from './login-server.ts';
-import { resolveOwner } from './rules.ts';
+import { refuse, resolveOwner } from './rules.ts';
+import {
+  type AccountTrust,
+  createVouchingRule,
+  deriveVouchedLogin,
+  listVouchedLogins,
+  type VouchingFacts,
+} from './vouching.ts';
 
 export interface LoginManagerDeps {
   readonly data: DataDirectory;
@@ -53,7 +70,10 @@ export class LoginManager {
   private users: Users;
   private tree: TreeSession | undefined;
   private hasReadTree = false;
-  private usersWatch: { stop(): void } | undefined;
+  /** These two are undefined until they have been read. */
+  private grants: readonly Grant[] | undefined;
+  private trust: AccountTrust | undefined;
+  private watches: { stop(): void }[] = [];
   private socket: LoginSocket | undefined;
   private writeTimer: NodeJS.Timeout | undefined;
   private hasReportedFailure = false;
@@ -67,22 +87,62 @@ export class LoginManager {
 
   /** Call this before nats-server starts. Rejects with PORT_TAKEN. */
   async open(earlySocket?: LoginSocket): Promise<void> {
+    // A host may have lost its trust while this one was down.
+    if (earlySocket === undefined) await this.deps.cluster.configureNats('vouched', {});
     await this.write();
     if (process.platform !== 'linux') return;
     this.socket = earlySocket ?? (await openLoginSocket(this.deps.cluster.natsPort));
     this.socket.serve((uid, owner) => this.resolveLogin(uid, owner));
   }
 
-  /** Watches the users. Called for each new NATS connection. */
+  /** Watches the users and grants. Called for each new NATS connection. */
   follow(tree: TreeSession): void {
-    this.usersWatch?.stop();
+    for (const watch of this.watches) watch.stop();
     this.tree = tree;
     this.connected.resolve();
-    this.usersWatch = followUsers(tree.client, (users) => {
+    const usersWatch = followUsers(tree.client, (users) => {
       this.users = users;
       this.hasReadTree = true;
       this.scheduleWrite(0);
     });
+    const grantsWatch = tree.client.follow('get', treePaths.grants, (result) => {
+      if (!result.ok && result.error.code !== 'NO_NODE') return;
+      this.grants = result.ok && result.value.kind === 'get' ? decodeGrants(result.value.data) : [];
+      this.scheduleWrite(0);
+    });
+    this.watches = [usersWatch, grantsWatch];
+  }
+
+  /** Resolves when NATS has been told to drop the logins of other hosts. Rejects on a disk error. */
+  setTrust(trust: AccountTrust): Promise<void> {
+    this.trust = trust;
+    return this.configureVouchedLogins();
+  }
+
+  /** Returns a login for an account of another host. Rejects with AUTH_FAILED or UNAVAILABLE. */
+  async vouch(
+    host: { readonly id: string; readonly name: string },
+    account: HostAccount,
+    requestedOwner: string | undefined,
+  ): Promise<Login> {
+    const facts = this.readVouchingFacts();
+    if (facts === undefined) throw new MesozooError('UNAVAILABLE', 'no coord has answered yet');
+    const nonce = facts.nonces.get(host.id);
+    if (nonce === undefined)
+      refuse(
+        `it is not trusted with its accounts (an operator can change that with "mesozoo host invite --host ${host.name} --trust-accounts")`,
+      );
+    if (!account.isHuman) refuse(`it may not vouch for the system account ${account.name}`);
+    const owner = resolveOwner({ account, isStarter: false, requestedOwner }, facts.users, false)!;
+    const user = facts.users.get(owner);
+    const accounts = user ? facts.accounts : [...facts.accounts, await confirmAccount(owner)];
+    const findRefusal = createVouchingRule({ ...facts, accounts });
+    const refusal = findRefusal(owner, user ?? { account: owner, groups: [] });
+    if (refusal !== undefined) refuse(`it may not vouch for ${owner}, who ${refusal}`);
+    if (user !== undefined)
+      return deriveVouchedLogin(this.digest().current, [host.id, nonce], [owner, user]);
+    if (!this.users.has(owner)) await this.addUser(owner);
+    return this.vouch(host, account, requestedOwner);
   }
 
   /** Changes the passwords of roles and users in one reload. Rejects on a disk error. */
@@ -94,7 +154,16 @@ export class LoginManager {
 
   /** The NATS logins of `local` and all users. */
   get natsLogins(): readonly NatsLogin[] {
-    return userLogins(DEFAULT_CLUSTER, this.digest, this.users, readReplyPrefixes());
+    const byAccount = [...this.users].flatMap(([name, { isOperator }]) => {
+      const login = this.getAccountLogin(name);
+      return login
+        ? { ...login, permissions: userPermissions(DEFAULT_CLUSTER, name, isOperator) }
+        : [];
+    });
+    return [
+      ...userLogins(DEFAULT_CLUSTER, this.digest, this.users, readReplyPrefixes()),
+      ...byAccount,
+    ];
   }
 
   /** Undefined while anonymous connections are accepted. */
@@ -112,7 +181,7 @@ export class LoginManager {
 
   close(): void {
     clearTimeout(this.writeTimer);
-    this.usersWatch?.stop();
+    for (const watch of this.watches) watch.stop();
     this.socket?.close();
   }
 
@@ -137,18 +206,37 @@ export class LoginManager {
   }
 
   private async write(): Promise<void> {
-    await this.deps.cluster.configureNats('users', {
+    const configured = this.deps.cluster.configureNats('users', {
       logins: this.natsLogins,
       ...(this.deps.anonymous !== 'on' && {
         disablesAnonymous: 'the cluster was started without --anonymous on',
       }),
     });
+    // Both sections go into one reload.
+    await Promise.all([configured, this.configureVouchedLogins()]);
     const { data, cluster } = this.deps;
     data.write(USERS_CACHE_FILE, [...this.users]);
     // Not the newest login, whose name has a prefix while a rotation is prepared.
     const logins = deriveLogins(this.digest, this.users, LOCAL_USER);
     const login = logins.find(({ user }) => user === LOCAL_USER)!;
     writeLoginFiles(data, login, cluster.httpPorts.masters[0]);
+  }
+
+  private async configureVouchedLogins(): Promise<void> {
+    const facts = this.readVouchingFacts();
+    if (facts === undefined) return;
+    const logins = listVouchedLogins(this.digest().current, facts);
+    // An unchanged section causes no reload.
+    await this.deps.cluster.configureNats(
+      'vouched',
+      logins.length > 0 ? { outer: { logins } } : {},
+    );
+  }
+
+  private readVouchingFacts(): VouchingFacts | undefined {
+    const { trust, users, grants } = this;
+    if (!this.hasReadTree || trust === undefined || grants === undefined) return undefined;
+    return { ...trust, users, grants, accounts: listAccounts() };
   }
 
   private async resolveLogin(uid: number, requestedOwner?: string): Promise<Login | undefined> {
@@ -162,10 +250,7 @@ export class LoginManager {
     const account = await findAccount(uid);
     if (account === undefined) {
       if (isAnonymousOn) return undefined;
-      throw new MesozooError(
-        'AUTH_FAILED',
-        `uid ${uid} has no account name, so it cannot be mapped to a user`,
-      );
+      throw createUnknownUidError(uid);
     }
     const resolveCurrentOwner = () =>
       resolveOwner({ account, isStarter, requestedOwner }, this.users, isAnonymousOn);
@@ -178,7 +263,15 @@ export class LoginManager {
       if (!this.users.has(owner)) await this.addUser(owner);
       resolveCurrentOwner();
     }
-    return this.getNewestLogin(owner);
+    const byAccount = owner === requestedOwner ? undefined : this.getAccountLogin(owner);
+    return byAccount ?? this.getNewestLogin(owner);
+  }
+
+  /** Only a user whose account is no valid user name needs a login that states the account. */
+  private getAccountLogin(owner: string): Login | undefined {
+    const account = this.users.get(owner)?.account ?? owner;
+    const [login] = USER_NAME.test(account) ? [] : deriveLogins(this.digest, this.users, owner);
+    return login && { ...login, user: toAccountLoginName(owner, account) };
   }
 
   private getNewestLogin(owner: string): Login | undefined {
@@ -204,6 +297,25 @@ export class LoginManager {
           cause,
         });
       });
+  }
+}
+
+/** A host could otherwise create a user for another name of root, or for a service on a third host. */
+async function confirmAccount(name: string): Promise<HostAccount> {
+  const account = await lookUpAccount(name);
+  if (account?.name === name) return account;
+  throw new MesozooError(
+    'UNAVAILABLE',
+    `its server finds no account ${name}: the name service there is down, or an operator has to run "mesozoo user add ${name}"`,
+  );
+}
+
+/** With invalid data, anybody may be an operator, so no host gets a login. */
+function decodeGrants(data: Uint8Array): Grant[] {
+  try {
+    return parseGrants(JSON.parse(Buffer.from(data).toString()));
+  } catch {
+    return [{ to: `@${EVERYBODY}`, right: 'operate' }];
   }
 }
 

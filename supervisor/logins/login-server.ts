@@ -6,12 +6,12 @@ import { once } from 'node:events';
 import { chmodSync, lstatSync, mkdtempSync, rmdirSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import type { Login } from '#protocol/auth/logins.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import {
   createMessageReader,
   getLoginSocketAddress,
   getProofName,
+  type LocalLogin,
   PROOF_MODE,
   PROOF_TIMEOUT_MS,
   send,
@@ -20,7 +20,10 @@ import {
 /**
  * Resolves with undefined if the account needs no login. A MesozooError is passed on to the client.
  */
-export type LoginResolver = (uid: number, owner: string | undefined) => Promise<Login | undefined>;
+export type LoginResolver = (
+  uid: number,
+  owner: string | undefined,
+) => Promise<LocalLogin | undefined>;
 
 /** A further connection evicts the oldest one, so a flood mostly evicts itself. */
 const CALLERS_MAX = 256;

@@ -7,6 +7,7 @@ const users = new Map([
   ['gone', createUser('gone', { isRemoved: true })],
   ['bob', createUser('robert')],
   ['ci', createUser('builder')],
+  ['dee', createUser('LAB\\dee')],
   ['one', createUser('shared')],
   ['two', createUser('shared')],
 ]);
@@ -43,6 +44,7 @@ test.each<[string, string | undefined, boolean, string | RegExp]>([
   ['builder', 'ci', false, /^ci$/],
   ['shared', 'two', false, /^refused: several users/],
   ['local', undefined, false, /^refused: .* is not a valid user name/],
+  ['LAB\\dee', undefined, false, /^dee$/],
   ['a b', undefined, false, /^refused: .* is not a valid user name/],
 ])(
   'the account %s, requesting owner %s while anonymous access is %s',

@@ -23,7 +23,9 @@ export function resolveOwner(
 ): string | undefined {
   if (isStarter && (requestedOwner ?? LOCAL_USER) === LOCAL_USER) return LOCAL_USER;
   const name =
-    requestedOwner === undefined || requestedOwner === LOCAL_USER ? account.name : requestedOwner;
+    requestedOwner === undefined || requestedOwner === LOCAL_USER
+      ? findOwnUser(account, users)
+      : requestedOwner;
   const record = users.get(name);
   if (record === undefined) {
     if (isStarter || name !== account.name)
@@ -31,7 +33,9 @@ export function resolveOwner(
     // With `--anonymous on`, a service account or a task of `local` needs no user of its own.
     if (isAnonymousOn && (requestedOwner === LOCAL_USER || !account.isHuman)) return undefined;
     if (name === LOCAL_USER || !USER_NAME.test(name))
-      refuse(`the account name ${name} is not a valid user name: ask an operator for a login`);
+      refuse(
+        `the account name ${name} is not a valid user name: ask an operator to run "mesozoo user add NAME --account '${name}'"`,
+      );
     return name;
   }
   if (record.isRemoved)
@@ -50,6 +54,12 @@ export function resolveOwner(
   return name;
 }
 
-function refuse(message: string): never {
+/** An account such as `DOMAIN\ada` cannot name its user, so an operator has to add one. */
+function findOwnUser({ name }: HostAccount, users: Users): string {
+  if (USER_NAME.test(name)) return name;
+  return [...users].find(([, user]) => user.account === name && !user.isRemoved)?.[0] ?? name;
+}
+
+export function refuse(message: string): never {
   throw new MesozooError('AUTH_FAILED', message);
 }

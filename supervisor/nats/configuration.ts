@@ -39,7 +39,7 @@ export interface NatsSection {
    */
   readonly outer?: {
     readonly settings?: NatsSettings & { readonly host: string; readonly port: number };
-    readonly logins?: readonly KeyLogin[];
+    readonly logins?: readonly (KeyLogin | NatsLogin)[];
   };
 }
 

@@ -6,7 +6,6 @@
 import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -101,17 +100,6 @@ export async function assertPortFree(port: number): Promise<void> {
     `NATS cannot listen on port ${port} (${errorCode}): stop the process that uses it, use that server with ` +
       `--nats nats://127.0.0.1:${port}, or shift all ports with --port-offset 100`,
   );
-}
-
-export function acceptsConnections(port: number, host = '127.0.0.1'): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, host);
-    socket.once('connect', () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once('error', () => resolve(false));
-  });
 }
 
 async function install(sources: readonly Source[], progress: Progress): Promise<NatsServer> {

@@ -4,14 +4,10 @@
  */
 import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
+import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import type { Child } from '../children/child.ts';
 import type { NatsConfiguration, NatsSection } from './configuration.ts';
-import {
-  acceptsConnections,
-  buildNatsServerCommand,
-  hasReloadFaults,
-  type NatsServer,
-} from './nats-server.ts';
+import { buildNatsServerCommand, hasReloadFaults, type NatsServer } from './nats-server.ts';
 
 const POLL_MS = 20;
 /**

@@ -14,6 +14,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { HostReplies } from '#protocol/cluster/host-api.ts';
 import { hostInboxPrefix } from '#protocol/nats/subjects.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import { CertificateAuthority } from '#runtime/net/tls/authority.ts';
 import { createNkeyAuthenticator } from '#runtime/net/tls/host-key.ts';
 import { generateHttpsKey } from '#runtime/net/tls/renewal.ts';
@@ -24,7 +25,7 @@ import { callJoinServer, fingerprintServer } from '#supervisor/hosts/join/reques
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { getHostPorts } from '#supervisor/hosts/model/ports.ts';
 import type { HostRegistry } from '#supervisor/hosts/model/registry.ts';
-import { acceptsConnections, findNatsServer } from '#supervisor/nats/nats-server.ts';
+import { findNatsServer } from '#supervisor/nats/nats-server.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 
 const entry = join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
@@ -161,7 +162,7 @@ test(
     await endTask(taskId, 'before');
     await expect(connectToFirst()).rejects.toThrow(/Authorization/);
     // The saved context lets the command line find the cluster, but contains no credentials.
-    expect((await psByContext()).all).toMatch(/tls:.* rejected a connection without credentials/);
+    expect((await psByContext()).all).toMatch(/belongs to the cluster of .* not trusted/);
     // That context does not become the default when the cluster runs on the same host.
     expect((await mesozoo('ps')).all).not.toContain('tls:');
   },
@@ -268,7 +269,7 @@ test(
     const coords = async () => (await listHosts()).map((host) => host.coords);
     await expect.poll(coords).toEqual([[1], [], [4], [5]]);
     await expect.poll(() => readEnrollment(getData(agentHost))?.servers.length).toBe(3);
-    expect((await psByContext()).all).toContain('rejected a connection without credentials');
+    expect((await psByContext()).all).toContain('not trusted with its accounts');
     // Pause instead of killing, so that no connection is closed, as in a power loss.
     signalAll('first', 'SIGSTOP');
     operatorHost = 'd';

@@ -333,6 +333,7 @@ const table = {
       'tests/cluster/python.',
       'tests/existing-nats/logins.',
       'tests/cluster/logins.',
+      'tests/hosts/lab/trust.',
       'tests/operations/upgrade/logins.',
       'tests/operations/rotation/rotation.w',
     ],

@@ -142,6 +142,7 @@ const rows: readonly Row[] = [
   ['host.list', 'everybody', {}],
   ['host.invite', 'operators', {}],
   ['host.rotate', 'operators', {}],
+  ['host.trust', 'operators', { name: 'none', trustAccounts: false }],
   ['host.leave', 'operators', { name: 'none' }],
   ['role.list', 'everybody', {}],
   ['role.shares', 'everybody', {}],

@@ -188,6 +188,6 @@ function NoActors({ total }: { total: number }): VNode {
   const isOpen = store.connection.value.state === 'open';
   return html`<div class="actors-empty">
     <p>${isOpen ? 'No actors yet.' : 'Not connected yet.'}</p>
-    ${isOpen && html`<p>Is a cluster running? <code>npm start</code> starts one.</p>`}
+    ${isOpen && html`<p>Is a cluster running? <code>mesozoo status</code> tells.</p>`}
   </div>`;
 }

@@ -1,6 +1,6 @@
 /** Stores all grants, as one list in one znode. */
 
-import { EVERYBODY, type Grant, grantsRecord } from '#protocol/auth/user-api.ts';
+import { EVERYBODY, type Grant } from '#protocol/auth/user-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
@@ -8,13 +8,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-
-/**
- * How `docker` is stored. Release 1.2 would drop all grants if it found an unknown permission, but
- * operators need this one before they finalize an upgrade. That release keeps this form, gives it no
- * effect in any real role, and removes it with its user.
- */
-const STORED_DOCKER = { right: 'image-user', role: 'mesozoo-docker-as-root' } as const;
+import { filterGrants, parseGrants, toStored } from '../../shared/auth/grants.ts';
 
 export class GrantStore {
   /** By default every user may submit. */
@@ -27,8 +21,7 @@ export class GrantStore {
 
   /** Returns the grants that apply to a user. */
   findApplicable(name: string, groups: readonly string[]): readonly Grant[] {
-    const names = new Set([name, ...[EVERYBODY, ...groups].map((group) => `@${group}`)]);
-    return this.list.filter(({ to }) => names.has(to));
+    return filterGrants(this.list, name, groups);
   }
 
   has(grant: Grant): boolean {
@@ -63,7 +56,7 @@ export class GrantStore {
   /** Loads the grants that an earlier leader has stored. */
   recover(reader: RecordReader): void {
     const load = (stored: unknown) => {
-      this.list = grantsRecord.parse(stored).map(fromStored);
+      this.list = parseGrants(stored);
     };
     // Fail closed: unparsable data grants nothing.
     this.record.recover(reader, ROOT, load, { onSkipped: () => load([]) });
@@ -78,15 +71,6 @@ export class GrantStore {
     if (retained.length < this.list.length) this.record.put(ROOT, retained.map(toStored));
     this.list = retained;
   }
-}
-
-function toStored(grant: Grant): Grant {
-  return grant.right === 'docker' ? { to: grant.to, ...STORED_DOCKER } : grant;
-}
-
-function fromStored(grant: Grant): Grant {
-  const docker = { to: grant.to, right: 'docker' } as const;
-  return isSame(grant, toStored(docker)) ? docker : grant;
 }
 
 function isSame(one: Grant, other: Grant): boolean {

@@ -8,6 +8,7 @@ import {
   type HostRequestName,
   NO_SUPERVISOR,
 } from '#protocol/cluster/host-api.ts';
+import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -22,10 +23,12 @@ const deadlinesMs = {
   list: 4_000,
   leave: 4_000,
   rotate: 4_000,
+  trust: 4_000,
 } as const;
 
 type Deps = Pick<Ports, 'clock' | 'random' | 'transport'> & {
   readonly subjects: Subjects;
+  readonly clusterVersion: { readonly current: string };
   readonly hosts: HostList;
 };
 
@@ -77,9 +80,16 @@ export class SupervisorRelay {
 
   private forward(
     name: HostRequestName,
-    request: { readonly address?: string; readonly omitsAgents?: true },
+    request: {
+      readonly address?: string;
+      readonly omitsAgents?: true;
+      readonly trustAccounts?: boolean;
+    },
     done: (outcome: Outcome) => void,
   ): void {
+    const { current } = this.deps.clusterVersion;
+    if (request.trustAccounts !== undefined && !isFeatureEnabled('accountTrust', current))
+      throw refuseFeature('accountTrust', current);
     this.requests ??= new RequestMultiplexer(this.deps);
     // Only the supervisors know which host has a given address, so all of them get the request.
     const subject = this.deps.subjects.supervisors(request.address === undefined ? 'any' : 'all');

@@ -1,6 +1,6 @@
 /** `mesozoo user add|rm|ls|password|nats-config`: manages the users of the cluster. */
 import { type Command, Option } from 'commander';
-import { toLoginName } from '#protocol/auth/logins.ts';
+import { isVouched, toLoginName } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { UserView } from '#protocol/auth/user-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -123,6 +123,12 @@ function addPassword(user: Command, deps: CommandDeps): void {
       name: string | undefined,
       { renew, next }: { renew?: boolean; next?: boolean },
     ) => {
+      // NATS would refuse the request, without this remedy.
+      if (isVouched(context.connection.login))
+        throw new MesozooError(
+          'NOT_ALLOWED',
+          'an agent-only host gets no passwords: run this command on a host with a coord or master',
+        );
       const reply = await context.connection.call('user.password', { name, renew });
       if (renew) await waitUntilNatsAccepts(context, command, reply.name, reply.password);
       if (next && reply.next === undefined)

@@ -4,7 +4,7 @@
  */
 
 import { type Command, Option } from 'commander';
-import type { Login } from '#protocol/auth/logins.ts';
+import { isVouched, type Login } from '#protocol/auth/logins.ts';
 import { getInboxPrefix } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -44,7 +44,8 @@ export function addWhoami(program: Command, deps: CommandDeps): void {
   setAction(deps, command, async (context, { credentials, env }: WhoamiOptions) => {
     const { address } = await resolveClusterOptions(command, context.env);
     if (env) await printVariables(context, address.url);
-    else if (credentials) printCredentials(context, address.url);
+    else if (credentials)
+      printCredentials(context, context.connection.membership?.url ?? address.url);
     else await printUser(context);
     return exitCodes.ok;
   });
@@ -63,11 +64,16 @@ async function printUser(context: Context): Promise<void> {
 }
 
 function printCredentials(context: Context, url: string): void {
-  const { owner, subjects } = context.connection;
+  const { owner, subjects, membership } = context.connection;
   // There are no credentials to print, but a program still needs the address.
   if (context.json && context.connection.login === undefined) context.printJson({ url });
   const login = requireLogin(context.connection, url);
-  const details = { ...login, url: withLogin(url, login), inboxPrefix: getInboxPrefix(owner) };
+  const details = {
+    ...login,
+    url: withLogin(url, login),
+    inboxPrefix: getInboxPrefix(owner, isVouched(login)),
+    ca: membership?.ca,
+  };
   if (context.json)
     context.printJson({ ...details, submitSubject: subjects.endpoint('task.submit') });
   else
@@ -76,6 +82,7 @@ function printCredentials(context: Context, url: string): void {
         ['user', details.user],
         ['password', details.password],
         ['address', details.url],
+        ...(membership ? [['CA', membership.ca] as const] : []),
         ['inbox prefix', details.inboxPrefix],
         ['subjects', `${subjects.endpoint('task.submit')}, ${subjects.taskEvents('*')}, …`],
       ]),

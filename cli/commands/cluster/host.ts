@@ -1,18 +1,23 @@
 /** `mesozoo host ls|invite`: lists the hosts, and creates a join command for a new one. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { HostReplies, HostView } from '#protocol/cluster/host-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { RequestOptions } from '#runtime/nats/client-connection.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
+import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { listResourceColumns } from '../../format/agent-columns.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
+
+const TRUST_PRICE = `Root on a host that is trusted with its accounts, and the account that runs mesozoo there, can act as any ordinary user
+on all hosts. Operators, users with "docker", system accounts and the cluster's own account get no login there.`;
 
 export function addHost(program: Command, deps: CommandDeps): void {
   const host = program
@@ -33,25 +38,48 @@ export function defineInvite(command: Command, deps: CommandDeps): void {
       '--address <address>',
       "address at which the new host reaches this one (default: this host's first address)",
     )
+    .option('--trust-accounts', "let the host's accounts and jobs log in without a password")
+    .option('--no-trust-accounts', 'withdraw that trust, and end the logins that the host has')
+    .addOption(
+      new Option('--host <name>', 'change the trust of a joined host, and invite none').conflicts([
+        'coord',
+        'master',
+        'address',
+      ]),
+    )
     .addHelpText(
       'after',
       `
 The join token is valid for one host and one hour. The new host runs an agent and may act only as that agent; with
 --coord or --master it is fully trusted. Once a host has joined, every connection needs credentials.
 
+${TRUST_PRICE}
+
 Examples:
   mesozoo host invite
   mesozoo host invite --coord --master
+  mesozoo host invite --trust-accounts
+  mesozoo host invite --host gpu-1 --no-trust-accounts
   ssh gpu-1 "$(mesozoo host invite)"`,
     );
-  invite.action(({ coord, master, address }: CallRequest<'host.invite'>) =>
+  invite.action((options: CallRequest<'host.invite'> & { readonly host?: string }) =>
     runWithCluster(deps, invite, async (context) => {
       const { connection } = context;
+      const { coord, master, address, host, trustAccounts } = options;
+      if (host !== undefined) return changeTrust(context, host, trustAccounts);
+      if (trustAccounts === false)
+        throw new MesozooError('BAD_ARGUMENT', '--no-trust-accounts needs --host NAME');
       const reply = await connection.call(
         'host.invite',
-        { coord, master, address },
+        { coord, master, address, ...(trustAccounts && { trustAccounts }) },
         { deadlineMs: limits.inviteDeadlineMs + 1_000, isLongRunning: true },
       );
+      if (trustAccounts)
+        context.report(
+          coord || master
+            ? 'A host with a coord or master is trusted with everything.'
+            : TRUST_PRICE,
+        );
       if (reply.warning !== undefined) context.report(`mesozoo: ${sanitize(reply.warning)}`);
       if (context.json) context.printJson(reply);
       else {
@@ -61,6 +89,17 @@ Examples:
       return exitCodes.ok;
     }),
   );
+}
+
+async function changeTrust(context: Context, name: string, trustAccounts: boolean | undefined) {
+  if (trustAccounts === undefined)
+    throw new MesozooError('BAD_ARGUMENT', '--host needs --trust-accounts or --no-trust-accounts');
+  await context.connection.call('host.trust', { name, trustAccounts });
+  context.report(
+    trustAccounts ? TRUST_PRICE : 'Its logins end now. What was submitted from there goes on.',
+  );
+  const text = `${name} is ${trustAccounts ? '' : 'not '}trusted with its accounts.\n`;
+  return printResult(context, { name, trustAccounts }, text);
 }
 
 export function defineList(command: Command, deps: CommandDeps): void {
@@ -108,6 +147,7 @@ export function formatHosts(hosts: readonly HostView[]): string {
       { title: 'MASTERS', align: 'right', value: ({ masters }) => masters || undefined },
       ...listResourceColumns(hosts),
       { title: 'TASKS', align: 'right', value: ({ tasks }) => tasks },
+      { title: 'ACCOUNTS', value: (host) => (host.trustAccounts ? 'trusted' : undefined) },
       {
         title: 'AGENTS',
         value: ({ agents }) => agents.map(getAgentName).join(',') || undefined,

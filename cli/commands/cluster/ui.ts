@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
-import { getClaimedOwner } from '#protocol/auth/logins.ts';
+import { getClaimedOwner, isVouched } from '#protocol/auth/logins.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatWebUiUrl, loginFiles } from '#supervisor/logins/login-files.ts';
 import { readMasters } from '../../core/cluster-status.ts';
@@ -34,9 +34,11 @@ Examples:
     const isForeign = login && login.user !== 'client' && getClaimedOwner(login) === undefined;
     if (isForeign)
       context.report(`The link has no login: open ${loginFiles.webUi} in the data directory.`);
+    if (isVouched(login))
+      context.report(`The link has no login: run this command on ${sanitize(master.hostname)}.`);
     const url = formatWebUiUrl(
       `${name.includes(':') ? `[${name}]` : name}:${master.port}`,
-      isForeign ? undefined : login,
+      isForeign || isVouched(login) ? undefined : login,
       master.requiresTls && name !== 'localhost' ? 'https' : 'http',
     );
     return printResult(context, { url }, `${sanitize(url)}\n`);

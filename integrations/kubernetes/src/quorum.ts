@@ -83,9 +83,9 @@ async function connectNats() {
   );
   // Without a login, the command fails, but prints the address.
   if (!stdout) throw new FatalError(stderr.trim());
-  const { url, user, password: pass, inboxPrefix } = JSON.parse(stdout);
+  const { url, user, password: pass, inboxPrefix, ca } = JSON.parse(stdout);
   const servers = url.split(',').map((server: string) => server.replace(/^.*@/, ''));
-  const tls = url.includes('tls://') ? readCa(process.env.MESOZOO_CA) : undefined;
+  const tls = url.includes('tls://') ? readCa(ca ?? process.env.MESOZOO_CA) : undefined;
   const options = { maxReconnectAttempts: -1, pingInterval: 5000 };
   return connect({ servers, tls, user, pass, inboxPrefix, ...options });
 }

@@ -457,11 +457,13 @@ async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[C
     if here and sys.platform == "linux" and not _CREDENTIALS & options.keys():
         port = int(here[1] or 4222)
         if login := await _wait_for_login(port):
-            servers, options = f"nats://127.0.0.1:{port}", {**options, **login}
+            options = {**options, **login}
+            servers = options.pop("url", f"nats://127.0.0.1:{port}")
     name = os.environ.get("MESOZOO_CLUSTER") or "mz"
     if (owner := _get_owner(options)) != "local":
         token = re.sub(r"[^A-Za-z0-9_-]", lambda sign: f"~{ord(sign[0]):x}", owner)
-        name, options = f"{name}.as.{token}", {"inbox_prefix": f"_MZ_INBOX.user.{token}", **options}
+        inbox = f"{token}~host" if re.match(r"host_\w+~", options["user"]) else token
+        name, options = f"{name}.as.{token}", {"inbox_prefix": f"_MZ_INBOX.user.{inbox}", **options}
     urls = servers.split(",")
 
     async def leave_lame_duck() -> None:
@@ -474,7 +476,7 @@ async def connect(servers: str | None = None, **options: Any) -> AsyncIterator[C
     async def log_in_again() -> Client:
         if cluster.connection.is_closed:
             options.update(await _wait_for_login(port) or {})
-            return await _open_connection(urls, options)
+            return await _open_connection(options.pop("url", servers).split(","), options)
         # Without an answer, nats-py keeps reconnecting with the present login.
         with suppress(*_NO_ANSWER):
             options.update(await asyncio.to_thread(_authenticate_locally, port) or {})
@@ -504,7 +506,7 @@ def _get_owner(login: Mapping[str, Any]) -> str:
     return str(login["user"]).rpartition("~")[2] if is_user else "local"
 
 
-async def _wait_for_login(port: int) -> dict[str, str] | None:
+async def _wait_for_login(port: int) -> dict[str, Any] | None:
     """Waits for a supervisor that restarts. Returns None to connect without a login."""
     started = supervisor_seen = time.monotonic()
     uid: int | None = None
@@ -564,7 +566,7 @@ def _admits_anonymous(port: int) -> bool:
     return False
 
 
-def _authenticate_locally(port: int) -> dict[str, str] | None:
+def _authenticate_locally(port: int) -> dict[str, Any] | None:
     """Proves our Unix account to the supervisor by creating a directory. Raises _NO_ANSWER."""
     in_task = "local" if "MESOZOO_TASK_ID" in os.environ else None
     owner = os.environ.get("MESOZOO_OWNER") or in_task
@@ -589,11 +591,25 @@ def _authenticate_locally(port: int) -> dict[str, str] | None:
         return None
     if error := reply.get("error"):
         raise MesozooError(error["code"], error["message"], error["definite"])
-    login: dict[str, str] | None = reply.get("login")
-    # Any user could run a fake login server and hand out their own login, so check it.
-    if login and _get_owner(login) in (owner, "local", account):
-        return {"user": login["user"], "password": login["password"]}
-    return None
+    return _check_login(reply["login"], port, owner, account) if reply.get("login") else None
+
+
+def _check_login(
+    login: Mapping[str, Any], port: int, owner: str | None, account: str
+) -> dict[str, Any] | None:
+    """Any user could run a fake login server, and hand out their own login or servers."""
+    names_account = f"A{account.encode().hex()}~" in login["user"]
+    if _get_owner(login) not in (owner, "local", account) and not names_account:
+        return None
+    options = {"user": login["user"], "password": login["password"]}
+    # An agent-only host names its cluster's servers, and has none on loopback.
+    if membership := login.get("membership"):
+        with suppress(OSError), socket.create_connection(("127.0.0.1", port), 15):
+            problem = f"a joined host and another program both claim port {port}: stop that program"
+            raise MesozooError("AUTH_FAILED", problem, True)
+        context = ssl.create_default_context(cadata=membership["caPem"])
+        options.update(url=membership["url"], tls=context)
+    return options
 
 
 def _read_login(servers: str, options: Mapping[str, Any]) -> tuple[str, dict[str, Any]]:

@@ -2,11 +2,13 @@
  * Translates a LaunchSpec into the request that the wrapper executes: command, directory, umask,
  * user, limits and environment.
  */
+
 import { dirname, join } from 'node:path';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { TASK_TOKEN_VARIABLE } from '#protocol/agents/task-relay.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import { GANG_SECRET_VARIABLE, SRUN_VARIABLE } from '#protocol/tasks/spec/mpi.ts';
+import { MEMBERSHIP_VARIABLE } from '../../auth/membership.ts';
 import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
 import { computeOomAdjustment } from '../cgroups/oom-score.ts';
 import type { User } from '../host/users.ts';
@@ -16,6 +18,7 @@ import type { WrapperRequest } from '../wrapper/request.ts';
 
 const CLI = join(import.meta.dirname, '../../../cli/mesozoo');
 const SRUN = join(import.meta.dirname, '../../../cli/slurm/bin/srun');
+const membershipFile = process.env[MEMBERSHIP_VARIABLE];
 const MIB = 1024 * 1024;
 /** The limit for one argument or variable, including its NUL: MAX_ARG_STRLEN in execve(2). */
 const STRING_BYTES_MAX = 128 * 1024;
@@ -92,6 +95,7 @@ function buildEnvironment({ env, directory }: LaunchSpec, { work, temporary }: R
     environment.set(SRUN_VARIABLE, SRUN).set('PATH', `${env.PATH}:${dirname(process.execPath)}`);
   // The PATH is the submitter's, and need not lead to this host's installation.
   if (env[TASK_TOKEN_VARIABLE] !== undefined) environment.set('MESOZOO_CLI', CLI);
+  if (membershipFile !== undefined) environment.set(MEMBERSHIP_VARIABLE, membershipFile);
   return environment
     .set('MESOZOO_SANDBOX', work)
     .set('MESOS_SANDBOX', work)

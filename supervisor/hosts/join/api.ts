@@ -4,7 +4,10 @@
  */
 
 import { z } from 'zod';
+import { accountName } from '#protocol/auth/account-name.ts';
 import type { Keyring } from '#protocol/auth/keyring.ts';
+import type { Login } from '#protocol/auth/logins.ts';
+import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
 import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
 import type { Secrets } from '../../config/data-directory.ts';
 import type { TrustBundles } from '../model/enrollment.ts';
@@ -49,6 +52,11 @@ export const joinApiRequests = {
   keyring: z.object({ step: z.string().max(64) }),
   /** Reports that the caller has applied that step. */
   rotated: z.object({ step: z.string().max(64) }),
+  /** Returns a login for an account of the caller, if the caller may vouch for it. */
+  vouch: z.object({
+    account: z.object({ name: accountName, uid: z.int().min(0), isHuman: z.boolean() }),
+    owner: z.string().max(256).optional(),
+  }),
   /** Precedes each start of a host. Fails with DUPLICATE_IDENTITY if that host is running elsewhere. */
   claim: claimant,
   leave: z.object({ now: z.boolean() }),
@@ -94,7 +102,11 @@ export interface JoinApiReplies {
     readonly status: HostStatus;
   } & ({ readonly secrets: Secrets } | { readonly keyring: Keyring });
   status: HostStatus;
-  agent: { readonly isRegistered: boolean; readonly tasks: number };
+  agent: {
+    readonly isRegistered: boolean;
+    readonly tasks: number;
+    readonly fault?: AgentFault | undefined;
+  };
   address: object;
   renew: {
     readonly certificate: string;
@@ -106,6 +118,7 @@ export interface JoinApiReplies {
   };
   keyring: Keyring;
   rotated: object;
+  vouch: Login;
   claim: object;
   leave: HostStatus;
   report: { readonly order?: Order | undefined };

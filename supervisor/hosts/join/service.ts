@@ -20,6 +20,7 @@ import type { DataDirectory, Secrets } from '../../config/data-directory.ts';
 import type { Reporter } from '../../core/reporter.ts';
 import { InstallFiles } from '../../install/install-files.ts';
 import { getPackagePath } from '../../install/releases.ts';
+import type { LoginManager } from '../../logins/login-manager.ts';
 import { claimAddress } from '../address/claim.ts';
 import { getLocalAccount, loadOrCreateKey, readEnrollment } from '../model/enrollment.ts';
 import { getHostPorts, getListenAddress } from '../model/ports.ts';
@@ -54,6 +55,7 @@ export interface JoinServiceDeps {
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly rotator: Rotator;
+  readonly logins: Pick<LoginManager, 'vouch'>;
   readonly connection: Connection;
   readonly store: HostRegistryStore;
   secrets(): Secrets;
@@ -124,7 +126,7 @@ export class JoinService {
   }
 
   async invite(
-    { coord, master }: HostRequest<'invite'>,
+    { coord, master, trustAccounts }: HostRequest<'invite'>,
     localServer: Server,
     host: string,
   ): Promise<HostReplies['invite']> {
@@ -144,6 +146,7 @@ export class JoinService {
       id: hashInvitationSecret(secret),
       coord,
       master,
+      trustAccounts,
       expiresAtMs,
       isUsed: false,
     };
@@ -185,7 +188,11 @@ export class JoinService {
           await fetchAgents(connection),
         );
         const tasks = agents.reduce((sum, { attempts }) => sum + attempts, 0);
-        return { isRegistered: agents.some(isReachable), tasks };
+        return {
+          isRegistered: agents.some(isReachable),
+          tasks,
+          fault: agents.find(isReachable)?.fault,
+        };
       },
       address: async (request, caller) => {
         const claim = { ...request, host: requireHost(registry(), caller), source: caller.address };
@@ -210,6 +217,8 @@ export class JoinService {
         rotator.serveKeyring(requireHost(registry(), caller), step),
       rotated: ({ step }, caller) =>
         rotator.acknowledge(requireHost(registry(), caller), step).then(() => ({})),
+      vouch: async ({ account, owner }, caller) =>
+        this.deps.logins.vouch(requireHost(registry(), caller), account, owner),
       leave: async ({ now }, caller) => {
         const key = requireKey(caller);
         const changed = await store.update((current) => {

@@ -2,12 +2,14 @@
  * A host's record of its membership in a multi-host cluster: `host.json` and `tls/` in its data
  * directory. The first host creates them when it issues its first invitation.
  */
+
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
 import { hostName } from '#protocol/cluster/host-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
+import { MEMBERSHIP_FILE, MEMBERSHIP_VARIABLE } from '#runtime/auth/membership.ts';
 import { type DataDirectory, keyringSchema } from '../../config/data-directory.ts';
 import { formatNatsUrls } from './ports.ts';
 import { serverSchema } from './registry.ts';
@@ -154,6 +156,7 @@ export function readAgentOnlyEnv(data: DataDirectory): Record<string, string> | 
     MESOZOO_HOST_SECRET: enrollment.hostSecret,
     MESOZOO_KEYRING_FILE: data.resolve(FILE),
     MESOZOO_NATS: formatNatsUrls(enrollment.servers),
+    [MEMBERSHIP_VARIABLE]: data.resolve(MEMBERSHIP_FILE),
     MESOZOO_NATS_KEY: key,
     MESOZOO_NATS_CA: ca,
     MESOZOO_HOST_HTTP_CERT: data.resolve(HTTPS_IDENTITY),

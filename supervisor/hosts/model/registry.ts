@@ -36,6 +36,10 @@ const hostSchema = serverSchema.extend({
   ...hostProcesses.shape,
   /** A trusted host has the cluster's secrets, and runs NATS servers and a join server. */
   isTrusted: z.boolean(),
+  /** On a trusted host, the account that runs its servers. */
+  account: z.string().optional(),
+  /** Set while an agent-only host may vouch for its accounts. Their logins are derived from it. */
+  accountsNonce: z.string().optional(),
   /** The host has given up `address`, but its new one is still listed for another host. */
   hasMoved: z.boolean().optional(),
   /** Absent for the first host. */
@@ -55,6 +59,7 @@ const invitationSchema = z.object({
   id: z.string(),
   coord: z.boolean(),
   master: z.boolean(),
+  trustAccounts: z.boolean().optional(),
   expiresAtMs: z.number(),
   isUsed: z.boolean(),
 });
@@ -176,6 +181,7 @@ export function admitHost(
     portOffset,
     publicKey,
     isTrusted,
+    ...(invitation.trustAccounts && !isTrusted && { accountsNonce: request.random }),
     coords: invitation.coord ? [lastCoordNumber] : [],
     masters: invitation.master ? 1 : 0,
     agents: 1,
@@ -222,9 +228,7 @@ export function markLeaving(
   now: boolean,
   keepsSecrets?: boolean,
 ): HostRegistry {
-  const host = registry.hosts.find((each) => each.name === name);
-  if (host === undefined)
-    throw new MesozooError('NO_HOST', `there is no host ${name}: see "mesozoo host ls"`);
+  const host = requireHostNamed(registry, name);
   const staying = registry.hosts.filter((each) => each !== host && !each.leaving);
   const lastOfRole = (role: string) =>
     badRequest(
@@ -251,6 +255,13 @@ export function updateHost(
 
 export function removeHost(registry: HostRegistry, id: string): HostRegistry {
   return { ...registry, hosts: registry.hosts.filter((each) => each.id !== id) };
+}
+
+/** Throws NO_HOST. */
+export function requireHostNamed({ hosts }: HostRegistry, name: string): Host {
+  const host = hosts.find((each) => each.name === name);
+  if (host !== undefined) return host;
+  throw new MesozooError('NO_HOST', `there is no host ${name}: see "mesozoo host ls"`);
 }
 
 export function findHostByKey({ hosts }: HostRegistry, publicKey: string): Host | undefined {

@@ -39,6 +39,7 @@ export function buildHostView(host: Host, allAgents: readonly AgentEntry[]): Hos
     address,
     coords,
     masters,
+    trustAccounts: host.isTrusted || host.accountsNonce !== undefined,
     state: leaving ? 'leaving' : presence,
     agents: agents.map(({ agentId }) => agentId),
     tasks: agents.reduce((sum, { attempts }) => sum + attempts, 0),

@@ -14,6 +14,7 @@ import {
   markLeaving,
   registrySchema,
 } from '../model/registry.ts';
+import { readAccountTrust, setAccountTrust } from './account-trust.ts';
 
 const HOUR_MS = limits.joinTokenMs;
 const padKey = (word: string) => word.padEnd(43, '_');
@@ -104,13 +105,30 @@ describe('an invitation', () => {
     const long = { name: 'n'.repeat(32), address: `${'a'.repeat(249)}.org` };
     const id = (index: number) => String(index).padStart(64, '0');
     for (let index = 0; index < limits.hosts; index += 1)
-      full = admitHost(invited(full, id(index)), createRequest(`${index}`, id(index), long), 1);
+      full = admitHost(
+        invited(full, id(index), { trustAccounts: true }),
+        createRequest(`${index}`, id(index), long),
+        1,
+      );
     for (let index = 0; index < limits.hosts; index += 1) full = invited(full, id(-1 - index));
     expect(() => invited(full, 'more')).toThrow(/are open/);
     expect(() => admitHost(full, createRequest('more', id(-1)), 1)).toThrow(/reached its limit/);
     expect(JSON.stringify(full).length).toBeLessThan(limits.znodeDataBytes);
     expect(invited(full, 'later', {}, 26 * HOUR_MS).invitations).toHaveLength(1);
   });
+});
+
+test('trust in accounts is off by default, and a repeated grant changes no login', () => {
+  const joined = admitHost(invited(createRegistry(first), 'a'), createRequest('key', 'a'), 1);
+  const listNonces = (registry: HostRegistry) => [
+    ...readAccountTrust(registry, 'root').nonces.values(),
+  ];
+  const trusted = setAccountTrust(joined, 'gpu', 'one');
+  expect(listNonces(joined)).toEqual([]);
+  expect(listNonces(setAccountTrust(trusted, 'gpu', 'two'))).toEqual(['one']);
+  expect(listNonces(markLeaving(trusted, 'gpu', false))).toEqual(['one']);
+  expect(listNonces(markLeaving(trusted, 'gpu', true))).toEqual([]);
+  expect(() => setAccountTrust(joined, 'first', undefined)).toThrow(/always logs its accounts in/);
 });
 
 test('a host may leave only if a coord and a master remain', () => {

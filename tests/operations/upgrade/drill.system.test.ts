@@ -113,6 +113,7 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
   const readMembers = () => run('mesozoo zk get /zookeeper/config');
   expect(await readMembers()).toContain(':participant;');
+  expect(await fail('mesozoo host invite --trust-accounts')).toContain('the cluster version 1.3');
   await runGuide(GUIDE, 'Finalize');
   await expect.poll(readMembers, PATIENT).toContain(':participant\n');
   await expect.poll(readClusterVersion, PATIENT).toBe(toClusterVersion(releaseVersion));

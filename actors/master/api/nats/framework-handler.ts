@@ -58,7 +58,9 @@ function subscribe(
       `the field "events" is not an inbox: ${JSON.stringify(call.events)}`,
     );
   const isUser = caller.name !== LOCAL_USER;
-  if (isUser && !call.events.startsWith(`${getInboxPrefix(caller.name)}.`))
+  const { events } = call;
+  const inboxes = [getInboxPrefix(caller.name), getInboxPrefix(caller.name, true)];
+  if (isUser && !inboxes.some((inbox) => events.startsWith(`${inbox}.`)))
     throw new MesozooError(
       'NOT_ALLOWED',
       `the field "events" is not an inbox of ${caller.name}: it must begin with ${getInboxPrefix(caller.name)}`,

@@ -60,6 +60,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     'host.invite': supervisors.createHandler('invite'),
     'host.list': supervisors.createListHandler(),
     'host.leave': supervisors.createHandler('leave'),
+    'host.trust': supervisors.createHandler('trust'),
     'host.rotate': supervisors.createHandler('rotate'),
   };
 }

@@ -53,7 +53,11 @@ final class Address {
     if (usesTls) options.sslContext(ServerVerifier.createContext(readVariable("MESOZOO_CA", "")));
     if (password != null) options.userInfo(userOrToken, password);
     else if (userOrToken != null) options.token(userOrToken.toCharArray());
-    if (isClusterUser()) options.inboxPrefix("_MZ_INBOX.user." + getOwnerToken());
+    if (isClusterUser()) {
+      // As getInboxPrefix in protocol/auth/owners.ts.
+      String suffix = userOrToken.matches("host_\\w+~.*") ? "~host" : "";
+      options.inboxPrefix("_MZ_INBOX.user." + getOwnerToken() + suffix);
+    }
     return options;
   }
 
