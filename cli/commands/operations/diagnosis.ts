@@ -3,11 +3,14 @@
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { formatDuration } from '#protocol/core/format.ts';
+import { MEMBERSHIP_FILE, readMembership } from '#runtime/auth/membership.ts';
+import { findMembership } from '#runtime/nats/user-connection.ts';
 import { version } from '#runtime/process/version.ts';
 import { findChildren } from '#supervisor/children/orphans.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { readClientAddress } from '#supervisor/config/external-nats.ts';
 import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
+import { checkAgent } from '#supervisor/diagnostics/agent-check.ts';
 import {
   collectFindings,
   error,
@@ -64,8 +67,17 @@ export async function diagnose(
   const { address, source } = await resolveClusterOptions(command, platform.env);
   const named = isImplicitSource(source) ? undefined : address;
   const nats = await collectFindings({ nats: checkExternalNats(data, named) });
+  const membership =
+    named === undefined && data.exists()
+      ? readMembership(data.resolve(MEMBERSHIP_FILE))
+      : await findMembership(address);
   let report: ClusterReport | undefined;
   async function* connectAndCheck(): Verdicts {
+    if (membership !== undefined) {
+      yield* checkAgent(data, membership);
+      // The other checks need an operator, for whom no agent-only host may vouch.
+      if (address.credentials === undefined) return;
+    }
     let target = address;
     if (isImplicitSource(source) && data.exists()) {
       // Another cluster may have the default address.
@@ -93,7 +105,8 @@ export async function diagnose(
   }
   const hasExternalNats = nats.some(({ level }) => level === 'ok');
   const findings = [
-    ...(await checkHost(data, portOffset, hasExternalNats)),
+    // A colleague cannot read the host's data, and would find the ports taken.
+    ...(membership && !data.exists() ? [] : await checkHost(data, portOffset, hasExternalNats)),
     ...nats,
     ...(await collectFindings({ cluster: connectAndCheck() })),
   ];
