@@ -138,6 +138,10 @@ async function printHosts(context: Context): Promise<number> {
 }
 
 export function formatHosts(hosts: readonly HostView[]): string {
+  const accounts = {
+    title: 'ACCOUNTS',
+    value: (host: HostView) => (host.trustAccounts ? 'trusted' : undefined),
+  };
   return formatTable<HostView>(
     [
       { title: 'HOST', value: ({ name }) => name },
@@ -147,7 +151,8 @@ export function formatHosts(hosts: readonly HostView[]): string {
       { title: 'MASTERS', align: 'right', value: ({ masters }) => masters || undefined },
       ...listResourceColumns(hosts),
       { title: 'TASKS', align: 'right', value: ({ tasks }) => tasks },
-      { title: 'ACCOUNTS', value: (host) => (host.trustAccounts ? 'trusted' : undefined) },
+      // Only `host.list` has this field.
+      ...(hosts.some((host) => host.trustAccounts) ? [accounts] : []),
       {
         title: 'AGENTS',
         value: ({ agents }) => agents.map(getAgentName).join(',') || undefined,
