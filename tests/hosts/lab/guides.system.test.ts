@@ -1,0 +1,107 @@
+/** Follows the two guides for a lab. The tests build on each other and must run in order. */
+import { copyFileSync, mkdirSync, readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { which } from '#supervisor/core/programs.ts';
+import { listGuideSteps } from '#tests/guide-steps.ts';
+import type { Account } from './accounts.ts';
+import type { LabHost } from './host.ts';
+import { Lab } from './lab.ts';
+import { quote } from './shell.ts';
+
+const timeout = 400_000;
+let lab: Lab;
+let head: LabHost;
+let gpu1: LabHost;
+
+beforeAll(async () => {
+  lab = await Lab.open();
+  head = await lab.addInstalledHost('head');
+  gpu1 = await lab.addHost('gpu1', { gpus: 2 });
+}, timeout);
+afterAll(() => lab?.close(), timeout);
+
+function readGuide(name: string) {
+  const text = readFileSync(new URL(`../../../docs/guides/${name}.md`, import.meta.url), 'utf8');
+  const steps = listGuideSteps(text);
+  /** Runs the next commands, up to the one that contains `last`, and returns its stdout. */
+  async function followThrough(last: string, host = head, account: Account = 'root') {
+    for (;;) {
+      const { command, pattern } = steps.shift()!;
+      const { code, out, all } = await host.run(command, account);
+      expect(all, command).toMatch(pattern);
+      expect(code, all).toBe(0);
+      if (command.includes(last)) return out.trim();
+    }
+  }
+  const files = [...text.matchAll(/^```(?:sh|text)\n(.*?)^```$/gms)].map(([, file]) => file!);
+  return { steps, files, followThrough };
+}
+
+describe('Set up a lab', { timeout }, () => {
+  const { steps, followThrough } = readGuide('set-up-a-lab');
+
+  test("bare hosts run a colleague's job, within the limits", async () => {
+    await gpu1.runOk(`${await followThrough('host invite')} --at-boot`);
+    await followThrough('--maximum-per-user');
+    for (const host of lab.hosts) await host.runOk('mesozoo doctor');
+    await followThrough('cat slurm', gpu1, 'ada');
+    expect(await head.runOk('sacct -XnP -j 1 -o Timelimit,AllocTRES')).toMatch(/^04:00:00.*mem=1G/);
+  });
+
+  test('a host is taken out for repair, and a job waits for it', async () => {
+    await followThrough('sinfo -R');
+    await gpu1.cutPower();
+    const job = await head.runOk('sbatch --parsable --gres=gpu:1 --wrap true', 'bob');
+    await gpu1.boot();
+    await followThrough('RESUME');
+    await head.runOk(`mesozoo wait ${job}`);
+    await followThrough('mesozoo status');
+    expect(steps).toEqual([]);
+  });
+});
+
+describe('ssh into a job', { timeout }, () => {
+  const { steps, files, followThrough } = readGuide('ssh-into-a-job');
+  const [proxy, config, laptopConfig] = files.map(quote);
+  const runAsAda = (script: string) => head.runOk(script, 'ada');
+
+  beforeAll(async () => {
+    // The package of sshd is only unpacked on this machine.
+    for (const host of lab.hosts) {
+      mkdirSync(host.path('/opt/sbin'));
+      copyFileSync(which('sshd')!, host.path('/opt/sbin/sshd'));
+      await host.runOk('mount -t overlay -o lowerdir=/opt/sbin:/usr/sbin overlay /usr/sbin');
+    }
+  });
+
+  test("a session runs in the job's cgroup, with a terminal and a forwarded port", async () => {
+    await followThrough('known_hosts', head, 'ada');
+    await runAsAda(`echo ${proxy} >.ssh/job-proxy; echo ${config} >.ssh/config`);
+    await followThrough('scp', head, 'ada');
+    await gpu1.runOk('cmp /etc/hosts /tmp/hosts');
+    expect(await runAsAda("ssh -tt job-3 'tty; cat /proc/self/cgroup'")).toMatch(
+      /^\/dev\/pts\/.*\/task-/s,
+    );
+    const page = await runAsAda(
+      `ssh -L 8888:localhost:8888 job-3 'cd /tmp; python3 -m http.server -b localhost 8888' &>/dev/null &
+      curl -s --retry 100 --retry-delay 1 --retry-all-errors localhost:8888/hosts; kill $!`,
+    );
+    expect(page).toContain('gpu1');
+    await expect.poll(async () => (await gpu1.run('pgrep -u ada -a python3')).out).toBe('');
+  });
+
+  test('a host outside the cluster connects through one inside', async () => {
+    const laptop = await lab.addHost('laptop');
+    await head.runOk(`set -e; id sshd || useradd --system sshd; mkdir /run/sshd
+      ssh-keygen -q -t ed25519 -N '' -f key; /usr/sbin/sshd -f /dev/null -h ~/key`);
+    const output = await laptop.runOk(
+      `set -e; cd .ssh; echo ${laptopConfig} >config; ssh-keyscan -T 60 head >>known_hosts
+      ssh-keygen -q -t ed25519 -N '' -f id_ed25519; cp id_ed25519.pub authorized_keys
+      ssh job-3 hostname`,
+      'ada',
+    );
+    expect(output).toBe('gpu1');
+    await followThrough('scancel', head, 'ada');
+    expect(steps).toEqual([]);
+  });
+});
