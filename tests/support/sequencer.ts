@@ -9,6 +9,7 @@ const LONG_FILES = [
   'simulation/seeds.',
   'actors/coord/paxos/explore.',
   'tests/hosts/hosts.',
+  'tests/hosts/lab/',
   'tests/operations/upgrade/drill.',
   'tests/workloads/training/drill.',
   'tests/executors/conformance.',

@@ -23,6 +23,14 @@ export class Cgroup {
     }
   }
 
+  /** Without this, a busy machine gives the whole cgroup the cpu time of one process. */
+  setCpuWeight(processes: number): void {
+    for (const { directory } of this.places)
+      for (const [name, unit] of Object.entries({ 'cpu.shares': 1024, 'cpu.weight': 100 }))
+        if (existsSync(join(directory, name)))
+          writeFileSync(join(directory, name), String(processes * unit));
+  }
+
   /** A script that passes the controllers of cgroup v2 to the children. */
   get delegateScript(): string {
     return this.repeat(`for name in $(cat "$at/cgroup.controllers" 2>/dev/null); do

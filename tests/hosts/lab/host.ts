@@ -117,7 +117,9 @@ export class LabHost {
       ${this.rootCgroup.delegateScript}
       ${this.rootCgroup.mountScript}
       mount -t tmpfs -o mode=755 run /run; mount -t tmpfs shm /dev/shm
+      mount -t devpts -o gid=5,mode=620,ptmxmode=666 devpts /dev/pts
       ${this.site.sharesBootId ? '' : newBootId}
+      echo ${this.name} >/run/lab-host
       hostname ${this.options.hostname ?? this.name}; ip link set lo up`,
     );
     await this.runOnSwitch(

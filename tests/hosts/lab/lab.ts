@@ -12,6 +12,8 @@ import { DATA, type HostOptions, LabHost, type Site } from './host.ts';
 import { installOnce } from './packages.ts';
 import { hold, quote, run, runOk } from './shell.ts';
 
+/** About as many of a lab's processes want a cpu at once. */
+const BUSY_PROCESSES = 8;
 const LINK_SLURM = 'command -v sbatch || ln -s "$(mesozoo slurm path)"/* /usr/local/bin';
 
 export interface LabOptions {
@@ -120,6 +122,7 @@ export class Lab implements Site {
       `${cgroup.removeScript}; ${remove} || { sleep 10; ${remove}; }`,
     );
     cgroup.create();
+    cgroup.setCpuWeight(BUSY_PROCESSES);
     const homes = Object.entries(USER_IDS).map(
       ([name, uid]) => `install -d -m 700 -o ${uid} -g ${GROUP_ID} exports/home/${name}`,
     );

@@ -1,0 +1,183 @@
+/** Checks that a host's fault costs a job time, and never its result. See ../README.md. */
+import { cpSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { SeededRandom } from '#simulation/core/random.ts';
+import { Lab } from '../lab.ts';
+import { repackOnce } from '../packages.ts';
+import { DrillCluster, namesHost, SERVERS } from './cluster.ts';
+import { type Fault, faults, NEXT_VERSION, upgrade } from './faults.ts';
+import { Jobs, type Submission } from './jobs.ts';
+import { planRounds, type Round } from './plan.ts';
+import { Timeline, waitFor } from './timeline.ts';
+
+/** With more, no server might be left for commands. */
+const CONCURRENT_FAULTS_MAX = 2;
+const SYMPTOM_TIMEOUT_MS = 60_000;
+
+/** Rejects with the failed checks, and then keeps the logs. */
+export async function runDrill(seed: number, entries: readonly string[]): Promise<void> {
+  const random = new SeededRandom(seed);
+  const rounds = planRounds(random.fork('plan'), entries);
+  const hasUpgrade = rounds.some(({ kind }) => kind === 'upgrade');
+  const nextPackage = hasUpgrade ? await repackOnce(NEXT_VERSION) : undefined;
+  const lab = await Lab.open({ sharesBootId: random.chance(0.5) });
+  const timeline = new Timeline();
+  try {
+    timeline.note(`seed ${seed}: ${rounds.map(formatRound).join(', ')}`);
+    timeline.note(`the boot id ${lab.sharesBootId ? 'never changes' : 'is new at each boot'}`);
+    const cluster = new DrillCluster(lab, random.fork('commands'));
+    await new Drill(cluster, timeline, nextPackage)
+      .run(rounds)
+      .catch((error) => timeline.fail(error));
+    if (timeline.failures.length === 0) return;
+    const directory = mkdtempSync(join(tmpdir(), `mesozoo-drill-${seed}-`));
+    writeFileSync(join(directory, 'timeline.txt'), timeline.text);
+    await saveEvidence(lab, directory);
+    const settings = `DRILL_SEED=${seed} DRILL_FAULTS=${entries}`;
+    throw new Error([`${settings} has failed; see ${directory}`, ...timeline.failures].join('\n'));
+  } finally {
+    await lab.close();
+  }
+}
+
+class Drill {
+  private readonly cluster: DrillCluster;
+  private readonly timeline: Timeline;
+  private readonly jobs: Jobs;
+  private readonly nextPackage: string | undefined;
+
+  constructor(cluster: DrillCluster, timeline: Timeline, nextPackage: string | undefined) {
+    this.cluster = cluster;
+    this.timeline = timeline;
+    this.jobs = new Jobs(cluster, timeline);
+    this.nextPackage = nextPackage;
+  }
+
+  async run(rounds: readonly Round[]): Promise<void> {
+    await this.cluster.start();
+    this.timeline.note('the hosts have joined, and the services are deployed');
+    try {
+      await this.runRounds(rounds);
+      await this.jobs.waitUntilEnded();
+      await this.cluster.waitUntilHealthy();
+      await this.cluster.waitForServices();
+      this.timeline.note('the cluster is healthy, and the services answer on every host');
+    } catch (error) {
+      this.timeline.fail(error);
+    }
+    await this.jobs.check();
+  }
+
+  /** A round may overtake those that must wait, but not the upgrade. */
+  private async runRounds(rounds: readonly Round[]): Promise<void> {
+    const waiting = new Set(rounds);
+    const running = new Map<Round, Promise<Round>>();
+    try {
+      while (waiting.size + running.size > 0) {
+        for (const round of waiting) {
+          if (mayOverlap([...running.keys(), round])) {
+            waiting.delete(round);
+            running.set(round, this.runRound(round));
+          }
+          if (round.kind === 'upgrade') break;
+        }
+        running.delete(await Promise.race(running.values()));
+      }
+    } finally {
+      await Promise.allSettled(running.values());
+    }
+  }
+
+  private async runRound(round: Round): Promise<Round> {
+    await this.jobs.startHeld(round.heldJob);
+    await this.submitAll(round.jobsBefore);
+    await (round.kind === 'upgrade'
+      ? this.runUpgrade(round)
+      : this.runFault(round, faults[round.kind]));
+    this.note(round, 'is over');
+    return round;
+  }
+
+  private async runFault(round: Round, { inject, symptom }: Fault): Promise<void> {
+    const { cluster, jobs } = this;
+    await cluster.avoid(round.host);
+    this.note(round, 'begins');
+    const heal = await inject(cluster.getHost(round.host), cluster);
+    jobs.release(round.heldJob);
+    await Promise.all([
+      jobs.submit(round.pinnedJob),
+      symptom && this.waitForSymptom(round, symptom).catch((error) => this.timeline.fail(error)),
+    ]);
+    await Promise.all([this.submitAll(round.jobsDuring), pause(round.lastsMs)]);
+    this.note(round, 'is being healed');
+    await heal();
+    await cluster.waitUntilRecovered(round.host, takesServers(round));
+    cluster.useAgain(round.host);
+  }
+
+  private async runUpgrade(round: Round): Promise<void> {
+    const { cluster, jobs } = this;
+    await cluster.waitUntilHealthy();
+    this.note(round, 'begins');
+    await Promise.all([
+      upgrade(cluster.getHost(round.host), this.nextPackage!),
+      this.submitAll([round.pinnedJob, ...round.jobsDuring], round.lastsMs),
+    ]).finally(() => jobs.release(round.heldJob));
+    if (jobs.countStarts(round.heldJob) > 1)
+      this.timeline.fail(`the upgrade has restarted ${round.heldJob.name}`);
+    await cluster.waitUntilHealthy();
+  }
+
+  private async waitForSymptom(round: Round, symptom: RegExp): Promise<void> {
+    const startMs = performance.now();
+    const listObstacles = async () => {
+      const { problems } = await this.cluster.readStatus();
+      const found = problems.find((each) => namesHost(each, round.host) && symptom.test(each));
+      if (found === undefined) return [`it says: ${problems.join('; ') || 'healthy'}`];
+      const seconds = Math.round((performance.now() - startMs) / 1000);
+      this.note(round, `is named after ${seconds} s: ${found}`);
+      return [];
+    };
+    await waitFor(`status names ${formatRound(round)}`, listObstacles, {
+      timeoutMs: SYMPTOM_TIMEOUT_MS,
+    });
+  }
+
+  private async submitAll(jobs: readonly Submission[], intervalMs = 0): Promise<void> {
+    for (const job of jobs) {
+      await pause(intervalMs);
+      await this.jobs.submit(job);
+    }
+  }
+
+  private note(round: Round, text: string): void {
+    this.timeline.note(`${formatRound(round)} ${text}`);
+  }
+}
+
+const formatRound = ({ kind, host }: Round) => `${kind}@${host}`;
+
+const takesServers = ({ kind, host }: Round) =>
+  kind === 'upgrade' || (SERVERS.includes(host) && !faults[kind].sparesServers);
+
+/** The quorum needs two of the three servers, and an upgrade needs a healthy cluster. */
+function mayOverlap(rounds: readonly Round[]): boolean {
+  if (rounds.some(({ kind }) => kind === 'upgrade')) return rounds.length === 1;
+  return (
+    rounds.length <= CONCURRENT_FAULTS_MAX &&
+    new Set(rounds.map(({ host }) => host)).size === rounds.length &&
+    rounds.filter(takesServers).length <= 1
+  );
+}
+
+async function saveEvidence(lab: Lab, directory: string): Promise<void> {
+  await lab.saveLogs(directory);
+  for (const name of ['jobs.log', 'exports/home'])
+    cpSync(join(lab.outside, name), join(directory, name), { recursive: true });
+  for (const host of lab.hosts.filter(({ isOn }) => isOn)) {
+    const { all } = await host.run('ps -ef --forest; mesozoo status; mesozoo host ls');
+    writeFileSync(join(directory, host.name, 'state.txt'), all);
+  }
+}

@@ -1,0 +1,26 @@
+#!/bin/bash
+# A job of the drill: job.sh KIND SECONDS. Its evidence is in /mnt, which no fault affects.
+set -eu
+kind=$1 seconds=$2 part=batch
+[ "$kind" != rank ] || part=rank$SLURM_PROCID
+record() { echo "$EPOCHREALTIME $1 $SLURM_JOB_ID $SLURM_JOB_NAME $part $(</run/lab-host)" >>/mnt/jobs.log; }
+
+# All hosts have one kernel, which releases the lock when the last process of this run has ended.
+exec 9>>"/mnt/locks/$SLURM_JOB_ID.$part"
+flock --nonblock 9 || record overlap
+record start
+
+if [ "$kind" = steps ]; then
+  hosts=$(srun /mnt/job.sh rank "$seconds")
+  [ "$(sort -u <<<"$hosts" | wc -l)" = 2 ]
+else
+  while [ -e "/mnt/held/$SLURM_JOB_NAME" ]; do sleep 0.5; done
+  sleep "$seconds"
+fi
+case $kind in
+  rank) exec hostname ;;
+  gpu) [ -n "$CUDA_VISIBLE_DEVICES" ]; nvidia-smi -L ;;
+  chain) sbatch -J "$SLURM_JOB_NAME-successor" /mnt/job.sh plain "$seconds" ;;
+esac
+echo "$SLURM_JOB_NAME $(id -un)" >"result-$SLURM_JOB_ID"
+record end
