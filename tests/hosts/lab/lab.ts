@@ -12,6 +12,8 @@ import { DATA, type HostOptions, LabHost, type Site } from './host.ts';
 import { installOnce } from './packages.ts';
 import { hold, quote, run, runOk } from './shell.ts';
 
+/** About as many of a lab's processes want a cpu at once. */
+const BUSY_PROCESSES = 8;
 export interface LabOptions {
   /** The npm package to install. Default: that of this checkout. */
   readonly packageFile?: string | undefined;
@@ -116,6 +118,7 @@ export class Lab implements Site {
       `${cgroup.removeScript}; ${remove} || { sleep 10; ${remove}; }`,
     );
     cgroup.create();
+    cgroup.setCpuWeight(BUSY_PROCESSES);
     const homes = Object.entries(USER_IDS).map(
       ([name, uid]) => `install -d -m 700 -o ${uid} -g ${GROUP_ID} exports/home/${name}`,
     );
