@@ -408,7 +408,8 @@ describe.each(servers)(
     test("a copy of a host's disk is refused and reported, and so is its directory on another host", async () => {
       const { finish } = await startBlockingTask(far, 'copied');
       const copy = await network.add('copy');
-      const up = `${process.execPath} ${far.path('/usr/local/lib/mesozoo')}/./cli/mesozoo up --no-link --data`;
+      await copy.runOk(`mount --bind ${far.path('/usr/local')} /usr/local`);
+      const up = 'mesozoo up --data';
       for (const { name, address } of [far, second, first]) {
         // A running server may delete a file meanwhile.
         await copy.run(`cp -a ${join(network.directory, name, DATA)} /var/lib/${name}`);
