@@ -66,7 +66,7 @@ export class Lab implements Site {
   /** Adds the host `head`, and starts a cluster there. */
   async startCluster(upOptions = ''): Promise<LabHost> {
     const head = await this.addInstalledHost('head');
-    await head.runOk(`mesozoo up --at-boot --no-example --data ${DATA} ${upOptions}`);
+    await head.runOk(`mesozoo up --at-boot --no-example ${upOptions}`);
     return head;
   }
 
