@@ -421,6 +421,8 @@ describe.each(servers)(
         await expect
           .poll(async () => (await first.run('mesozoo status --json')).out, pollOptions)
           .toContain(message);
+        const left = await copy.run(`mesozoo leave --now --data /var/lib/${name}`);
+        expect(left.all).toContain(message);
       }
       expect((await copy.run(`${up} ${far.path(DATA)}`)).all).toContain('is in use');
       await finish();

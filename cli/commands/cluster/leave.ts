@@ -11,6 +11,7 @@ import { stopCluster } from '#supervisor/children/stop-cluster.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { resolveDataDirectory } from '#supervisor/config/options.ts';
 import { JoinApiClient } from '#supervisor/hosts/join/client.ts';
+import { assertNoOriginal } from '#supervisor/hosts/join/identity-claim.ts';
 import { cleanUpAfterLeave } from '#supervisor/hosts/leave-cleanup.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import type { Context } from '../../core/context.ts';
@@ -85,6 +86,8 @@ async function decommissionThisHost(
       `${data.path} does not belong to a host of a multi-host cluster: use --data DIR, or specify the name of another host`,
     );
   const joinClient = new JoinApiClient(data, () => enrollment);
+  // A copy of a disk has the same certificate, and would remove its original.
+  await assertNoOriginal({ data, enrollment, reporter: terminal }, joinClient);
   const reportProgress = onlyChanges(terminal.progress);
   let status = await joinClient.call('leave', { now });
   if (enrollment.hostSecret === undefined) terminal.progress(ROTATION_NOTICE);

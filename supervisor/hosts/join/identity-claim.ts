@@ -24,10 +24,13 @@ const START_DELAY_MS = 10_000;
 const BOOT_MS = 120_000;
 const RETRY_DELAY_MS = 1_000;
 
-export interface IdentityClaimDeps {
+interface QueryDeps {
   readonly data: DataDirectory;
   readonly enrollment: Enrollment;
   readonly reporter: Reporter;
+}
+
+export interface IdentityClaimDeps extends QueryDeps {
   readonly signal: AbortSignal;
   /** The original has answered, possibly after this host has started. */
   onRefused(error: Error): void;
@@ -43,13 +46,18 @@ export async function claimIdentity(deps: IdentityClaimDeps): Promise<void> {
   const { key, cert } = getTlsPaths(data);
   if (![key, cert].every(existsSync)) return;
   const client = new JoinApiClient(data, () => enrollment);
-  await Promise.all(enrollment.servers.map((server) => ask(deps, client, server)));
+  await assertNoOriginal(deps, client);
   const own = enrollment.servers.find(({ id }) => id === enrollment.id);
   if (own === undefined || (await resolveAddresses(own.address)).some(isLocalIp)) return;
   reporter.progress(`checking that this host is not also running at ${own.address}`);
   const asking = keepAsking(deps, client, own);
   await Promise.race([asking, pause(START_DELAY_MS)]);
   asking.catch(deps.onRefused);
+}
+
+/** Asks each server once. Rejects with DUPLICATE_IDENTITY. */
+export async function assertNoOriginal(deps: QueryDeps, client: JoinApiClient): Promise<void> {
+  await Promise.all(deps.enrollment.servers.map((server) => ask(deps, client, server)));
 }
 
 async function keepAsking(deps: IdentityClaimDeps, client: JoinApiClient, own: Server) {
@@ -60,7 +68,7 @@ async function keepAsking(deps: IdentityClaimDeps, client: JoinApiClient, own: S
   }
 }
 
-async function ask(deps: IdentityClaimDeps, client: JoinApiClient, server: Server): Promise<void> {
+async function ask(deps: QueryDeps, client: JoinApiClient, server: Server): Promise<void> {
   const { data, enrollment, reporter } = deps;
   const signal = AbortSignal.timeout(CLAIM_TIMEOUT_MS);
   try {
@@ -71,7 +79,7 @@ async function ask(deps: IdentityClaimDeps, client: JoinApiClient, server: Serve
     // A server that was removed while this host was off must not keep it from starting.
     const status = await new StatusWatcher({
       client,
-      signal: deps.signal,
+      signal: AbortSignal.timeout(CLAIM_TIMEOUT_MS),
       enrollment: () => enrollment,
       reportError: (text) => reporter.error(text),
     }).fetch();
