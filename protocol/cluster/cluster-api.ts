@@ -75,6 +75,8 @@ export interface ClusterState {
   readonly frameworks: readonly FrameworkView[];
   /** Conditions that need an operator's attention. */
   readonly warnings?: readonly string[];
+  /** Recently refused copies of hosts or servers. They degrade the health, but halt no upgrade. */
+  readonly copyWarnings?: readonly string[];
   /** Volumes that are lost or nearly full. They concern their owners, not the cluster's health. */
   readonly volumeWarnings?: readonly string[];
   /** The same warnings, with their volumes. */

@@ -67,6 +67,7 @@ export interface HealthInput {
         readonly agents: readonly AgentReport[];
         readonly hosts?: readonly Pick<HostView, 'name' | 'agents' | 'outage'>[];
         readonly warnings?: readonly string[];
+        readonly copyWarnings?: readonly string[];
       }
     | undefined;
   readonly services?: readonly ServiceReport[] | undefined;
@@ -93,7 +94,8 @@ export function assessHealth(input: HealthInput): Health {
           : 'the coords respond, but there is no leading master: start one, or see its log',
     });
   if (state !== undefined) problems.push(...findHostProblems(state));
-  for (const message of state?.warnings ?? []) problems.push(degrade('MASTER_WARNING', message));
+  for (const message of [...(state?.warnings ?? []), ...(state?.copyWarnings ?? [])])
+    problems.push(degrade('MASTER_WARNING', message));
   problems.push(...services.flatMap(findServiceProblem));
   const worst = problems.find(({ status }) => status === 'unavailable') ?? problems[0];
   return { status: worst?.status ?? 'healthy', problems };
@@ -101,10 +103,14 @@ export function assessHealth(input: HealthInput): Health {
 
 /**
  * Returns a problem that makes it unsafe to restart a host. A fault of a host or service does not,
- * and the upgrade or rollback may be its cure.
+ * and the upgrade or rollback may be its cure. Nor does a copy that was refused.
  */
 export function findUpgradeObstacle(coords: readonly CoordReport[], state: HealthInput['state']) {
-  const input = { coords, hasQuorum: true, state: state && { ...state, hosts: [] } };
+  const input = {
+    coords,
+    hasQuorum: true,
+    state: state && { ...state, hosts: [], copyWarnings: [] },
+  };
   return assessHealth(input).problems.find(({ code }) => code !== 'AGENT_FAULT');
 }
 

@@ -237,7 +237,8 @@ export class Leadership implements ServingLeadership {
       agents: this.kernel.agents.listViews(),
       hosts: this.kernel.hosts.list(),
       frameworks: this.kernel.frameworks.listViews(),
-      warnings: this.warnings(),
+      warnings: this.listServerWarnings(),
+      copyWarnings: this.kernel.duplicates.warnings(),
       volumeWarnings: volumeAlerts.map(({ message }) => message),
       volumeAlerts,
       imageWarnings: [
@@ -273,12 +274,15 @@ export class Leadership implements ServingLeadership {
   }
 
   warnings(): readonly string[] {
+    return [...this.listServerWarnings(), ...this.kernel.duplicates.warnings()];
+  }
+
+  private listServerWarnings(): readonly string[] {
     return [
       ...this.kernel.skipped.warnings(),
       ...this.bundled.warnings(),
       ...this.missingRoutes.warnings(),
       ...this.kernel.coords.warnings(),
-      ...this.kernel.duplicates.warnings(),
       ...(this.kernel.options.describeOtherClusters?.() ?? []),
     ];
   }
