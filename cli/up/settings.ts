@@ -8,7 +8,6 @@ import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import type { RawOptions, UpOptions } from '#supervisor/config/options.ts';
 import {
   changeSettings,
-  claimForThisHost,
   pickSettings,
   SETTINGS_FILE,
   type Settings,
@@ -114,7 +113,6 @@ export function saveSettings(data: DataDirectory, plan: StartPlan, reporter: Rep
       writeSettingsFile(data, { ...readPreviousSettings(data), ...plan.settings });
     else if (plan.hasChanges || !existsSync(data.resolve(SETTINGS_FILE)))
       writeSettingsFile(data, plan.settings);
-    claimForThisHost(data);
   } catch (error) {
     reporter.error(
       `cannot save the settings in ${data.path} (${(error as Error).message}): repeat this start's options at the next one`,

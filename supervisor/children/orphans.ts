@@ -12,6 +12,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
 import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import type { ChildRecord, DataDirectory, ProcessesRecord } from '../config/data-directory.ts';
+import { readOwner } from '../core/default-data.ts';
 import { getCommandName } from '../core/paths.ts';
 import { isAlive, readStartTime, signalProcess } from '../core/process-identity.ts';
 import { type ChildKind, childKinds, stopGraceMs } from '../core/stop-policy.ts';
@@ -61,14 +62,15 @@ export function assertNoSupervisor(
  * stopped it. Neither that host's pids nor its lock can be seen from here.
  */
 export function assertNoOtherHost(data: DataDirectory): void {
-  const { hostname: owner = hostname(), supervisor } = data.readProcesses();
+  const owner = readOwner(data.path) ?? hostname();
+  const { supervisor } = data.readProcesses();
   // This host may have been renamed.
-  if (owner === hostname() || (supervisor !== undefined && isAlive(supervisor))) return;
+  if (owner === hostname() || supervisor === undefined || isAlive(supervisor)) return;
   if (!SHARED_FILE_SYSTEMS.includes(statfsSync(data.path).type)) return;
   throw new MesozooError(
     'WRONG_DATA_DIRECTORY',
     `${data.path} is in use on the host ${owner}: run this command there, or use another directory with --data DIR. ` +
-      `If ${owner} is off for good, delete ${data.resolve('processes.json')}`,
+      `If ${owner} is off for good, or was this host's name, delete ${data.resolve('processes.json')}`,
   );
 }
 

@@ -3,8 +3,8 @@
  * find them.
  */
 
-import { hostname } from 'node:os';
 import type { ChildRecord, DataDirectory, ProcessesRecord } from '../config/data-directory.ts';
+import { claimForThisHost } from '../config/settings.ts';
 import { readStartTime } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
 
@@ -39,7 +39,6 @@ export class ProcessRecorder {
         portOffset: this.portOffset,
         ...(zooCfg !== undefined && { zooCfg }),
       }),
-      hostname: hostname(),
       children: [...children],
     });
   }
@@ -57,6 +56,7 @@ export class ProcessRecorder {
     clearTimeout(this.retryTimer);
     try {
       this.data.recordProcesses(record);
+      claimForThisHost(this.data);
     } catch (error) {
       this.reportFailure(error);
       this.retryTimer = setTimeout(() => this.write(record), RETRY_DELAY_MS);

@@ -80,8 +80,6 @@ const toVariable = (name: string) => `MESOZOO_${name.toUpperCase()}_SECRET`;
 
 const processesFile = z.object({
   supervisor: z.object({ pid: z.int(), startedAt: z.string() }).optional(),
-  /** The host on which these pids are valid. */
-  hostname: z.string().optional(),
   natsUrl: z.string().optional(),
   /** `portOffset` and `zooCfg` determine the ports of an added coord. */
   portOffset: z.int().optional(),

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import { isOlderRelease } from '#runtime/process/version.ts';
-import { HOSTNAME_FILE } from '../core/default-data.ts';
+import { HOSTNAME_FILE, readOwner } from '../core/default-data.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { parseUpOptions, type RawOptions, settingKeys, toOptionName } from './options.ts';
 
@@ -45,9 +45,9 @@ export function writeSettingsFile(data: DataDirectory, settings: Settings): void
   data.write(SETTINGS_FILE, Object.fromEntries(entries));
 }
 
-/** Keeps the commands of other hosts away from the directory, if it is in a shared home. */
+/** Keeps the commands of other hosts away from the directory, if it is shared. */
 export function claimForThisHost(data: DataDirectory): void {
-  data.writeText(HOSTNAME_FILE, `${hostname()}\n`);
+  if (readOwner(data.path) !== hostname()) data.writeText(HOSTNAME_FILE, `${hostname()}\n`);
 }
 
 /** Returns the settings among the options, with paths resolved in `directory`. Throws BAD_ARGUMENT. */

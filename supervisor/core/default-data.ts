@@ -54,12 +54,17 @@ function findJoinedData(): string | undefined {
 
 /** Returns the host that a data directory in this account's home belongs to, unless it is this one. */
 export function findOtherHost(path: string): string | undefined {
-  if (isRoot()) return undefined;
+  const owner = isRoot() ? undefined : readOwner(path);
+  if (owner === undefined || owner === hostname()) return undefined;
+  const home = getHomeDirectory();
+  const homes = existsSync(home) ? [home, realpathSync(home)] : [];
+  return homes.some((each) => path.startsWith(`${each}/`)) ? owner : undefined;
+}
+
+/** Returns the host that last ran a data directory. The recorded pids are valid only there. */
+export function readOwner(path: string): string | undefined {
   try {
-    const owner = readFileSync(join(path, HOSTNAME_FILE), 'utf8').trim();
-    const home = getHomeDirectory();
-    const isInHome = [home, realpathSync(home)].some((each) => path.startsWith(`${each}/`));
-    return isInHome && owner !== hostname() ? owner : undefined;
+    return readFileSync(join(path, HOSTNAME_FILE), 'utf8').trim();
   } catch {
     return undefined; // No host has claimed the directory.
   }
