@@ -14,7 +14,12 @@ import {
   writeSettingsFile,
 } from '#supervisor/config/settings.ts';
 import { readZooCfgFile } from '#supervisor/config/zoo-cfg-file.ts';
-import { findDefaultData, findOtherHost, listJoinedData } from '#supervisor/core/default-data.ts';
+import {
+  findDefaultData,
+  findOtherHost,
+  listJoinedData,
+  suggestRoot,
+} from '#supervisor/core/default-data.ts';
 import { isAlive } from '#supervisor/core/process-identity.ts';
 import type { Reporter } from '#supervisor/core/reporter.ts';
 import { describeOpenAccess, describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
@@ -99,6 +104,8 @@ export function printSettings(data: DataDirectory, plan: StartPlan, reporter: Re
       `warning: ${SETTINGS_FILE} overrides the options in the systemd unit: update the unit with "mesozoo up --at-boot"`,
     );
   if (data.exists() || readEnrollment(data) || data.path !== findDefaultData()) return;
+  const advice = suggestRoot();
+  if (advice !== undefined) reporter.line(`warning: this starts a new cluster. ${advice}`);
   for (const path of listJoinedData().filter(findOtherHost))
     reporter.line(
       `warning: this starts a new cluster. If this host was called ${findOtherHost(path)}, stop it, and start with --data ${path}`,

@@ -9,6 +9,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { suggestRoot } from '../core/default-data.ts';
 import { isAlive, signalProcess } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { stopGraceMs } from '../core/stop-policy.ts';
@@ -44,7 +45,7 @@ async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<v
     const hadTasks = await cleanUpTasks(data, agents);
     const hadProxy = await stopProxy(data.resolve('proxy'));
     if (!hadSupervisor && orphans.length === 0 && !hadTasks && !hadProxy)
-      return reporter.line(`Nothing is running from ${data.path}.`);
+      return reporter.line(`Nothing is running from ${data.path}. ${suggestRoot() ?? ''}`.trim());
     reportStoppedTasks(reporter, data, agents, sinceMs);
     data.recordProcesses({ children: [] });
     reportStopped(reporter, data, sinceMs, data.path);

@@ -2,7 +2,7 @@
  * Finds the data directory of a command without `--data`. Imports little: every command loads this
  * file.
  */
-import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
@@ -19,14 +19,28 @@ const getStateDirectory = () => join(getHomeDirectory(), '.local/state');
 /** The result may not exist yet, or belong to another host. */
 export function findDefaultData(workingDirectory = '.'): string {
   const local = resolve(workingDirectory, DEFAULT_DATA_DIRECTORY);
-  if ((existsSync(local) || !isPackage()) && findOtherHost(local) === undefined) return local;
-  if (!isRoot()) return findJoinedData() ?? local;
+  const hasLocal = existsSync(local);
+  if (!isRoot()) {
+    const isUsable = (hasLocal || !isPackage()) && findOtherHost(local) === undefined;
+    return isUsable ? local : (findJoinedData() ?? local);
+  }
+  // Another account's directory, such as a trial in the home where sudo runs, must not hide root's.
+  if (!isPackage() || (hasLocal && lstatSync(local).uid === 0)) return local;
   // Release 1.2 kept a first host's data in the working directory, which usually was the home.
   const inHomes = [getHomeDirectory(), '/root'].map((home) => join(home, DEFAULT_DATA_DIRECTORY));
   const hasHost = (path: string) =>
     ['cluster.json', 'host.json'].some((name) => existsSync(join(path, name))) &&
     statSync(path).uid === 0;
-  return [SYSTEM_DATA_DIRECTORY, ...inHomes].find(hasHost) ?? SYSTEM_DATA_DIRECTORY;
+  return (
+    [SYSTEM_DATA_DIRECTORY, ...inHomes].find(hasHost) ?? (hasLocal ? local : SYSTEM_DATA_DIRECTORY)
+  );
+}
+
+/** Returns a sentence for an account that may have meant root's data directory. */
+export function suggestRoot(): string | undefined {
+  if (isRoot() || !existsSync(SYSTEM_DATA_DIRECTORY)) return undefined;
+  if (statSync(SYSTEM_DATA_DIRECTORY).uid !== 0) return undefined;
+  return `For the host in ${SYSTEM_DATA_DIRECTORY}, run this command as root.`;
 }
 
 /** A package joins in a directory that later commands find from anywhere. */

@@ -22,6 +22,9 @@ test(
       'directory: /var/lib/mesozoo',
     );
     expect(await head.runOk('cd; mesozoo slurm srun hostname', 'ada')).toBe('head');
+    const trial = 'mkdir -p /tmp/trial/.mesozoo; cd /tmp/trial; mesozoo';
+    expect(await head.runOk(`${trial} down`, 'ada')).toContain('run this command as root');
+    expect((await head.run(`${trial} up --detach`)).all).toContain('running from /var/lib/mesozoo');
 
     const [one, two] = [await lab.addHost('one'), await lab.addHost('two')];
     for (const host of [one, two])
