@@ -6,6 +6,12 @@ export interface ClusterOptions extends ResolvedAddress {
   readonly json: boolean;
 }
 
+/** For the commands that work on this host's files. */
+export const DATA_OPTION = [
+  '--data <dir>',
+  "this host's data directory (default: .mesozoo, or that of the installation)",
+] as const;
+
 export function addClusterOptions(command: Command): Command {
   return command
     .option(

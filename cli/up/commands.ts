@@ -21,6 +21,7 @@ import { findOtherHost } from '#supervisor/core/default-data.ts';
 import { describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
 import { Supervisor } from '#supervisor/supervisor.ts';
 import { handover } from '#supervisor/upgrade/handover.ts';
+import { DATA_OPTION } from '../core/options.ts';
 import { changeAddresses } from './addresses.ts';
 import { clientContexts } from './client-contexts.ts';
 import { type CommandLocation, linkCommand } from './command-link.ts';
@@ -61,7 +62,7 @@ export function addUp(program: Command): void {
     .command('up')
     .description('start a cluster on this host and run the example job')
     .option('--no-example', 'do not run the example job')
-    .option('--data <dir>', 'data directory (default: .mesozoo, or that of the installation)')
+    .option(...DATA_OPTION)
     .option('--coords <n>', 'number of quorum members; first start only (default: 3)')
     .option('--masters <n>', 'number of masters: one leader, the others standby (default: 2)')
     .option(
@@ -268,7 +269,7 @@ export function addDown(program: Command): void {
   program
     .command('down')
     .description("stop this host's agents, masters, coords and NATS, and requeue its tasks")
-    .option('--data <dir>', 'data directory (default: .mesozoo, or that of the installation)')
+    .option(...DATA_OPTION)
     .option('--now', 'do not wait for services: no drain, no order, and SIGKILL after 3 s')
     .option('--not-at-boot', 'also remove the systemd unit that "up --at-boot" installed')
     .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data /var/tmp/five')

@@ -20,7 +20,12 @@ import { assertOneCluster } from '#supervisor/nats/other-clusters.ts';
 import { DEFAULT_URL } from '../../core/config/address.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions, getOption, resolveClusterOptions } from '../../core/options.ts';
+import {
+  addClusterOptions,
+  DATA_OPTION,
+  getOption,
+  resolveClusterOptions,
+} from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 
@@ -43,11 +48,7 @@ Examples:
   mesozoo coord remove 2
   mesozoo coord add --server "server.4=coord-4:2888:3888;coord-4:2181"`,
     );
-  const withOptions = (command: Command) =>
-    addClusterOptions(command).option(
-      '--data <dir>',
-      "the cluster's data directory (default: .mesozoo, or that of the installation)",
-    );
+  const withOptions = (command: Command) => addClusterOptions(command).option(...DATA_OPTION);
   const run = async (
     command: Command,
     act: (context: Context, local: LocalCluster | undefined) => Promise<number>,

@@ -12,6 +12,7 @@ import { chooseJoinData } from '#supervisor/core/default-data.ts';
 import { enroll } from '#supervisor/hosts/join/enroll.ts';
 import { readSettings, resolveUpOptions } from '#supervisor/hosts/up-options.ts';
 import { resolveConfigPath } from '../../core/config/config-file.ts';
+import { DATA_OPTION } from '../../core/options.ts';
 import { clientContexts } from '../../up/client-contexts.ts';
 import { addHostOptions, createStdoutTerminal, runUp } from '../../up/commands.ts';
 import { assertDefaultClusterName } from '../../up/external-nats.ts';
@@ -22,7 +23,7 @@ export function addJoin(program: Command): void {
     .command('join')
     .description('add this host to a cluster with a join token, and start it')
     .argument('[token]', 'join token from "mesozoo host invite" (MESOZOO_INVITATION)')
-    .option('--data <dir>', 'data directory (default: .mesozoo, or that of the installation)')
+    .option(...DATA_OPTION)
     .option('--name <name>', 'name of this host in the cluster (default: the hostname)');
   addHostOptions(join)
     .option('--foreground', 'stay in the foreground, like "mesozoo up"')

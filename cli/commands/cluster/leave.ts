@@ -16,7 +16,7 @@ import { cleanUpAfterLeave } from '#supervisor/hosts/leave-cleanup.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { addClusterOptions } from '../../core/options.ts';
+import { addClusterOptions, DATA_OPTION } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { clientContexts } from '../../up/client-contexts.ts';
 import { createStdoutTerminal } from '../../up/commands.ts';
@@ -35,10 +35,7 @@ export function addLeave(program: Command, deps: CommandDeps): void {
     .argument('[host]', 'host name, for operators (default: this host)')
     .option('--now', 'do not wait for running tasks; they are requeued')
     .option('--no-rotate', "keep the cluster's secrets, although the named host had them")
-    .option(
-      '--data <dir>',
-      "this host's data directory (default: .mesozoo, or that of the installation)",
-    )
+    .option(...DATA_OPTION)
     .addHelpText(
       'after',
       `

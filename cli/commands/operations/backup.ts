@@ -16,6 +16,7 @@ import { parseUpOptions } from '#supervisor/config/options.ts';
 import { formatPath } from '#supervisor/core/paths.ts';
 import { parseCount, parseSecondsOption } from '../../core/arguments.ts';
 import type { Platform } from '../../core/context.ts';
+import { DATA_OPTION } from '../../core/options.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
 import { formatPairs } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
@@ -25,10 +26,6 @@ interface Options extends SecretSources {
   readonly json?: boolean;
 }
 
-const DATA = [
-  '--data <dir>',
-  "the cluster's data directory (default: .mesozoo, or that of the installation)",
-] as const;
 const SECRETS = ['--secrets-file <file>', "a copy of the cluster's secrets.json or .env"] as const;
 
 export function addBackup(program: Command, { platform }: CommandDeps): void {
@@ -54,7 +51,7 @@ Examples:
       .option('--json', 'print JSON');
 
   add('save <file>', 'save the tree, users, secrets and history while the cluster serves')
-    .option(...DATA)
+    .option(...DATA_OPTION)
     .option('--stale', "save this host's data as they are, also when stopped or without a quorum")
     .action(async (file: string, options: Options & { stale?: boolean }) => {
       const { passphraseFile, stale } = options;
@@ -77,7 +74,7 @@ Examples:
     });
 
   add('restore <file>', 'create a new cluster from a backup')
-    .option(...DATA)
+    .option(...DATA_OPTION)
     .option(...SECRETS)
     .option('--coords <n>', 'number of quorum members', '3')
     .action(async (file: string, options: Options & { coords: string }) => {
@@ -100,7 +97,7 @@ Start the cluster with ${start} to look first.`;
     });
 
   add('schedule [dir]', 'let this host save backups regularly, or show its schedule')
-    .option(...DATA)
+    .option(...DATA_OPTION)
     .option('--every <time>', 'time between backups (default: 6h)', parseSecondsOption)
     .option('--keep <n>', 'number of backups to keep (default: 28)', parseCount)
     .addOption(

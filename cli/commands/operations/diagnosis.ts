@@ -29,7 +29,7 @@ import {
 } from '../../core/cluster-status.ts';
 import { isImplicitSource } from '../../core/config/address.ts';
 import type { Platform } from '../../core/context.ts';
-import { addClusterOptions, resolveClusterOptions } from '../../core/options.ts';
+import { addClusterOptions, DATA_OPTION, resolveClusterOptions } from '../../core/options.ts';
 import { formatLogFailure, type ProcessReply, queryProcesses } from '../cluster/process-query.ts';
 
 /** Long enough for a leader election on a busy host. */
@@ -45,10 +45,7 @@ export interface ClusterReport extends AssessedStatus {
 export function addDiagnosisOptions(command: Command): Command {
   return addClusterOptions(
     command
-      .option(
-        '--data <dir>',
-        "this host's data directory (default: .mesozoo, or that of the installation)",
-      )
+      .option(...DATA_OPTION)
       .option(
         '--port-offset <n>',
         'check the ports of a stopped cluster with this offset (default: the saved one)',

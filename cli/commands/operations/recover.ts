@@ -5,6 +5,7 @@ import { type RecoveryPlan, recoverQuorum } from '#supervisor/backup/recover.ts'
 import { formatPath } from '#supervisor/core/paths.ts';
 import { confirm } from '../../core/confirm.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
+import { DATA_OPTION } from '../../core/options.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
 import { formatLocalTime } from '../../format/times.ts';
 
@@ -13,10 +14,7 @@ export function addRecover(program: Command, { platform, setExitCode }: CommandD
   program
     .command('recover')
     .description('rebuild the quorum from a surviving coord, after a majority is lost for good')
-    .option(
-      '--data <dir>',
-      "this host's data directory (default: .mesozoo, or that of the installation)",
-    )
+    .option(...DATA_OPTION)
     .option('--dry-run', 'only show what would be kept and lost')
     .option('-y, --yes', 'do not ask')
     .addHelpText(

@@ -17,6 +17,7 @@ import {
 } from '#supervisor/upgrade/upgrade.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import { listProcessReleases, readMasters } from '../../core/cluster-status.ts';
+import { DATA_OPTION } from '../../core/options.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 import { createTerminal } from '../../up/terminal.ts';
@@ -57,10 +58,7 @@ Examples:
     upgrade
       .command(usage, { isDefault: usage.startsWith('apply') })
       .description(description)
-      .option(
-        '--data <dir>',
-        "this host's data directory (default: .mesozoo, or that of the installation)",
-      );
+      .option(...DATA_OPTION);
   const addStep = (usage: string, description: string) =>
     add(usage, description)
       .option('--force', 'continue although the cluster is not healthy')

@@ -3,14 +3,11 @@ import { basename } from 'node:path';
 import type { Command } from 'commander';
 import type { Summary } from '#supervisor/migration/zookeeper-state.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
+import { DATA_OPTION } from '../../core/options.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
 
 const BAR_WIDTH = 30;
 const append = (value: string, earlier: string[] = []) => [...earlier, value];
-const DATA = [
-  '--data <dir>',
-  "the cluster's data directory (default: .mesozoo, or that of the installation)",
-] as const;
 const EXCLUDE = ['--exclude <path>', 'leave out this subtree (repeatable)', append] as const;
 
 export function addMigration(zk: Command, deps: CommandDeps): void {
@@ -44,7 +41,7 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
     "import a stopped ZooKeeper's dataDir into a new or stopped cluster",
     'import /var/lib/zookeeper --dry-run',
   )
-    .option(...DATA)
+    .option(...DATA_OPTION)
     .option('--coords <n>', 'number of quorum members of a new cluster (default: 3)')
     .option('--log-dir <dir>', "ZooKeeper's dataLogDir, if it has one")
     .option('--allow-no-log', 'accept a snapshot without a transaction log')
@@ -74,7 +71,7 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
     "write a stopped cluster's tree as a dataDir for ZooKeeper",
     'export /var/lib/zookeeper',
   )
-    .option(...DATA)
+    .option(...DATA_OPTION)
     .action(async (directory: string, options, command: Command) => {
       const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
       const { exportZooKeeper } = await import('#supervisor/migration/export.ts');
