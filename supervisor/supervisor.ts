@@ -9,7 +9,6 @@ import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
 import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import type { ConnectedTransport } from '#runtime/nats/nats.ts';
-import { EXIT_INTERNAL, EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
 import { startIdleGc } from '#runtime/process/idle-gc.ts';
 import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import { runScheduledBackups } from './backup/schedule.ts';
@@ -28,6 +27,7 @@ import { Cluster } from './cluster/cluster.ts';
 import { ClusterMonitor } from './cluster/monitor.ts';
 import { formatExit } from './cluster/status-text.ts';
 import { watchCoords } from './cluster/watch-coords.ts';
+import { buildClusterOptions } from './cluster-settings.ts';
 import {
   applySecretOverrides,
   type ChildRecord,
@@ -35,26 +35,22 @@ import {
   type Secrets,
 } from './config/data-directory.ts';
 import { readExternalNats } from './config/external-nats.ts';
-import { buildKeyringEnv, getKeyring } from './config/keyring.ts';
+import { getKeyring } from './config/keyring.ts';
 import { assertClientPortsFree } from './config/member-ports.ts';
-import { buildChildEnv, type UpOptions } from './config/options.ts';
+import type { UpOptions } from './config/options.ts';
 import type { Settings } from './config/settings.ts';
 import { readZooCfgFile } from './config/zoo-cfg-file.ts';
 import { SupervisorInspection } from './core/inspection.ts';
 import { formatPath } from './core/paths.ts';
 import type { Reporter } from './core/reporter.ts';
 import type { TaskStopPolicy } from './core/stop-policy.ts';
+import { reportFailure } from './failure.ts';
 import { LocalHost } from './hosts/local-host.ts';
-import {
-  type ClientContexts,
-  getTlsPaths,
-  readAgentOnlyEnv,
-  readEnrollment,
-} from './hosts/model/enrollment.ts';
+import type { ClientContexts } from './hosts/model/enrollment.ts';
 import { createLeftError } from './hosts/up-options.ts';
 import { LoginManager, openEarlySocket, writeHttpLoginFiles } from './logins/login-manager.ts';
 import { closeSession } from './nats/close-session.ts';
-import { connectSupervisor } from './nats/connect.ts';
+import { stayConnected } from './nats/connect.ts';
 import { assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
 import { awaitSoleCluster } from './nats/other-clusters.ts';
 import { buildServersSection, openServerLogins, type ServerLogins } from './nats/server-logins.ts';
@@ -164,12 +160,7 @@ export class Supervisor {
         await stopRequested;
       }
     } catch (error) {
-      const isExpected = error instanceof MesozooError;
-      this.reporter.error(isExpected ? error.message : ((error as Error).stack ?? String(error)));
-      exitCode = isExpected ? 1 : EXIT_INTERNAL;
-      // systemd must not restart a refused copy either, which would win when its original restarts.
-      if (isExpected && ['UNSUPPORTED_FORMAT', 'DUPLICATE_IDENTITY'].includes(error.code))
-        exitCode = EXIT_UNSUPPORTED_FORMAT;
+      exitCode = reportFailure(error as Error, this.data, this.reporter);
       fallBack((error as Error).message);
       if (handover !== undefined) this.taskPolicy = 'keepTasks';
     } finally {
@@ -190,7 +181,7 @@ export class Supervisor {
     // Refuses the data of another release before anything is written.
     data.readCluster();
     await (handover === undefined ? lockForSupervisor(data) : lockDataDirectory(data.path));
-    if (handover === undefined) await this.claimIdentity();
+    if (handover === undefined) await host.claimIdentity(this.fail);
     if (this.isStopping) return;
     startLogRotation(data);
     host.open();
@@ -211,33 +202,18 @@ export class Supervisor {
     // Only now, because an installer would inherit the priority.
     raisePriority();
     const nats = server === undefined ? { url: url ?? '' } : { server };
-    const { masters, agents, portOffset, logLevel, anonymous } = options;
     this.serverLogins = server && openServerLogins(data, handover !== undefined);
     const cluster = new Cluster(
       {
-        data,
+        ...buildClusterOptions(data, options),
         record,
         secrets,
         serverLogins: this.serverLogins,
         nats,
-        external: readExternalNats(data, options.nats),
-        masters,
-        agents,
-        portOffset,
-        // `mesozoo/testing` reserves a range for each agent.
-        taskPorts: process.env.MESOZOO_TASK_PORTS?.split(','),
-        logLevel,
-        coords: data.readCoords().present,
-        prefersFirstMaster: true,
         inspection: this.inspection,
         ...(zooCfg !== undefined && { zooCfg }),
         prepareStart: handover && ((name) => prepareStartedFile(data, name)),
         getExtraArguments: (kind, port) => host.getExtraArguments(kind, port),
-        env: {
-          MESOZOO_HOST_CERT: getTlsPaths(data).cert,
-          ...(readAgentOnlyEnv(data) ?? buildKeyringEnv(data)),
-          ...buildChildEnv(options),
-        },
       },
       {
         onExit: (exit) => this.onChildExit(exit),
@@ -249,6 +225,7 @@ export class Supervisor {
     if (server !== undefined && secrets !== undefined) {
       if (handover === undefined) await assertPortFree(cluster.natsPort);
       await cluster.configureNats('servers', buildServersSection(this.serverLogins!));
+      const { anonymous } = options;
       this.logins = new LoginManager({ data, cluster, secrets, reporter, anonymous });
       await this.logins.open(socket);
     } else if (secrets !== undefined) {
@@ -273,18 +250,9 @@ export class Supervisor {
       if (this.isStopping) return;
       reporter.success('NATS', `nats-server ${server.version} at ${cluster.natsUrl}`);
     }
-    this.connection ??= await this.connect(cluster.natsUrl, secrets);
-    this.onConnected(this.connection, secrets);
+    this.onConnected(this.connection ?? (await this.connect(cluster.natsUrl, secrets)), secrets);
     void this.monitor?.recordInitializedCoords((error) => this.recorder.reportFailure(error));
     watchCoords({ data, cluster, reporter, host, isStopping: () => this.isStopping });
-  }
-
-  private async claimIdentity(): Promise<void> {
-    const { data, reporter, stopping, fail: onRefused } = this;
-    const enrollment = readEnrollment(data);
-    if (enrollment === undefined) return;
-    const { claimIdentity } = await import('./hosts/join/identity-claim.ts');
-    await claimIdentity({ data, enrollment, reporter, signal: stopping.signal, onRefused });
   }
 
   /** Stops the children of a previous supervisor that was killed. Their tasks keep running. */
@@ -299,7 +267,9 @@ export class Supervisor {
   }
 
   /** Attaches everything that uses NATS to a new connection. */
-  private onConnected({ transport }: ConnectedTransport, secrets: Secrets): void {
+  private onConnected(connection: ConnectedTransport, secrets: Secrets): void {
+    this.connection = connection;
+    const { transport } = connection;
     this.inspection.attach(transport, this.host.joinedAs?.name);
     this.monitor?.setTransport(transport);
     this.monitor ??= new ClusterMonitor(
@@ -324,26 +294,14 @@ export class Supervisor {
   }
 
   private connect(url: string, secrets: Secrets): Promise<ConnectedTransport> {
-    const onClosed = (error: MesozooError) => void this.reconnect(error, url, secrets);
-    const login = this.serverLogins?.master ?? { user: 'master', password: secrets.master };
-    return connectSupervisor(url, () => login, this.data, onClosed);
-  }
-
-  private async reconnect(error: MesozooError, url: string, secrets: Secrets): Promise<void> {
-    this.reporter.error(error.message);
-    for (;;) {
-      if (this.isStopping) return;
-      try {
-        this.connection = await this.connect(url, secrets);
-        this.onConnected(this.connection, secrets);
-        return;
-      } catch (refused) {
-        // The error was reported above. Children that are also rejected exit, and are reported
-        // then.
-        if (!(refused instanceof MesozooError)) throw refused;
-        await pause(POLL_MS);
-      }
-    }
+    return stayConnected({
+      url,
+      login: this.serverLogins?.master ?? { user: 'master', password: secrets.master },
+      data: this.data,
+      reporter: this.reporter,
+      isStopping: () => this.isStopping,
+      onReconnected: (connection) => this.onConnected(connection, secrets),
+    });
   }
 
   /** Rejects if a child exits with a fatal error before the cluster is ready. */

@@ -4,12 +4,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Delivery, Transport } from '#actors/ports/actor.ts';
-import { publishReply } from '#actors/shared/replies.ts';
-import type { HostReplies, HostRequest, HostRequestName } from '#protocol/cluster/host-api.ts';
-import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { createSubjects, queues } from '#protocol/nats/subjects.ts';
 import { createConnection } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -18,7 +13,7 @@ import type { UpOptions } from '../config/options.ts';
 import type { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LoginManager } from '../logins/login-manager.ts';
-import { describeMultiHostRisk, type NatsServer } from '../nats/nats-server.ts';
+import type { NatsServer } from '../nats/nats-server.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { AddressMonitor } from './address-monitor.ts';
 import { CertificateRenewer } from './certificates.ts';
@@ -41,13 +36,12 @@ import { formatNatsUrls } from './model/ports.ts';
 import { isAgentOnHost } from './model/registry.ts';
 import { getHostKey } from './model/upgrade-record.ts';
 import { registerStandalone, type StandaloneDeps } from './registry/standalone.ts';
+import { serveHostRequests } from './requests.ts';
 import type { RouteManager } from './routes.ts';
 
 const POLL_MS = 100;
 /** If joining takes longer than this, the supervisor reports what it is waiting for. */
 const SLOW_START_MS = 10_000;
-
-const EMPTY_HOST_LIST: HostReplies['list'] = { hosts: [], invitations: 0 };
 
 export interface LocalHostDeps {
   readonly options: UpOptions;
@@ -93,6 +87,15 @@ export class LocalHost {
     this.whenLeft = new Promise((resolve) => {
       this.resolveLeft = resolve;
     });
+  }
+
+  /** Rejects with DUPLICATE_IDENTITY if this host is a copy, or calls `onRefused` later. */
+  async claimIdentity(onRefused: (error: Error) => void): Promise<void> {
+    const { data, reporter, stopping } = this;
+    const enrollment = readEnrollment(data);
+    if (enrollment === undefined) return;
+    const { claimIdentity } = await import('./join/identity-claim.ts');
+    await claimIdentity({ data, enrollment, reporter, signal: stopping.signal, onRefused });
   }
 
   /** Reads the enrollment; the data directory must be locked. Throws WRONG_DATA_DIRECTORY. */
@@ -198,12 +201,14 @@ export class LocalHost {
     this.controller = undefined;
     const controller = () => (this.controller ??= this.loadController(tree));
     if (this.enrollment !== undefined || this.secrets?.keyring) void controller();
-    const { transport } = tree.ports;
-    const { supervisors } = createSubjects(DEFAULT_CLUSTER);
-    const receive = (delivery: Delivery) =>
-      void this.handleRequest(transport, delivery, controller);
-    transport.subscribe(supervisors('any'), receive, { queue: queues.supervisors });
-    transport.subscribe(supervisors('all'), receive);
+    serveHostRequests({
+      transport: tree.ports.transport,
+      reporter: this.reporter,
+      enrollment: () => this.enrollment,
+      hasController: () => this.controller !== undefined,
+      loadController: controller,
+      requireOwnServer: () => this.requireOwnServer(),
+    });
   }
 
   /** Called for each new NATS connection, also to an external server. */
@@ -258,47 +263,8 @@ export class LocalHost {
     }
   }
 
-  private async handleRequest(
-    transport: Transport,
-    { payload, reply }: Delivery,
-    controller: () => Promise<HostController>,
-  ): Promise<void> {
-    // The leading master has validated and authorized the request.
-    const { name, request } = decode(payload).value as {
-      name: HostRequestName;
-      request: HostRequest<'invite'> &
-        HostRequest<'leave'> &
-        HostRequest<'rotate'> &
-        HostRequest<'trust'> & { omitsAgents?: true };
-    };
-    if (reply === undefined || this.isForAnotherHost(request.address)) return;
-    try {
-      if (name === 'invite') this.assertOwnServer();
-      const isAlone = name === 'list' && this.controller === undefined;
-      const result = isAlone ? EMPTY_HOST_LIST : await (await controller())[name](request);
-      const warning = name === 'invite' ? describeMultiHostRisk(this.server!) : undefined;
-      publishReply(transport, reply, encode({ ...result, ...(warning && { warning }) }, 'msgpack'));
-    } catch (thrown) {
-      const isExpected = thrown instanceof MesozooError;
-      if (!isExpected) this.reporter.error((thrown as Error).stack ?? String(thrown));
-      const error = (isExpected ? thrown : new MesozooError('INTERNAL', String(thrown))).toBody();
-      publishReply(transport, reply, encode({ error }, 'msgpack'), { error });
-    }
-  }
-
-  /**
-   * A request with an address goes to every supervisor. If no host has that address, all of them
-   * reject it.
-   */
-  private isForAnotherHost(address: string | undefined): boolean {
-    const { enrollment } = this;
-    if (address === undefined || enrollment === undefined) return false;
-    const [addressee] = enrollment.servers.filter((server) => server.address === address);
-    return addressee !== undefined && addressee.id !== enrollment.id;
-  }
-
-  private assertOwnServer(): void {
-    if (this.server !== undefined) return;
+  private requireOwnServer(): NatsServer {
+    if (this.server !== undefined) return this.server;
     throw new MesozooError(
       'MISSING_PROGRAM',
       'a multi-host cluster requires a locally installed nats-server that "mesozoo up" runs; --nats is not supported',
@@ -370,7 +336,7 @@ export class LocalHost {
   private async configureRoutes(): Promise<void> {
     const local = this.enrollment;
     if (local === undefined || local.servers.length === 0 || this.natsUrl !== undefined) return;
-    this.assertOwnServer();
+    this.requireOwnServer();
     const { RouteManager } = await import('./routes.ts');
     this.routes ??= new RouteManager({
       local: () => this.enrollment!,

@@ -1,5 +1,6 @@
 /** The supervisor's own NATS connection. */
 
+import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterFilter } from '#actors/shared/cluster-filter.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -12,8 +13,10 @@ import { readAddress } from '#runtime/nats/login/address.ts';
 import { type ConnectedTransport, connectTransport } from '#runtime/nats/nats.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import { chooseMasterAddress, readExternalNats } from '../config/external-nats.ts';
+import type { Reporter } from '../core/reporter.ts';
 
 const CONNECT_MS = 5_000;
+const RETRY_DELAY_MS = 60;
 /**
  * Idle time before the NATS connection is probed; longer than the ping interval of the supervisor's
  * session.
@@ -58,6 +61,34 @@ export async function connectSupervisor(
           `${data.secretsPath}, or set MESOZOO_COORD_SECRET, MESOZOO_MASTER_SECRET and MESOZOO_AGENT_SECRET`,
       );
     throw error;
+  }
+}
+
+export interface ReconnectionDeps {
+  readonly url: string;
+  readonly login: Login;
+  readonly data: DataDirectory;
+  readonly reporter: Reporter;
+  isStopping(): boolean;
+  onReconnected(connection: ConnectedTransport): void;
+}
+
+/** Resolves with the first connection, and replaces each one that is closed for good. */
+export function stayConnected(deps: ReconnectionDeps): Promise<ConnectedTransport> {
+  const onClosed = (error: MesozooError) => void reconnect(deps, error);
+  return connectSupervisor(deps.url, () => deps.login, deps.data, onClosed);
+}
+
+async function reconnect(deps: ReconnectionDeps, error: MesozooError): Promise<void> {
+  deps.reporter.error(error.message);
+  while (!deps.isStopping()) {
+    try {
+      return deps.onReconnected(await stayConnected(deps));
+    } catch (refused) {
+      // The error was reported above. Children that are also rejected exit, and are reported then.
+      if (!(refused instanceof MesozooError)) throw refused;
+      await pause(RETRY_DELAY_MS);
+    }
   }
 }
 
