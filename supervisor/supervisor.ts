@@ -15,7 +15,7 @@ import { runScheduledBackups } from './backup/schedule.ts';
 import type { ChildExit } from './children/child.ts';
 import { ShutdownFollower } from './children/instance-shutdown.ts';
 import { startLogRotation } from './children/log-file.ts';
-import { findChildren, lockForSupervisor, stopOrphans } from './children/orphans.ts';
+import { findChildren, lockForSupervisor, stopPreviousRun } from './children/orphans.ts';
 import { ProcessRecorder } from './children/process-recorder.ts';
 import {
   cleanUpRetiredAgents,
@@ -28,12 +28,7 @@ import { ClusterMonitor } from './cluster/monitor.ts';
 import { formatExit } from './cluster/status-text.ts';
 import { watchCoords } from './cluster/watch-coords.ts';
 import { buildClusterOptions } from './cluster-settings.ts';
-import {
-  applySecretOverrides,
-  type ChildRecord,
-  type DataDirectory,
-  type Secrets,
-} from './config/data-directory.ts';
+import { applySecretOverrides, type DataDirectory, type Secrets } from './config/data-directory.ts';
 import { readExternalNats } from './config/external-nats.ts';
 import { getKeyring } from './config/keyring.ts';
 import { assertClientPortsFree } from './config/member-ports.ts';
@@ -104,7 +99,6 @@ export class Supervisor {
   private tree: TreeSession | undefined;
   private isStopping = false;
   private taskPolicy: TaskStopPolicy = 'requeueTasks';
-  private zooCfgPath: string | undefined;
   /** Aborts the wait for readiness; set only during that wait. */
   private failStartup: ((error: MesozooError) => void) | undefined;
   /** Stops the supervisor with an error. */
@@ -190,7 +184,7 @@ export class Supervisor {
     // An agent-only host has neither the cluster's secrets nor a NATS server.
     const secrets =
       host.natsUrl === undefined ? applySecretOverrides(data.loadSecrets()) : undefined;
-    if (handover === undefined) await this.stopOrphans();
+    if (handover === undefined) await stopPreviousRun(data, reporter, this.recorder);
     if (this.isStopping) return;
     await cleanUpRetiredAgents(reporter, data, options.agents);
     const url = host.natsUrl ?? options.nats;
@@ -217,7 +211,7 @@ export class Supervisor {
       },
       {
         onExit: (exit) => this.onChildExit(exit),
-        onChange: (children) => this.recordChildren(children),
+        onChange: (children) => this.recorder.record(children, this.cluster, zooCfg?.path),
         onSessionAbandoned: (session) =>
           this.connection && closeSession(this.connection.transport, session),
       },
@@ -241,7 +235,6 @@ export class Supervisor {
       await assertClientPortsFree(cluster.memberPorts, cluster.memberHosts);
     if (this.isStopping) return;
     this.cluster = cluster;
-    this.zooCfgPath = zooCfg?.path;
     cluster.start(handover && findChildren(data));
     if (secrets === undefined) return;
     if (server !== undefined) {
@@ -253,17 +246,6 @@ export class Supervisor {
     this.onConnected(this.connection ?? (await this.connect(cluster.natsUrl, secrets)), secrets);
     void this.monitor?.recordInitializedCoords((error) => this.recorder.reportFailure(error));
     watchCoords({ data, cluster, reporter, host, isStopping: () => this.isStopping });
-  }
-
-  /** Stops the children of a previous supervisor that was killed. Their tasks keep running. */
-  private async stopOrphans(): Promise<void> {
-    const orphans = findChildren(this.data);
-    this.recordChildren(orphans);
-    if (orphans.length === 0) return;
-    const names = orphans.map(({ name }) => name).join(', ');
-    this.reporter.progress(`stopping orphaned processes of a previous run: ${names}`);
-    await stopOrphans(orphans, 'keepTasks');
-    this.recordChildren([]);
   }
 
   /** Attaches everything that uses NATS to a new connection. */
@@ -402,9 +384,5 @@ export class Supervisor {
       };
       onUncaught(this.fail);
     });
-  }
-
-  private recordChildren(children: readonly ChildRecord[]): void {
-    this.recorder.record(children, this.cluster, this.zooCfgPath);
   }
 }

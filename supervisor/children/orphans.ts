@@ -15,7 +15,9 @@ import type { ChildRecord, DataDirectory, ProcessesRecord } from '../config/data
 import { readOwner } from '../core/default-data.ts';
 import { getCommandName } from '../core/paths.ts';
 import { isAlive, readStartTime, signalProcess } from '../core/process-identity.ts';
+import type { Reporter } from '../core/reporter.ts';
 import { type ChildKind, childKinds, stopGraceMs } from '../core/stop-policy.ts';
+import type { ProcessRecorder } from './process-recorder.ts';
 
 const RECORDED_WITHIN_MS = 300;
 const POLL_MS = 30;
@@ -111,6 +113,21 @@ function readChildName(data: DataDirectory, pid: number): string | undefined {
   } catch {
     return undefined; // The process has exited, or belongs to another account.
   }
+}
+
+/** Stops the children of a previous supervisor that was killed. Their tasks keep running. */
+export async function stopPreviousRun(
+  data: DataDirectory,
+  reporter: Reporter,
+  recorder: ProcessRecorder,
+): Promise<void> {
+  const orphans = findChildren(data);
+  recorder.record(orphans);
+  if (orphans.length === 0) return;
+  const names = orphans.map(({ name }) => name).join(', ');
+  reporter.progress(`stopping orphaned processes of a previous run: ${names}`);
+  await stopOrphans(orphans, 'keepTasks');
+  recorder.record([]);
 }
 
 /** Stops agents, masters, coords and NATS, in this order. Resolves when all have exited. A grace period begins again while `isBusy`. */

@@ -12,7 +12,7 @@ test('a directory belongs to the host that records its processes, which writes i
   const data = new DataDirectory(mkdtempSync(join(tmpdir(), 'mesozoo-recorder-')));
   onTestFinished(() => rmSync(data.path, { recursive: true }));
   data.writeText(HOSTNAME_FILE, 'another-host\n');
-  new ProcessRecorder(data, {} as Reporter, 0).record([], undefined, undefined);
+  new ProcessRecorder(data, {} as Reporter, 0).record([]);
   expect(readOwner(data.path)).toBe(hostname());
   // A further write would fail, as on a full disk.
   mkdirSync(data.resolve(`${HOSTNAME_FILE}.new`));

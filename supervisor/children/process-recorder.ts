@@ -28,8 +28,8 @@ export class ProcessRecorder {
    */
   record(
     children: readonly ChildRecord[],
-    cluster: { readonly natsUrl: string } | undefined,
-    zooCfg: string | undefined,
+    cluster?: { readonly natsUrl: string },
+    zooCfg?: string,
   ): void {
     const startedAt = readStartTime(process.pid);
     this.write({
