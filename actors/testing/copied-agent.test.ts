@@ -1,6 +1,7 @@
 /** Real agents with copies of one disk, and a real master (decision 137). */
 
 import { expect, test } from 'vitest';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth, findUpgradeObstacle } from '#protocol/cluster/health.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import { AgentActor } from '../agent/agent.ts';
@@ -75,7 +76,7 @@ test('a copy is refused and reported, starts nothing, and loses no task', () => 
   expect([original, copy].map(({ processes }) => processes.launches.length)).toEqual([2, 0]);
   expectRunning(1);
   expect(listWarnings()).toEqual([expect.stringMatching(/^agent n1 .* on original, .* on copy /)]);
-  const state = cluster.ask('cluster.state', {});
+  const state = cluster.ask('cluster.state', {}) as unknown as ClusterState;
   expect(assessHealth({ coords: [], hasQuorum: true, state }).status).toBe('degraded');
   expect(findUpgradeObstacle([], state)).toBeUndefined();
   cluster.run(121_000);
