@@ -128,11 +128,20 @@ export function selectNodes(
     failUsage(
       `Invalid feature specification: no node has ${unknown}; sinfo -o ${unknown.startsWith('gpu=') ? '%G' : '%f'} lists them`,
     );
+  const hostnames = mapUniqueHostnames(agents);
+  const toSelector = (ids: string[]) =>
+    ids.every((id) => hostnames.has(id))
+      ? { attribute: 'hostname', in: [...new Set(ids.map((id) => hostnames.get(id)!))] }
+      : { attribute: 'agentId', in: ids };
   return {
     constraints: [
       ...clauses.map(toConstraint),
-      ...(included ? [{ attribute: 'agentId', in: included }] : []),
-      ...excluded.map((agentId) => ({ attribute: 'agentId', not: agentId })),
+      ...(included ? [toSelector(included)] : []),
+      ...excluded.map((id) =>
+        hostnames.has(id)
+          ? { attribute: 'hostname', not: hostnames.get(id)! }
+          : { attribute: 'agentId', not: id },
+      ),
     ],
     matching: features?.matching ?? [],
     eligible: present
@@ -144,6 +153,17 @@ export function selectNodes(
       )
       .map((agent) => withMatchingGpus(agent, clauses)),
   };
+}
+
+/** Maps the id of a host's only agent to its hostname, which outlasts a new disk or a new join. */
+function mapUniqueHostnames(agents: readonly AgentEntry[]): Map<string, string> {
+  const hostnames = new Map<string, string>();
+  for (const [hostname, all] of Map.groupBy(agents, (agent) => agent.hostname)) {
+    const [first, second] = all.filter(({ state }) => state !== 'gone');
+    if (first?.host === undefined || second !== undefined) continue;
+    for (const { agentId } of all) hostnames.set(agentId, hostname);
+  }
+  return hostnames;
 }
 
 function withMatchingGpus(agent: AgentEntry, clauses: Features['clauses']): AgentEntry {

@@ -130,7 +130,7 @@ async function buildChanges(
 }
 
 function getField({ attribute, not }: Constraint): keyof typeof nodeOptions {
-  if (attribute !== 'agentId') return 'Features';
+  if (attribute !== 'agentId' && attribute !== 'hostname') return 'Features';
   return not === undefined ? 'ReqNodeList' : 'ExcNodeList';
 }
 
