@@ -2,7 +2,7 @@
  * Remembers where this host has had file systems, because a bare mount point looks like any other
  * directory. It reads only the kernel's table, which answers even if a file system hangs.
  */
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, readlinkSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { tryReadText } from '../../basics/try-read.ts';
 
@@ -10,6 +10,8 @@ import { tryReadText } from '../../basics/try-read.ts';
 const READING_TTL_MS = 20;
 /** These are remembered even before a task has used them. */
 const REMOTE_TYPE = /^(nfs4?|cifs|smb3|ceph|lustre|gpfs|beegfs|virtiofs|fuse(\..*)?)$/;
+/** These serve their purpose with or without a file system of their own. */
+const TEMPORARY_DIRECTORIES = ['/tmp', '/var/tmp'];
 
 interface Mount {
   readonly id: string;
@@ -20,6 +22,7 @@ interface Mount {
 export class MountTable {
   /** Has one mount point on each line. */
   readonly file: string;
+  private table = '';
   private mounts: readonly Mount[] = [];
   private remembered: string[] = [];
   private readAtMs = Number.NEGATIVE_INFINITY;
@@ -29,24 +32,43 @@ export class MountTable {
     this.read();
   }
 
-  /** Returns the mounts above a path, without following links, and remembers them. */
+  /** Returns the mounts above a path, and remembers them. */
   listAbove(path: string): Mount[] {
     this.read();
-    const above = this.mounts.filter(({ point }) => contains(point, path));
+    const target = this.followTopLink(path);
+    const above = this.mounts.filter(({ point }) => contains(point, target));
     this.remember(above);
     return above;
   }
 
   /** Returns a remembered mount point above the path that has no file system now. */
   findBare(path: string): string | undefined {
-    const mounted = this.listAbove(path).map(({ point }) => point);
-    return this.remembered.find((point) => contains(point, path) && !mounted.includes(point));
+    const above = this.listAbove(path);
+    // The automounter may have taken over a remembered mount point.
+    if (above.some(({ type }) => type === 'autofs')) return undefined;
+    const sound = [...TEMPORARY_DIRECTORIES, ...above.map(({ point }) => point)];
+    const target = this.followTopLink(path);
+    return this.remembered.find((point) => contains(point, target) && !sound.includes(point));
+  }
+
+  /** Follows a link such as /home -> /nfs/home. Reading a deeper one, or a mount point, may hang. */
+  private followTopLink(path: string): string {
+    const absolute = resolve(path);
+    const [, top, rest] = /^(\/[\w.-]+)(\/.*|)$/s.exec(absolute) ?? [];
+    if (top === undefined || this.table.includes(` ${top} `)) return absolute;
+    try {
+      return resolve('/', readlinkSync(top) + rest);
+    } catch {
+      // It is no link.
+      return absolute;
+    }
   }
 
   private read(): void {
     if (performance.now() - this.readAtMs < READING_TTL_MS) return;
     this.readAtMs = performance.now();
-    const all = (tryReadText('/proc/self/mountinfo') ?? '').split('\n').flatMap(parseMount);
+    this.table = tryReadText('/proc/self/mountinfo') ?? '';
+    const all = this.table.split('\n').flatMap(parseMount);
     // The automounter removes its mounts when they are idle.
     const automatic = all.filter(({ type }) => type === 'autofs');
     this.mounts = all.filter(
@@ -77,5 +99,5 @@ function parseMount(line: string): Mount[] {
 }
 
 function contains(directory: string, path: string): boolean {
-  return `${resolve(path)}/`.startsWith(`${directory}/`);
+  return `${path}/`.startsWith(`${directory}/`);
 }
