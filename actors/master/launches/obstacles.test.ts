@@ -94,6 +94,33 @@ test.each([
   expect(ran.filter((id) => id.endsWith('r0'))).toHaveLength(1);
 });
 
+test.each(['TASK_RUNNING', 'TASK_KILLED'])(
+  'a script that waits for another rank reaches %s under a new leader',
+  (state) => {
+    const { cluster, master, agents, submit } = createWorld();
+    const sent = new Set<string>();
+    const starts: (() => void)[] = [];
+    for (const agent of agents)
+      agent.onLaunch = ({ attemptId }) => {
+        sent.add(attemptId);
+        if (attemptId.endsWith('r0')) agent.run(attemptId);
+        else starts.push(() => agent.run(attemptId));
+      };
+    const gang = { ranks: 2, endsWithFirst: true };
+    const taskId = submit({ gang, labels: { 'slurm.kind': 'batch' } });
+    cluster.failOver(master);
+    cluster.run(5_000);
+    expect(sent.size).toBe(1);
+    if (state === 'TASK_KILLED') cluster.ask('task.kill', { taskId });
+    else starts[0]!();
+    cluster.run(5_000);
+    expect([cluster.get(taskId).state, sent.size]).toEqual([
+      state,
+      state === 'TASK_KILLED' ? 1 : 2,
+    ]);
+  },
+);
+
 test('an instance of a service moves to another host', () => {
   const { cluster, agents, ran } = createWorld();
   agents[0]!.obstacle = hung;

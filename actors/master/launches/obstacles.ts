@@ -13,16 +13,20 @@ import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { Constraints } from '../scheduling/placement/constraints.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { HostList } from '../state/host-list.ts';
 
 export interface ObstacleTrackerDeps {
   readonly clock: Clock;
   readonly epoch: Epoch;
   readonly agents: AgentRegistry;
+  readonly hosts: HostList;
   readonly allocator: Allocator;
   readonly messenger: AgentMessenger;
 }
 
 const PROBE_INTERVAL_MS = 5_000;
+/** Lengthens the interval of a probe that goes to more than 500 agents. */
+const INTERVAL_PER_AGENT_MS = 10;
 const PROBES_PER_TICK = 4;
 /** The number of other agents that are asked whether they have what one agent misses. */
 const WITNESSES = 3;
@@ -50,6 +54,8 @@ interface Entry {
   prerequisite: Prerequisite;
   readonly answers: Map<AgentId, Answer>;
   usedAtMs: number;
+  /** The user has named what no agent has, so the task's next launch fails. */
+  isMistake?: boolean;
 }
 
 export class ObstacleTracker implements LaunchObstacles {
@@ -152,7 +158,7 @@ export class ObstacleTracker implements LaunchObstacles {
     if (lacking === undefined) return update;
     const entry = this.use(lacking);
     this.record(entry, launch.agentId, { obstacle });
-    if (!obstacle.isMissing || !this.isMistake(entry)) return update;
+    if (!obstacle.isMissing || !entry.isMistake) return update;
     return { ...update, state: 'TASK_FAILED', reason: 'REASON_LAUNCH_FAILED' };
   }
 
@@ -162,13 +168,13 @@ export class ObstacleTracker implements LaunchObstacles {
     const due = this.watched.entries().filter(([, dueMs]) => dueMs <= nowMs);
     for (const [entry] of due.take(PROBES_PER_TICK).toArray()) {
       this.watched.delete(entry);
-      if (!entry.answers.values().some(isBlocking)) continue;
-      this.watched.set(entry, nowMs + PROBE_INTERVAL_MS);
-      this.probeAgain(entry);
+      if (entry.answers.values().some(isBlocking)) this.probeAgain(entry, nowMs);
     }
   }
 
-  private probeAgain(entry: Entry): void {
+  private probeAgain(entry: Entry, nowMs: number): void {
+    // The host that had not answered may have left.
+    this.detectMistake(entry);
     const { answers, prerequisite } = entry;
     const active = this.listActive();
     const lacking = active.filter((id) => isBlocking(answers.get(id)));
@@ -177,6 +183,8 @@ export class ObstacleTracker implements LaunchObstacles {
     const id = this.createProbe(prerequisite, entry);
     const asked = prerequisite.isUnproved ? active : [...lacking, ...witnesses.slice(0, WITNESSES)];
     for (const agentId of asked) this.query(id, agentId);
+    const intervalMs = Math.max(PROBE_INTERVAL_MS, asked.length * INTERVAL_PER_AGENT_MS);
+    this.watched.set(entry, nowMs + intervalMs);
   }
 
   /** Without `askedAtMs`, the answer is the rejection of a launch. */
@@ -195,16 +203,24 @@ export class ObstacleTracker implements LaunchObstacles {
     };
     entry.answers.set(agentId, answer);
     if (isBlocking(answer) && !this.watched.has(entry)) this.watched.set(entry, atMs);
-    // The task's next launch fails.
-    if (obstacle?.isMissing && this.isMistake(entry)) this.allowAll(entry);
-    else if (isBlocking(answer)) agents.avoid(agentId, entry.key, describeProblem(entry, answer));
+    if (askedAtMs === undefined || obstacle?.isMissing !== before?.obstacle?.isMissing)
+      this.detectMistake(entry);
+    if (isBlocking(answer) && !entry.isMistake)
+      agents.avoid(agentId, entry.key, describeProblem(entry, answer));
     else agents.allow(agentId, entry.key);
   }
 
-  private isMistake({ prerequisite, answers }: Entry): boolean {
+  /** May visit every agent, so it is not for every answer. A host that is down must answer too. */
+  private detectMistake(entry: Entry): void {
+    const { agents, hosts } = this.deps;
+    const { prerequisite, answers } = entry;
     const isMissingOn = (id: AgentId) => answers.get(id)?.obstacle?.isMissing;
-    if (!prerequisite.isUnproved || this.deps.agents.isAnyReturning()) return false;
-    return this.listActive().every(isMissingOn);
+    entry.isMistake =
+      prerequisite.isUnproved === true &&
+      answers.size >= agents.size &&
+      Iterator.from(agents.all()).every(({ id }) => isMissingOn(id)) &&
+      hosts.listAbsentAgents().every(({ agentId }) => isMissingOn(agentId));
+    if (entry.isMistake) this.allowAll(entry);
   }
 
   private use(prerequisite: Prerequisite): Entry {

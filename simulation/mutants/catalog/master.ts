@@ -239,7 +239,7 @@ export const masterMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/master/launches/obstacles.ts',
-        find: 'if (!obstacle.isMissing || !this.isMistake(entry)) return update;',
+        find: 'if (!obstacle.isMissing || !entry.isMistake) return update;',
         replace: '',
       },
     ],
