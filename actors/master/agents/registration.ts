@@ -39,12 +39,14 @@ import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { ClusterVersionStore } from '../state/cluster-version.ts';
 import type { EventBus } from '../state/event-bus.ts';
+import type { HostList } from '../state/host-list.ts';
 
 export interface RegistrationHandlerDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
+  readonly hosts: HostList;
   readonly ledger: Ledger;
   readonly allocator: Pick<Allocator, 'instances'>;
   readonly offers: OfferManager;
@@ -109,6 +111,7 @@ export class RegistrationHandler {
     const abandon = this.reconcileReported(agent, attempts);
     this.reconcileMissing(agent, attempts, afterSerial);
     this.scheduleReportRequest(agent);
+    this.deps.hosts.recordPresence(agent);
     this.confirm(agentId, abandon);
   }
 

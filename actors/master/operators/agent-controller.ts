@@ -63,6 +63,7 @@ export class AgentController {
 
   constructor(deps: AgentControllerDeps) {
     this.deps = deps;
+    deps.hosts.onDrainInherited = (agent) => this.beginDrain(agent);
   }
 
   /**
@@ -70,7 +71,7 @@ export class AgentController {
    * BAD_REQUEST.
    */
   drain({ agentId: id, withinSeconds, ...drainOptions }: Request<'drain'>): AgentReplies['drain'] {
-    const { maintenance, agents, liveness, clock, log } = this.deps;
+    const { maintenance, agents, clock, log } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
     this.rejectIfGone(agentId);
@@ -85,12 +86,17 @@ export class AgentController {
     });
     log.info('draining agent', { agentId, withinSeconds });
     if (agent !== undefined) {
-      agents.send(agent, 'DRAINED');
-      liveness.withdraw(agent);
-      agents.open(agent);
+      this.beginDrain(agent);
       this.enforceDrainDeadline(agent, nowMs);
     }
     return this.describe(agentId, agents.get(agentId));
+  }
+
+  private beginDrain(agent: Agent): void {
+    const { agents, liveness } = this.deps;
+    agents.send(agent, 'DRAINED');
+    liveness.withdraw(agent);
+    agents.open(agent);
   }
 
   /** Does nothing if the agent is not being drained. Throws NO_AGENT or AGENT_GONE. */

@@ -19,13 +19,14 @@ function createLab() {
   cluster.coord.write('create', { path, data: JSON.stringify({ hosts: [head, gpu] }) });
   const master = cluster.master('m1');
   cluster.lead(master);
-  cluster.agent(HEAD_AGENT, master);
+  const headAgent = cluster.agent(HEAD_AGENT, master);
   const agent = cluster.agent(GPU_AGENT, master, { gpus: 2 }, { rack: 'r1' });
   cluster.run(5_000);
   const readState = () => cluster.ask('cluster.state', {}) as unknown as ClusterState;
   return {
     cluster,
     master,
+    headAgent,
     agent,
     readState,
     listAgents: () => cluster.ask('cluster.agents', {}).agents as AgentEntry[],
@@ -94,6 +95,7 @@ test.each([
     summary: 'it waits for a host that is down (gpu)',
     waitingFor: 'agents',
   });
+  expect(cluster.ask('cluster.overview', {}).unschedulable).toEqual([]);
   expect(cluster.get(other).state).toBe('TASK_STAGING');
   agent.silent = false;
   cluster.run(2_000);
@@ -142,13 +144,16 @@ test('a fault degrades the cluster, but does not halt an upgrade', () => {
   expect(findUpgradeObstacle([], readState())).toBeUndefined();
 });
 
-test('an agent with a new id replaces its predecessor, even a drained one', () => {
+test('an agent with a new id replaces its predecessor, and inherits its drain', () => {
   const { cluster, master, agent, listAgents, listProblems } = createLab();
   cluster.ask('cluster.drain', { agentId: GPU_AGENT });
   agent.silent = true;
   const { agentId } = cluster.agent('gpu-000000-M89abcdef-S2', master);
   cluster.run(60_000);
-  expect(listAgents()).toMatchObject([{ agentId: HEAD_AGENT }, { agentId, host: 'gpu' }]);
+  expect(listAgents()).toMatchObject([
+    { agentId: HEAD_AGENT },
+    { agentId, host: 'gpu', state: 'drained' },
+  ]);
   expect(listProblems()).toEqual([]);
 });
 
@@ -165,4 +170,33 @@ test('only a valid registry decides which hosts and agents are expected', () => 
   expect(listProblems()).toEqual([expect.stringContaining('head has no answer from agent-2')]);
   setRegistry({ hosts: [], standalone: head });
   expect(listConditions()).toEqual(['up']);
+});
+
+test('a drained host that returns with a new disk gets no task until it is undrained', () => {
+  const { cluster, master, cutPower } = createLab();
+  cluster.ask('cluster.drain', { agentId: GPU_AGENT });
+  cutPower();
+  const taskId = cluster.submit({ name: 'waits', resources: { gpus: 1 } });
+  const { agentId } = cluster.agent('gpu-000000-M89abcdef-S2', master, { gpus: 2 });
+  cluster.failOver(master);
+  cluster.run(5_000);
+  expect(cluster.get(taskId).state).toBe('TASK_QUEUED');
+  cluster.ask('cluster.undrain', { agentId });
+  expect(cluster.get(taskId).state).toBe('TASK_STAGING');
+});
+
+test('a directory that only a host that is down may have fails no task until that host leaves', () => {
+  const { cluster, headAgent, cutPower, setRegistry } = createLab();
+  cutPower();
+  const obstacle = { kind: 'directory', path: '/data', message: 'gone', isMissing: true } as const;
+  headAgent.obstacle = obstacle;
+  headAgent.onLaunch = ({ attemptId }) =>
+    headAgent.status(attemptId, 'TASK_LOST', { reason: 'REASON_INSUFFICIENT_RESOURCES', obstacle });
+  const taskId = cluster.submit({ name: 'waits', cwd: '/data' });
+  cluster.run(20_000);
+  expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_QUEUED', attempts: 1 });
+  expect(cluster.ask('task.explain', { taskId }).summary).toContain('down (gpu)');
+  setRegistry({ hosts: [head] });
+  cluster.run(10_000);
+  expect(cluster.get(taskId).reason).toBe('REASON_LAUNCH_FAILED');
 });

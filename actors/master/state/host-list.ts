@@ -64,6 +64,8 @@ const events = {
 } as const satisfies Record<HostCondition, HostEvent['type']>;
 
 export class HostList {
+  /** Set by a higher layer, which withdraws the agent's resources. */
+  onDrainInherited: ((agent: Agent) => void) | undefined;
   private readonly deps: HostListDeps;
   private readonly hosts = new Map<string, Host>();
   /** These three are keyed by the agent's name. */
@@ -171,13 +173,15 @@ export class HostList {
     }
   }
 
-  private recordPresence({ id, info }: Agent): void {
+  /** Also call this at a registration, so that a drain is inherited before any launch. */
+  recordPresence(agent: Agent): void {
+    const { id, info } = agent;
     const name = getAgentName(id);
     const [expected, record] = [this.expected.get(name), this.records.get(name)];
     if (expected === undefined) return;
     if (record !== undefined && record.agentId !== id) {
       if (this.findConnected(name) !== undefined) return;
-      this.forgetDrain(record.agentId);
+      this.moveDrain(record.agentId, agent);
     }
     expected.dueAtMs = this.deps.clock.monotonicMs() + this.deps.timing.pingTimeoutMs;
     if (expected.info === info) return;
@@ -186,13 +190,17 @@ export class HostList {
     if (JSON.stringify(current) !== JSON.stringify(record)) this.store(name, current);
   }
 
-  /** A drain would keep a replaced agent listed beside its successor. */
-  private forgetDrain(agentId: AgentId): void {
+  /** A repair may replace the agent's data, and only the operator knows when it is over. */
+  private moveDrain(agentId: AgentId, successor: Agent): void {
     const { agents, maintenance } = this.deps;
-    if (maintenance.getDrain(agentId) === undefined) return;
+    const drain = maintenance.getDrain(agentId);
+    if (drain === undefined || drain.thenGone) return;
     maintenance.remove(agentId);
     const agent = agents.get(agentId);
     if (agent !== undefined) agents.send(agent, 'UNDRAINED');
+    if (maintenance.get(successor.id) !== undefined) return;
+    maintenance.set(successor.id, drain);
+    this.onDrainInherited?.(successor);
   }
 
   private store(name: string, record: AgentRecord): void {
@@ -229,6 +237,8 @@ export class HostList {
     if (this.isOutOfService(name)) return 'drained';
     const agent = this.findConnected(name);
     if (agent === undefined) return this.isDown(name) ? 'down' : 'awaited';
+    // A view is too costly to build for every agent in every tick.
+    if (agent.fault === undefined && !this.deps.agents.avoided.has(agent.id)) return 'up';
     return listAgentProblems(this.deps.agents.getView(agent)!).length > 0 ? 'unhealthy' : 'up';
   }
 

@@ -5,11 +5,14 @@ import { listAgentProblems } from '#protocol/cluster/health.ts';
 import type { Overview } from '#protocol/cluster/overview-api.ts';
 import { toAmounts, toQuantities } from '#protocol/resources/quantities.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
+import { explainAbsentAgents } from '../../scheduling/placement/absent-agents.ts';
 import { type AgentRowCache, buildColumns, countByState, sumResources } from './agent-rows.ts';
 import { buildFrameworkRow } from './framework-rows.ts';
 
 /** The maximum number of alerts of each kind. */
 const ALERTS_MAX = 5;
+/** The number of groups of requests that are compared with the hosts that are down. */
+const GROUPS_EXAMINED_MAX = 100;
 
 export function buildOverview(
   kernel: Kernel,
@@ -64,15 +67,22 @@ export function buildOverview(
 
 /**
  * Services report on their own instances. Such a request may be impossible on purpose: after a
- * crash, it looks for another agent than the one that is kept for the restart.
+ * crash, it looks for another agent than the one that is kept for the restart. A host that is down
+ * has its own alert.
  */
 function listUnschedulable(
-  { allocator, frameworks }: Kernel,
+  { allocator, frameworks, hosts }: Kernel,
   tasks: BundledFramework,
 ): Overview['unschedulable'] {
+  const absent = hosts.listAbsentAgents();
   const groups = allocator.queries
     .listPendingGroups()
-    .filter(({ requestClass, isForInstances }) => !isForInstances && !requestClass.isPossible);
+    .filter(({ requestClass, isForInstances }) => !isForInstances && !requestClass.isPossible)
+    .take(GROUPS_EXAMINED_MAX)
+    .filter(
+      ({ first, requestClass }) =>
+        !explainAbsentAgents(first!.request, absent, () => requestClass.countPossible()),
+    );
   return Array.from(groups.take(ALERTS_MAX), ({ first, size }) => {
     const { frameworkId, requestId, role, resources } = first!.request;
     const framework = frameworks.get(frameworkId)!;
