@@ -19,6 +19,18 @@ const LOOKUP_OPTIONS = { timeoutSeconds: 10 };
 export class UserResolver {
   private readonly cache = new Map<string, { readonly user: User; readonly atMs: number }>();
   private readonly pending = new Map<string, Promise<UserLookupResult>>();
+  private readonly lookUp: typeof lookUp;
+
+  constructor(nameService = lookUp) {
+    this.lookUp = nameService;
+  }
+
+  /** For a task that already runs as the account: its checks and steps need no name service. */
+  findKnown(name: string, done: (result: UserLookupResult) => void): void {
+    const known = this.cache.get(name);
+    if (known === undefined) this.find(name, done);
+    else done(known.user);
+  }
 
   find(name: string, done: (result: UserLookupResult) => void): void {
     const cache = this.cache.get(name);
@@ -26,7 +38,7 @@ export class UserResolver {
       done(cache.user);
       return;
     }
-    const pending = this.pending.get(name) ?? lookUp(name);
+    const pending = this.pending.get(name) ?? this.lookUp(name);
     this.pending.set(name, pending);
     void pending.then((result) => {
       this.pending.delete(name);

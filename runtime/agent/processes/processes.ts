@@ -347,7 +347,7 @@ export class LinuxProcesses implements Processes {
   /** Rejects with LAUNCH_FAILED. */
   private async buildExecRequest(spec: LaunchSpec): Promise<ExecRequest> {
     const user = await new Promise<UserLookupResult | undefined>((found) =>
-      spec.user === undefined ? found(undefined) : this.users.find(spec.user, found),
+      spec.user === undefined ? found(undefined) : this.users.findKnown(spec.user, found),
     );
     if (user !== undefined && 'failure' in user)
       throw new MesozooError('LAUNCH_FAILED', user.failure);
