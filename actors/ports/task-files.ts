@@ -18,7 +18,7 @@ export interface Inputs {
 
 /** What ended an attempt from outside, for the `endReport` of its output. */
 export interface EndCauses {
-  readonly stop?: 'request' | 'timeLimit' | 'requeue' | 'preemption';
+  readonly stop?: 'request' | 'timeLimit' | 'nodeFailure' | 'requeue' | 'preemption';
   /** The kernel has killed one of its processes for memory. */
   readonly isOom: boolean;
 }

@@ -112,6 +112,7 @@ function findEndCauses(
   if (stopping === undefined) return isOom ? { isOom } : undefined;
   // The task of an abandoned attempt may be running again, with the same file.
   if (stopping.cause === 'abandoned') return undefined;
+  if (stopping.cause === 'agentShutdown') return { isOom, stop: 'nodeFailure' };
   return { isOom, stop: stopping.cause === 'timedOut' ? 'timeLimit' : (killCause ?? 'request') };
 }
 

@@ -5,6 +5,7 @@ import type { OutputFiles } from '#protocol/tasks/spec/task-info.ts';
 const suffixes: Readonly<Record<NonNullable<EndCauses['stop']>, string>> = {
   request: '',
   timeLimit: ' DUE TO TIME LIMIT',
+  nodeFailure: ' DUE TO NODE FAILURE',
   requeue: ' DUE TO JOB REQUEUE',
   preemption: ' DUE TO PREEMPTION',
 };
