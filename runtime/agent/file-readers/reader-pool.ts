@@ -5,7 +5,7 @@
  */
 
 import { type ChildProcess, fork } from 'node:child_process';
-import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import { type ErrorBody, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { getProgramArgs } from '../../process/programs.ts';
@@ -39,10 +39,10 @@ export class ReaderPool {
   private readonly currentAccount = getCurrentAccount();
   private isClosed = false;
 
-  /** Without an account, reads as the agent's own. */
-  forAccount(account: string | undefined): Read {
+  /** Without an account, reads as the agent's own. `lookupCode` is that of a failed lookup. */
+  forAccount(account: string | undefined, lookupCode?: ErrorCode): Read {
     const call = async (name: keyof Operations, args: readonly unknown[]) => {
-      const user = await this.resolveOtherUser(account);
+      const user = await this.resolveOtherUser(account, lookupCode);
       // Retry once: the account can kill the reader, or it may have hung on another request.
       const reply =
         (await this.getReader(user)?.call(name, args)) ??
@@ -59,13 +59,16 @@ export class ReaderPool {
    * Resolves with undefined for the agent's own account. Rejects with NO_FILE if the agent cannot
    * switch to the account.
    */
-  async resolveOtherUser(account: string | undefined): Promise<User | undefined> {
+  async resolveOtherUser(
+    account: string | undefined,
+    lookupCode: ErrorCode = 'NO_FILE',
+  ): Promise<User | undefined> {
     // The agent's own account may be missing from the user database.
     if (account === undefined || account === this.currentAccount) return undefined;
     const user = await new Promise<User | { failure: string }>((done) =>
       this.users.find(account, done),
     );
-    if ('failure' in user) throw new MesozooError('NO_FILE', user.failure);
+    if ('failure' in user) throw new MesozooError(lookupCode, user.failure);
     if (user.uid === process.getuid?.()) return undefined;
     if (process.getuid?.() !== 0)
       throw new MesozooError('NO_FILE', 'only an agent that runs as root can change the user');

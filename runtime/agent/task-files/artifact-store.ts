@@ -28,9 +28,11 @@ import {
   isBelow,
 } from '#protocol/tasks/spec/task-files.ts';
 import type { DeclaredArtifacts } from '#protocol/tasks/spec/task-info.ts';
-import { toFileError } from '../file-readers/file-errors.ts';
+import { isFull, toFileError } from '../file-readers/file-errors.ts';
 import { readChunk } from '../file-readers/operations.ts';
 import type { Read } from '../file-readers/reader-pool.ts';
+import { checkDisk } from '../sandbox/disk-reserve.ts';
+import { OUTAGE_TIMEOUT_MS, withRetries } from './client.ts';
 import { walk } from './walk.ts';
 
 const DAY_MS = 86_400_000;
@@ -66,8 +68,23 @@ export class ArtifactStore {
     rmSync(join(root, DRAFTS), everything);
   }
 
-  /** Stores an artifact set atomically and durably. Rejects with NO_FILE or DISK_FULL. */
-  async store(
+  /**
+   * Stores an artifact set atomically and durably, and waits out a fault of the host. Rejects with
+   * NO_FILE, DISK_FULL or UNAVAILABLE.
+   */
+  async store(artifacts: DeclaredArtifacts, origin: ArtifactOrigin): Promise<void> {
+    const tryToStore = async () => {
+      await this.storeOnce(artifacts, origin).catch((error) => {
+        // If the disk has room again without the draft, the artifacts are too large for it.
+        if (!isFull(error) || checkDisk(this.root) === undefined) throw error;
+        throw new MesozooError('UNAVAILABLE', error.message);
+      });
+      return {};
+    };
+    await withRetries(tryToStore, OUTAGE_TIMEOUT_MS, origin.signal);
+  }
+
+  private async storeOnce(
     { submission, index, stagedAtMs, paths }: DeclaredArtifacts,
     origin: ArtifactOrigin,
   ): Promise<void> {

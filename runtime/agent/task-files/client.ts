@@ -19,6 +19,8 @@ export type FileRequester = <Request extends FileRequestBody>(
 
 /** Long enough for an agent to restart. */
 export const RETRY_TIMEOUT_MS = 30_000;
+/** Long enough for a host to reboot. A task keeps its resources meanwhile. */
+export const OUTAGE_TIMEOUT_MS = 600_000;
 const RETRY_MS = 250;
 const IDLE_TIMEOUT_MS = 15_000;
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
@@ -48,6 +50,33 @@ export async function withRetries<Reply extends object>(
     }
     await pause(RETRY_MS, undefined, { signal });
   }
+}
+
+/**
+ * Retries a request to the agent that `source` describes, for as long as its host may be away. A
+ * port that does not answer although its agent does is a mistake, and gets only `portTimeoutMs`.
+ */
+export function requestArtifacts<Reply extends object>(
+  send: () => Promise<Reply>,
+  source: string,
+  signal: AbortSignal,
+  portTimeoutMs = RETRY_TIMEOUT_MS,
+): Promise<Reply> {
+  const sendToPort = () =>
+    withRetries(send, portTimeoutMs, signal).catch((error) => {
+      if (error.code !== 'CONNECTION_LOST') throw error;
+      throw new MesozooError(
+        'NO_FILE',
+        `${source} cannot be reached (${error.message}); start it with an --http-host or --url that other agents reach`,
+      );
+    });
+  return withRetries(sendToPort, OUTAGE_TIMEOUT_MS, signal).catch((error) => {
+    if (!isTransient(error)) throw error;
+    throw new MesozooError(
+      'NO_AGENT',
+      `${source} is gone; start it and retry this task, or run both tasks again`,
+    );
+  });
 }
 
 /**

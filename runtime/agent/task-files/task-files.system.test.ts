@@ -16,9 +16,9 @@ import { Seal } from '#actors/shared/auth/seal.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FileRequestBody, Granted } from '#protocol/tasks/spec/task-files.ts';
-import { ReaderPool } from '../file-readers/reader-pool.ts';
+import { type Read, ReaderPool } from '../file-readers/reader-pool.ts';
 import { ArtifactStore } from './artifact-store.ts';
-import { withRetries } from './client.ts';
+import { requestArtifacts, withRetries } from './client.ts';
 import { fetchInputs } from './inputs.ts';
 import { RevocationChecker } from './revocation-checker.ts';
 import { FileServer } from './server.ts';
@@ -184,4 +184,26 @@ it('reports missing, corrupt and expired artifacts', async () => {
 it('retries a chunk that was corrupted in transit', async () => {
   const pieces = [1, 0].map((crc32) => ({ data: new Uint8Array(), crc32 }));
   expect(await withRetries(async () => pieces.shift()!, 60_000)).toMatchObject({ crc32: 0 });
+});
+
+it('stores artifacts once the name service knows their account again', async () => {
+  write('out', 'result');
+  const unknown = ['no-such-account'];
+  const read: Read = (name, ...args) =>
+    readers.forAccount(unknown.pop() ?? user, 'UNAVAILABLE')(name, ...args);
+  await store.store(
+    { paths: ['out'], submission: '1-1', index: 1, stagedAtMs: 1 },
+    { read, roots: [work], signal: new AbortController().signal },
+  );
+  expect(readdirSync((await fetch('1')).merged)).toEqual(['out']);
+});
+
+it('waits longer for the host of artifacts than for its port', async () => {
+  const request = (code: 'TIMEOUT' | 'CONNECTION_LOST') => {
+    let failures = 3;
+    const send = async () => (failures-- > 0 ? Promise.reject(new MesozooError(code, 'no')) : {});
+    return requestArtifacts(send, 'the agent', new AbortController().signal, 0);
+  };
+  await expect(request('TIMEOUT')).resolves.toEqual({});
+  await expect(request('CONNECTION_LOST')).rejects.toThrow('--http-host');
 });

@@ -16,7 +16,7 @@ import type { Seal } from '#actors/shared/auth/seal.ts';
 import { publishReply } from '#actors/shared/replies.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { detectFormat } from '#protocol/core/codec.ts';
-import { type ErrorCode, isTransient, MesozooError } from '#protocol/core/errors.ts';
+import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import type { CallReply } from '#protocol/nats/calls.ts';
 import { isReplySubject, type Subjects } from '#protocol/nats/subjects.ts';
 import { finishPattern } from '#protocol/tasks/spec/file-patterns.ts';
@@ -41,7 +41,13 @@ import { OutputRotator } from '../rotation/rotation.ts';
 import { adjustReserve } from '../sandbox/disk-reserve.ts';
 import { getWorkDirectory } from '../sandbox/layout.ts';
 import { ArtifactStore } from './artifact-store.ts';
-import { type FileRequester, post, RETRY_TIMEOUT_MS, withRetries } from './client.ts';
+import {
+  type FileRequester,
+  post,
+  RETRY_TIMEOUT_MS,
+  requestArtifacts,
+  withRetries,
+} from './client.ts';
 import { formatEndReport } from './end-report.ts';
 import { fetchInputs, PARTIAL_SUFFIX } from './inputs.ts';
 import { RevocationChecker } from './revocation-checker.ts';
@@ -75,8 +81,6 @@ export interface TaskFilesOptions extends Pick<ServerDeps, 'runAsRoot'> {
     ProcessConfig<'agent'>,
     'streamMib' | 'fetchMib' | 'fetchSeconds' | 'fetchStallSeconds' | 'fetchCacheMib'
   >;
-  /** How long requests to an unresponsive agent are retried. */
-  readonly timeoutMs?: number;
 }
 
 export class LocalTaskFiles implements TaskFiles {
@@ -227,13 +231,14 @@ export class LocalTaskFiles implements TaskFiles {
   finalize(exit: AttemptExit, done: (failure: string | undefined) => void): Transfer {
     const { artifacts, exitCode, user } = exit;
     const work = async (signal: AbortSignal) => {
+      const cancelled = once(signal, 'abort');
       await this.reportEnd(exit);
-      if (exit.causes?.stop === undefined) await this.checkOutput(exit);
+      if (exit.causes?.stop === undefined) await Promise.race([this.checkOutput(exit), cancelled]);
       if (artifacts === undefined || exitCode !== 0) return;
       const paths = artifacts.paths.map((path) => this.expandPattern(exit, path));
       await this.store.store(
         { ...artifacts, paths },
-        { read: this.readers.forAccount(user), roots: this.getRoots(exit), signal },
+        { read: this.readers.forAccount(user, 'UNAVAILABLE'), roots: this.getRoots(exit), signal },
       );
     };
     return this.transfer(work, () => done(undefined), done);
@@ -305,7 +310,7 @@ export class LocalTaskFiles implements TaskFiles {
       if (pattern === undefined) continue;
       const path = resolve(this.getRoots(exit)[0]!, this.expandPattern(exit, pattern));
       try {
-        await this.readers.forAccount(user)('probe', path, exitCode !== 0);
+        await this.readers.forAccount(user, 'UNAVAILABLE')('probe', path, exitCode !== 0);
       } catch (error) {
         if (isFull(error))
           throw new MesozooError(
@@ -362,19 +367,7 @@ export class LocalTaskFiles implements TaskFiles {
       });
     };
     return (body) =>
-      withRetries(
-        () => once({ ...body, grant }) as Promise<never>,
-        this.options.timeoutMs ?? RETRY_TIMEOUT_MS,
-        signal,
-      ).catch((error) => {
-        if (!isTransient(error)) throw error;
-        throw new MesozooError(
-          'NO_AGENT',
-          error.code === 'CONNECTION_LOST'
-            ? `${source} cannot be reached (${error.message}); start it with an --http-host or --url that other agents reach`
-            : `${source} is gone; start it and retry this task, or run both tasks again`,
-        );
-      });
+      requestArtifacts(() => once({ ...body, grant }) as Promise<never>, source, signal);
   }
 
   private readonly getRoots = ({ attemptId, directory }: AttemptLocation): readonly string[] => [
