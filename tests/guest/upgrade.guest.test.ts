@@ -20,7 +20,7 @@ const run = (script: string) => guest.run('root', `PATH=/opt/previous/cli:$PATH;
 /** Returns the releases of all servers, the pid of the service, and the task's starts and limit. */
 async function observe() {
   const [status, service, starts, limit] = (
-    await run(`mesozoo status 2>/dev/null; echo @; curl -sS localhost:8000; echo @; wc -l < starts; echo @
+    await run(`mesozoo status 2>/dev/null || [ $? = 4 ]; echo @; curl -sS localhost:8000; echo @; wc -l < starts; echo @
       cat /sys/fs/cgroup$(cut -d: -f3 /proc/$(tail -1 starts)/cgroup)/memory.max`)
   ).split('@');
   const releases = [...new Set(status!.match(/(?<= )\d+\.\d+\.\d+(-dev)?(?=\+|$)/gm))];

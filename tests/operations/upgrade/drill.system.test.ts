@@ -114,6 +114,8 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   const readMembers = () => run('mesozoo zk get /zookeeper/config');
   expect(await readMembers()).toContain(':participant;');
   expect(await fail('mesozoo host invite --trust-accounts')).toContain('the cluster version 1.3');
+  const setDefaultMemory = `${NEXT} role set lab --mem-per-cpu-default 1g`;
+  expect(await fail(setDefaultMemory)).toContain('the cluster version 1.3');
   await runGuide(GUIDE, 'Finalize');
   await expect.poll(readMembers, PATIENT).toContain(':participant\n');
   await expect.poll(readClusterVersion, PATIENT).toBe(toClusterVersion(releaseVersion));
@@ -127,6 +129,7 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   await run(`${NEXT} service apply app.json`);
   expect(await run('cat migrated')).toMatch(/^\d+\n$/);
   await unchanged.check('mesozoo');
+  await run(setDefaultMemory);
 
   await run('mesozoo down && rm .mesozoo/releases/current');
   expect(await run('mesozoo up --detach || echo status $?')).toMatch(

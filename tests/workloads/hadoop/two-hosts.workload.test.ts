@@ -89,7 +89,7 @@ async function killManagers(): Promise<void> {
   expect(await run('mesozoo zk ls /rmstore/ZKRMStateRoot/RMAppRoot')).toContain(id);
 
   const readLeader = async () =>
-    JSON.parse(await head.runOk('mesozoo status --json')).masters.find(
+    JSON.parse(await head.runOk('mesozoo status --json || [ $? = 4 ]')).masters.find(
       ({ isLeader }: { isLeader: boolean }) => isLeader,
     ).id as string;
   const leader = await readLeader();
