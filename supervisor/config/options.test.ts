@@ -1,7 +1,10 @@
+import { chownSync, mkdtempSync, rmdirSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { describe, expect, it } from 'vitest';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { assertPortFree } from '../nats/nats-server.ts';
-import { parseUpOptions } from './options.ts';
+import { assertOwnData, parseUpOptions } from './options.ts';
 
 describe('the options of up', () => {
   it('have defaults', () => {
@@ -55,4 +58,15 @@ it('the error for a taken port names the server and the remedy', async () => {
   });
   await new Promise((resolve) => server.close(resolve));
   await assertPortFree(port);
+});
+
+it('refuses a default data directory that another account has created', () => {
+  const path = mkdtempSync(join(tmpdir(), 'mesozoo-options-'));
+  onTestFinished(() => rmdirSync(path));
+  const uid = process.getuid!() || 1000;
+  chownSync(path, uid, -1);
+  for (const other of [0, uid + 1])
+    expect(() => assertOwnData(path, other)).toThrow('belongs to another account');
+  assertOwnData(path, uid);
+  assertOwnData(join(path, 'new'), 0);
 });

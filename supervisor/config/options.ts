@@ -1,12 +1,16 @@
 /** Parses and validates the options of `mesozoo up`. */
 
+import { existsSync, lstatSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { z } from 'zod';
 import { hostAddress } from '#protocol/cluster/host-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { attributes, customResources, healthCheck } from '#runtime/process/agent-attributes.ts';
 import { parseReplyPrefixes } from '#runtime/process/reply-prefixes.ts';
+import { isPackage } from '#runtime/process/version.ts';
 import { findDefaultData, findOtherHost } from '../core/default-data.ts';
+import { DEFAULT_DATA_DIRECTORY } from '../core/paths.ts';
 import { DataDirectory } from './data-directory.ts';
 
 /** The offset also shifts task ports, which must stay below 65536. */
@@ -106,16 +110,28 @@ export function readReplyPrefixes(): string[] {
 }
 
 /** Throws WRONG_DATA_DIRECTORY if the default directory is that of another host. */
-export function resolveDataDirectory(options: {
-  readonly data?: string | undefined;
-}): DataDirectory {
+export function resolveDataDirectory(
+  options: { readonly data?: string | undefined },
+  findDefault: () => string = findDefaultData,
+): DataDirectory {
   if (options.data !== undefined) return new DataDirectory(options.data);
-  const path = findDefaultData();
+  const path = findDefault();
+  if (isPackage() && path === resolve(DEFAULT_DATA_DIRECTORY)) assertOwnData(path);
   const owner = findOtherHost(path);
   if (owner === undefined) return new DataDirectory(path);
   throw new MesozooError(
     'WRONG_DATA_DIRECTORY',
     `${path} belongs to the host ${owner}: run this command there, or name another directory with --data DIR. If this host was renamed, add --data ${path}`,
+  );
+}
+
+/** Anybody can create `.mesozoo` in /tmp, with settings that name a program. Throws WRONG_DATA_DIRECTORY. */
+export function assertOwnData(path: string, ownUid = process.getuid?.()): void {
+  const uid = existsSync(path) ? lstatSync(path).uid : ownUid;
+  if (uid === 0 || uid === ownUid) return;
+  throw new MesozooError(
+    'WRONG_DATA_DIRECTORY',
+    `${path} belongs to another account (uid ${uid}): run this command as that account or in another directory. If you trust that account, add --data ${path}`,
   );
 }
 

@@ -50,7 +50,7 @@ async function joinCluster(
   // Child processes must not inherit the token.
   delete process.env.MESOZOO_INVITATION;
   const { name, foreground, start, ...upOptions } = options;
-  const data = resolveDataDirectory({ data: chooseJoinData(), ...options });
+  const data = resolveDataDirectory(options, chooseJoinData);
   // These are the settings of a first host, which this one may have been before it left.
   const saved = changeSettings(readSettings(data), { unset: 'masters,agents,nats,anonymous' });
   const settings = changeSettings(saved, upOptions);
