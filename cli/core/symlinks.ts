@@ -25,8 +25,14 @@ export function makeLink(program: string, link: string, mayMakeDirectory: boolea
   }
 }
 
+/** Like a shell, skips a directory of the PATH that is closed, as a home on NFS is to root. */
 export function pathExists(path: string): boolean {
-  return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+  try {
+    lstatSync(path);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Returns undefined for a dangling link. */

@@ -83,3 +83,10 @@ test('links no Slurm command if a real one is on the PATH', () => {
   expect(slurmHint).toContain(join(home, 'squeue'));
   expect(existsSync(join(bin, 'sbatch'))).toBe(false);
 });
+
+test('skips a directory of the PATH that cannot be searched', () => {
+  // Unlike a mode, this also stops root.
+  const loop = join(home, 'loop');
+  symlinkSync(loop, loop);
+  expect(linkCommand(program, { HOME: home, PATH: `${loop}:${bin}` }).name).toBe('mesozoo');
+});
