@@ -58,8 +58,10 @@ export class JoinApiClient {
     const enrollment = this.enrollment();
     const others = enrollment.servers.filter(({ id }) => id !== enrollment.id);
     const servers = options?.server ? [options.server] : others.length > 0 ? others : [enrollment];
-    for (let remaining = servers.length - 1; ; remaining -= 1) {
-      const server = servers[this.serverIndex % servers.length]!;
+    // Each call counts for itself, so that concurrent ones do not make each other skip a server.
+    const firstIndex = this.serverIndex;
+    for (let index = firstIndex; ; index += 1) {
+      const server = servers[index % servers.length]!;
       const address = {
         host: server.address,
         port: getHostPorts(server).join,
@@ -79,9 +81,10 @@ export class JoinApiClient {
       } catch (error) {
         const { code, definite } = error as MesozooError;
         const isRefusal = definite && code !== 'WRONG_CLUSTER_KEY' && code !== 'UNAVAILABLE';
-        if (isRefusal || options?.signal?.aborted) throw error;
-        if (options?.server === undefined) this.serverIndex += 1;
-        if (remaining === 0) throw error;
+        if (isRefusal) throw error;
+        // Also after the caller's timeout, or every call would wait for the same silent server.
+        if (options?.server === undefined) this.serverIndex = index + 1;
+        if (options?.signal?.aborted || index + 1 - firstIndex === servers.length) throw error;
       }
     }
   }

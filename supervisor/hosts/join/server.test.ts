@@ -87,15 +87,31 @@ test('the key identifies the caller, even in an expired certificate of a retired
   expect(callers).toEqual([host.text, foreign.text, undefined]);
 });
 
-test('the reply of a host that has left since the request is discarded', async () => {
+async function createClient(listServers: () => object[]) {
   const data = new DataDirectory(mkdtempSync(join(tmpdir(), 'mesozoo-join-')));
   onTestFinished(() => rmSync(data.path, { recursive: true }));
   const publicKey = createPublicKey(loadOrCreateKey(data));
   writeCertificates(data, await ours.issue({ name: 'b', publicKey }), await ours.certificate());
+  return new JoinApiClient(data, () => ({ id: 'b', servers: listServers() }) as Enrollment);
+}
+
+function describeServer(id: string, host = address.host) {
   const portOffset = address.port - getHostPorts({ portOffset: 0 }).join;
-  const other = { id: 'a', address: address.host, portOffset };
-  let servers = [{ ...other, publicKey: encodePublicKey(serverKey) }];
-  const client = new JoinApiClient(data, () => ({ id: 'b', servers }) as Enrollment);
+  return { id, address: host, portOffset, publicKey: encodePublicKey(serverKey) };
+}
+
+test('concurrent calls all reach the one server that answers', async () => {
+  const client = await createClient(() => [
+    describeServer('off', '127.0.0.2'),
+    describeServer('a'),
+  ]);
+  await Promise.all([client.call('agent', {}), client.call('agent', {})]);
+  expect(callers).toHaveLength(2);
+});
+
+test('the reply of a host that has left since the request is discarded', async () => {
+  let servers = [describeServer('a')];
+  const client = await createClient(() => servers);
   expect(await client.call('agent', {})).toMatchObject({ isRegistered: true });
   server.once('request', () => {
     servers = [];
