@@ -196,7 +196,12 @@ export class ObstacleTracker implements LaunchObstacles {
     if (before !== undefined && atMs < before.atMs) return;
     const answer: Answer = {
       atMs,
-      obstacle,
+      // Without the path, with which an untrusted agent could fill the memory.
+      obstacle: obstacle && {
+        kind: obstacle.kind,
+        message: obstacle.message,
+        isMissing: obstacle.isMissing,
+      },
       sinceMs: before?.obstacle ? before.sinceMs : clock.monotonicMs(),
       isExpected: before?.isExpected || askedAtMs === undefined || obstacle === undefined,
       fingerprint: fingerprint ?? before?.fingerprint,
