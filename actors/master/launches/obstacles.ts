@@ -285,7 +285,7 @@ function describeProblem({ answers, prerequisite }: Entry, own: Answer): string 
   const hasIt = (other: Answer) =>
     other.obstacle === undefined &&
     other.atMs >= own.sinceMs &&
-    (prerequisite.kind === 'account' || (own.fingerprint && getInode(other) === getInode(own)));
+    (prerequisite.kind === 'account' || !own.fingerprint || getInode(other) === getInode(own));
   const isLost = !prerequisite.isUnproved && answers.values().some(hasIt);
   return isLost ? `${message}, although another host has it` : undefined;
 }
