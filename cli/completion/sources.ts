@@ -70,6 +70,7 @@ export const freePlaceholders: readonly string[] = [
   ...[
     'acl',
     'address',
+    'addresses',
     'amount',
     'uri',
     'attempts',

@@ -156,7 +156,7 @@ describe('an orphan', () => {
 
   it('gets the grace period of its kind, which lets an agent stop its tasks first', async () => {
     const script =
-      'trap "sleep 0.3; echo ended; exit 0" USR2; echo up; while :; do sleep 0.05; done';
+      'trap "sleep 0.3; echo ended; exit 0" PWR; echo up; while :; do sleep 0.05; done';
     const agent = shell(script, 'agent-1');
     await until(() => readFileSync(agent.log, 'utf8') === 'up\n');
     const orphans = [{ name: 'agent-1', ...(agent.child.identity as ProcessIdentity) }];

@@ -34,9 +34,9 @@ test('srun starts no step in a suspended job', async () => {
   const call = {
     connect: async () => ({ call: request }),
   } as unknown as SlurmContext;
-  await expect(runStepInJob(call, '1', new Options([]), ['true'], {} as Caller)).rejects.toThrow(
-    'it is suspended',
-  );
+  await expect(
+    runStepInJob(call, '1', new Options([]), ['true'], { env: {} } as Caller),
+  ).rejects.toThrow('it is suspended');
 });
 
 test('sbatch says that its job exists if it fails after the submission', async () => {
