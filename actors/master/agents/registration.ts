@@ -27,6 +27,7 @@ import type { UserStore } from '../auth/user-store.ts';
 import type { MasterTiming } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
+import type { ObstacleTracker } from '../launches/obstacles.ts';
 import { isLaunchRejection, type StatusUpdateHandler } from '../launches/status-updates.ts';
 import type { Agent } from '../model/agent.ts';
 import type { Launch } from '../model/launch.ts';
@@ -47,6 +48,7 @@ export interface RegistrationHandlerDeps {
   readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
   readonly hosts: HostList;
+  readonly obstacles: ObstacleTracker;
   readonly ledger: Ledger;
   readonly allocator: Pick<Allocator, 'instances'>;
   readonly offers: OfferManager;
@@ -147,6 +149,7 @@ export class RegistrationHandler {
     const level = isExpected && agents.size > AGENTS_LOGGED_MAX ? 'debug' : 'info';
     log[level]('agent is active', { agentId, hostname, attempts: agent.attempts.size });
     this.deps.dispatcher.resend(agent, true);
+    this.deps.obstacles.onAgentActive(agentId);
   }
 
   /** An agent of an older release may have registered while the upgrade was being finalized. */

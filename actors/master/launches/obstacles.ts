@@ -2,6 +2,7 @@
  * What each agent has last answered about a prerequisite, in a probe or by rejecting a launch. Tasks
  * avoid an agent that lacks one of theirs until a probe succeeds there (decision 140).
  */
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { AgentMessages, StatusUpdate } from '#protocol/agents/messages.ts';
 import type { Obstacle, Prerequisite, ProbeAnswer } from '#protocol/agents/prerequisites.ts';
 import type { AgentId, Epoch } from '#protocol/core/ids.ts';
@@ -64,6 +65,8 @@ export class ObstacleTracker implements LaunchObstacles {
   /** The entries that have an obstacle, with the time of their next probe. */
   private readonly watched = new Map<Entry, number>();
   private readonly requests = new Map<string, { entry: Entry; atMs: number }>();
+  /** The directory that each agent of a listed host has last proved, by the agent's name. */
+  private readonly lastProved = new Map<string, Prerequisite>();
   private lastId = 0;
   private expiredAtMs = 0;
 
@@ -116,6 +119,12 @@ export class ObstacleTracker implements LaunchObstacles {
     }
   }
 
+  /** Finds a host that has booted without its homes or accounts, before a task needs them. */
+  onAgentActive(agentId: AgentId): void {
+    const prerequisite = this.lastProved.get(getAgentName(agentId));
+    if (prerequisite !== undefined) this.query(this.createProbe(prerequisite), agentId);
+  }
+
   getFingerprint(prerequisite: Prerequisite, agentId: AgentId): string | undefined {
     return this.entries.get(toKey(prerequisite))?.answers.get(agentId)?.fingerprint;
   }
@@ -141,6 +150,8 @@ export class ObstacleTracker implements LaunchObstacles {
     const { entry, atMs } = this.requests.get(requestId) ?? {};
     if (entry === undefined || this.entries.get(entry.key) !== entry) return;
     this.record(entry, agentId, reply, atMs);
+    if (reply.fingerprint && this.deps.hosts.findAgent(agentId))
+      this.lastProved.set(getAgentName(agentId), entry.prerequisite);
     // Every probe also tells about its account.
     const { kind, account, isUnproved } = entry.prerequisite;
     if (kind !== 'directory' || account === undefined || (error && !obstacle)) return;

@@ -200,3 +200,15 @@ test('a directory that only a host that is down may have fails no task until tha
   cluster.run(10_000);
   expect(cluster.get(taskId).reason).toBe('REASON_LAUNCH_FAILED');
 });
+
+test('a host that returns without its homes is named before a task needs them', () => {
+  const { cluster, agent, ...lab } = createLab();
+  const [cwd, cwdMarker] = ['/home/ada', '1:2:3'];
+  agent.directories.set(cwd, cwdMarker);
+  cluster.ask('task.kill', { taskId: cluster.submit({ name: 'job', cwd, cwdMarker, held: true }) });
+  lab.cutPower();
+  agent.obstacle = { kind: 'directory', path: cwd, message: '/home is not mounted' };
+  agent.silent = false;
+  cluster.run(2_000);
+  expect(lab.listProblems()).toEqual(['host gpu cannot start some tasks: /home is not mounted']);
+});

@@ -10,6 +10,8 @@ import { tryReadText } from '../../basics/try-read.ts';
 const READING_TTL_MS = 20;
 /** These are remembered even before a task has used them. */
 const REMOTE_TYPE = /^(nfs4?|cifs|smb3|ceph|lustre|gpfs|beegfs|virtiofs|fuse(\..*)?)$/;
+/** A network mount may cover a local one, which cannot stand in for it. */
+const REMOTE_SUFFIX = ' (remote)';
 /** These serve their purpose with or without a file system of their own. */
 const TEMPORARY_DIRECTORIES = ['/tmp', '/var/tmp'];
 
@@ -20,7 +22,7 @@ interface Mount {
 }
 
 export class MountTable {
-  /** Has one mount point on each line. */
+  /** Has one mount point on each line, followed by `REMOTE_SUFFIX` for a network mount. */
   readonly file: string;
   private table = '';
   private mounts: readonly Mount[] = [];
@@ -46,9 +48,12 @@ export class MountTable {
     const above = this.listAbove(path);
     // The automounter may have taken over a remembered mount point.
     if (above.some(({ type }) => type === 'autofs')) return undefined;
-    const sound = [...TEMPORARY_DIRECTORIES, ...above.map(({ point }) => point)];
+    const sound = [...TEMPORARY_DIRECTORIES, ...above.flatMap((one) => [one.point, toLine(one)])];
     const target = this.followTopLink(path);
-    return this.remembered.find((point) => contains(point, target) && !sound.includes(point));
+    return this.remembered
+      .filter((line) => !sound.includes(line))
+      .map((line) => line.replace(REMOTE_SUFFIX, ''))
+      .find((point) => contains(point, target));
   }
 
   /** Follows a link such as /home -> /nfs/home. Reading a deeper one, or a mount point, may hang. */
@@ -80,10 +85,10 @@ export class MountTable {
 
   private remember(mounts: readonly Mount[]): void {
     try {
-      for (const { point } of mounts) {
-        if (this.remembered.includes(point)) continue;
-        appendFileSync(this.file, `${point}\n`);
-        this.remembered.push(point);
+      for (const line of mounts.map(toLine)) {
+        if (this.remembered.includes(line)) continue;
+        appendFileSync(this.file, `${line}\n`);
+        this.remembered.push(line);
       }
     } catch {
       // The disk is full. A later call tries again.
@@ -96,6 +101,10 @@ function parseMount(line: string): Mount[] {
   const [, id, point, type] = /^(\d+) \S+ \S+ \S+ (\/\S+) .* - (\S+)/.exec(line) ?? [];
   if (point === undefined || point.startsWith('/run/') || /,user_id=[1-9]/.test(line)) return [];
   return [{ id: id!, point: point.replaceAll('\\040', ' '), type: type! }];
+}
+
+function toLine({ point, type }: Mount): string {
+  return REMOTE_TYPE.test(type) ? point + REMOTE_SUFFIX : point;
 }
 
 function contains(directory: string, path: string): boolean {

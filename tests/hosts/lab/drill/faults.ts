@@ -27,7 +27,7 @@ const table = {
     },
   },
   'no-homes': {
-    symptom: /cannot start.*directory/,
+    symptom: /cannot start.*\/home is not mounted/,
     async inject(host) {
       await reboot(host, { withoutHomes: true });
       return () => host.mount();
