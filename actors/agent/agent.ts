@@ -138,6 +138,7 @@ export class AgentActor implements Actor {
       },
       awaitsReading: () => this.devices.monitor.isStale,
       checkHealth: (task) => this.devices.checkHealth(task),
+      findDiskError: (periodMs) => this.devices.monitor.findDiskError(periodMs),
       findLendingObstacle: (task) => this.lender.findObstacle(task),
       mayLaunch: () => this.registration.mayLaunch(),
       onChanged: () => this.presence.changed(),

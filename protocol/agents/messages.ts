@@ -390,8 +390,8 @@ const statusUpdate = record({
   /** See `KillDetails`. */
   killedAfterSeconds: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
   memoryKill: optional(text(200)),
-  /** It failed because the host's memory ran out, and had never used more than its allocation. */
-  killedWithinAllocation: optional(flag),
+  /** It failed while its host lacked disk space, a prerequisite, or the memory of its allocation. */
+  failedWithHost: optional(flag),
   /** The launch failed because the directories of these volumes are missing. */
   missingVolumes: optional(list(volumeId)),
   /** Why the launch was rejected. */

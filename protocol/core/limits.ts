@@ -221,8 +221,8 @@ export const limits = {
   tasksLive: 200_000,
   dependenciesPerTask: 10_000,
   /**
-   * Losses that a task may itself have caused. After so many, a kill for the host's lack of memory
-   * is a failure, and the loss of its wrapper delays it.
+   * Losses that a task may itself have caused. After so many, a failure beside a fault of its host
+   * counts as its own, and the loss of its wrapper delays it.
    */
   lossesPerTask: 5,
   /** Tasks in one job file. Use an array for more. */

@@ -83,8 +83,8 @@ export interface TaskStatus extends Readonly<StatusDetails> {
    * a shell would return.
    */
   readonly not_executed?: boolean;
-  /** A Mesozoo extension: the task failed for memory that others on its host had used. */
-  readonly killed_within_allocation?: boolean;
+  /** A Mesozoo extension: the task failed while its host had a fault, or lacked memory. */
+  readonly failed_with_host?: boolean;
   /** Mesozoo extensions: see `KillDetails` and `HealthView`. */
   readonly killed_after_seconds?: number;
   readonly memory_kill?: string;

@@ -80,7 +80,7 @@ export function toWireStatus(status: TaskStatus, isPartitionAware = false): Wire
     report_altered: _reportAltered,
     killed_after_seconds: _killedAfterSeconds,
     memory_kill: _memoryKill,
-    killed_within_allocation: _killedWithinAllocation,
+    failed_with_host: _failedWithHost,
     check_timed_out: _checkTimedOut,
     reason: internalReason,
     ...fields

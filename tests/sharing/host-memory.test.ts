@@ -58,3 +58,19 @@ test('the delays grow across a failover, and the retries are left after five req
   cluster.run(150_000);
   expect(getTask()).toMatchObject({ attempts: 7, state: 'TASK_FAILED' });
 });
+
+test('a command that always fails beside a full disk is requeued five times', () => {
+  const cluster = new SmallCluster();
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const agent = cluster.agent('a1', master);
+  agent.onLaunch = ({ attemptId }) => {
+    const status = toTerminalStatus({ kind: 'exited', exitCode: 1 }, undefined);
+    agent.run(attemptId);
+    agent.status(attemptId, status.state, { ...status, failedWithHost: true });
+  };
+  cluster.run(3500);
+  const taskId = cluster.submit({ name: 'job' });
+  cluster.run(1_250_000);
+  expect(cluster.get(taskId)).toMatchObject({ attempts: 6, state: 'TASK_FAILED', exitCode: 1 });
+});

@@ -55,13 +55,14 @@ import type { AssignedTask } from '../model/task.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
 import type { AttemptHooks } from './attempt-hooks.ts';
 import { AttemptRunner } from './attempt-runner.ts';
+import type { HostFailureDeps } from './host-failure.ts';
 import { LaunchQueue, type LaunchQueueDeps } from './launch-queue.ts';
 import { buildAttemptReports, recoverAttempts, toCheckpoint } from './recovery.ts';
 import { RevocableLedger } from './revocable-ledger.ts';
 import { SeriesManager } from './series-manager.ts';
 import { Tombstones } from './tombstones.ts';
 
-export interface AttemptManagerDeps extends LaunchQueueDeps {
+export interface AttemptManagerDeps extends LaunchQueueDeps, HostFailureDeps {
   getTotal(): Resources;
   readonly ip?: string | undefined;
   readonly clock: Clock;

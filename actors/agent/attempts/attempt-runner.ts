@@ -45,6 +45,7 @@ import type { AssignedTask } from '../model/task.ts';
 import { fetchInputs, storeResults } from './attempt-files.ts';
 import type { AttemptHooks } from './attempt-hooks.ts';
 import { Deadlines } from './deadlines.ts';
+import { checkHostAfterFailure, type HostFailureDeps } from './host-failure.ts';
 import { Preparation, type PreparationDeps } from './preparation.ts';
 
 /**
@@ -52,7 +53,10 @@ import { Preparation, type PreparationDeps } from './preparation.ts';
  */
 const LAUNCH_EXPECTED_MS = 400;
 
-export interface AttemptRunnerDeps extends Omit<ChecksDeps, 'runner'>, PreparationDeps {
+export interface AttemptRunnerDeps
+  extends Omit<ChecksDeps, 'runner'>,
+    PreparationDeps,
+    HostFailureDeps {
   readonly clock: Clock;
   readonly uptime?: (() => Uptime) | undefined;
   readonly lastSeen?: Uptime | undefined;
@@ -285,7 +289,7 @@ export class AttemptRunner implements AttemptControl {
         ? withHostOom(status, end, attempt.task!)
         : withForcedKill(withAllocationCheck(status, end, attempt.task!), attempt);
     };
-    storeResults(this.deps.files, attempt, statusNow, (status) => {
+    const finish = (status: Status) => {
       const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;
       attempt.end = withTimes(counted, end, attempt.started!, this.now(), this.deps.lastSeen);
       const report =
@@ -293,7 +297,10 @@ export class AttemptRunner implements AttemptControl {
         this.getProcessExecutor(attempt).readReport?.(attempt.attemptId);
       if (report) attempt.end = { ...attempt.end, ...report };
       attempt.lifecycle.send({ type: 'EXITED' });
-    });
+    };
+    storeResults(this.deps.files, attempt, statusNow, (status) =>
+      checkHostAfterFailure(this.deps, attempt, this.getAgeMs(attempt), status, finish),
+    );
   }
 
   // ── Stopping ───────────────────────────────────────────────────────────────────────────

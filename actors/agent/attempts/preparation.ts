@@ -69,20 +69,10 @@ export class Preparation {
     );
   }
 
-  /** Calls `done` with the first obstacle, or when all probes have succeeded. */
   private probe(done: (obstacle?: Obstacle) => void): void {
-    const { prerequisites = [], info } = this.task;
-    let remaining = prerequisites.length;
-    if (remaining === 0) done();
-    for (const one of prerequisites)
-      this.deps.processes.probeDirectory(
-        { ...one, account: info.command!.user },
-        ({ obstacle }) => {
-          if (remaining === 0 || this.onEnded === undefined) return;
-          remaining = obstacle === undefined ? remaining - 1 : 0;
-          if (remaining === 0) done(obstacle);
-        },
-      );
+    probePrerequisites(this.deps.processes, this.task, (obstacle) => {
+      if (this.onEnded !== undefined) done(obstacle);
+    });
   }
 
   private end(status: Status): void {
@@ -90,4 +80,20 @@ export class Preparation {
     this.close();
     onEnded?.(status);
   }
+}
+
+/** Calls `done` with the first obstacle, or when all probes have succeeded. */
+export function probePrerequisites(
+  processes: Pick<Processes, 'probeDirectory'>,
+  { prerequisites = [], info }: AssignedTask,
+  done: (obstacle?: Obstacle) => void,
+): void {
+  let remaining = prerequisites.length;
+  if (remaining === 0) done();
+  for (const one of prerequisites)
+    processes.probeDirectory({ ...one, account: info.command!.user }, ({ obstacle }) => {
+      if (remaining === 0) return;
+      remaining = obstacle === undefined ? remaining - 1 : 0;
+      if (remaining === 0) done(obstacle);
+    });
 }

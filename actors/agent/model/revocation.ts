@@ -45,6 +45,6 @@ export function withAllocationCheck(
   const peakMiB = end.kind === 'vanished' ? undefined : end.limitation?.peakMiB;
   const isWithin = peakMiB !== undefined && peakMiB <= fromMesos(info.resources).mem;
   return isWithin && status.reason === 'REASON_CONTAINER_LIMITATION_MEMORY'
-    ? { ...status, killedWithinAllocation: true }
+    ? { ...status, failedWithHost: true }
     : status;
 }

@@ -11,6 +11,7 @@ export class FakeHostUsage {
   /** Takes effect at the agent's next start. */
   hasHealthCheck = false;
   checkError: string | undefined;
+  diskError: string | undefined;
   /** A reading takes this long, and shows the state at its beginning. */
   readingMs = 1;
   private readonly hasGpus: boolean;
@@ -29,6 +30,7 @@ export class FakeHostUsage {
     };
     return {
       listeningPorts: () => this.listening,
+      checkDisk: () => this.diskError,
       hasHealthCheck,
       ...((hasHealthCheck || hasGpus) && { read }),
     };

@@ -1,6 +1,7 @@
 /** A fake Processes port whose processes the test controls. */
 
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
@@ -70,6 +71,7 @@ export class FakeProcesses implements Processes {
   readonly outputs = new Map<string, Uint8Array>();
   /** Directory fingerprints, keyed by the path of the directory or of a marker file in it. */
   readonly directories = new Map<string, string>();
+  obstacle: Obstacle | undefined;
   launchMs = 1;
   lending: Lending | undefined;
   /** The launch failure for each sandbox. */
@@ -186,7 +188,7 @@ export class FakeProcesses implements Processes {
     const fingerprint = this.directories.get(
       markerFile === undefined ? path : `${path}/${markerFile}`,
     );
-    this.clock.soon(() => seen({ fingerprint }));
+    this.clock.soon(() => seen({ fingerprint, obstacle: this.obstacle }));
   }
 
   listSandboxes(): readonly string[] {

@@ -188,7 +188,7 @@ export function buildStatus(
       killed_after_seconds: transition.killedAfterSeconds,
     }),
     ...(transition.memoryKill !== undefined && { memory_kill: transition.memoryKill }),
-    ...(transition.killedWithinAllocation && { killed_within_allocation: true }),
+    ...(transition.failedWithHost && { failed_with_host: true }),
     ...(transition.used !== undefined && { used: transition.used }),
     ...(transition.report !== undefined &&
       isFinal(state) && {

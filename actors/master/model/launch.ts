@@ -55,7 +55,7 @@ export interface TransitionDetails extends Report {
   readonly notExecuted?: boolean;
   readonly killedAfterSeconds?: number;
   readonly memoryKill?: string;
-  readonly killedWithinAllocation?: boolean;
+  readonly failedWithHost?: boolean;
   readonly details?: StatusUpdate['details'];
   readonly used?: StatusUpdate['used'];
   readonly revocation?: StatusUpdate['revocation'];

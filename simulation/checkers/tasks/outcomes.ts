@@ -16,6 +16,8 @@ import type { StoredAttempt, StoredTask } from './stored-task.ts';
 const CLOCK_TOLERANCE = 0.99;
 /** A new leader has no record of a rejection in a series. */
 const REJECTIONS_PER_FAULT_MAX = 2;
+/** In the message of the fault of faults/kinds/disks.ts. */
+const MOUNT_FAULT = 'is broken until';
 
 const failures: readonly TaskReason[] = ['REASON_COMMAND_EXITED', 'REASON_COMMAND_SIGNALLED'];
 const losses: readonly TaskReason[] = [
@@ -138,7 +140,9 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   const started = attempts.filter(({ rankIds }) =>
     rankIds.every((rank) => facts.processes.has(rank)),
   );
-  const usedMin = used + (isRequeued ? 0 : count(evictions, started));
+  const besideFaults = attempts.filter(({ outcome }) => outcome?.message?.includes(MOUNT_FAULT));
+  const excused = isRequeued ? count(failures, besideFaults) : 0;
+  const usedMin = used - excused + (isRequeued ? 0 : count(evictions, started));
   const partlyStarted = attempts.filter(({ rankIds }) =>
     rankIds.some((rank) => facts.processes.has(rank)),
   );
@@ -146,7 +150,7 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   const usedMax = used + (isRequeued ? 0 : count(evictions) + refusals);
   const { message } = attempts.at(-1)!.outcome ?? {};
   const repeats = attempts.filter(({ outcome }) => outcome?.message === message).length;
-  if (message?.includes('is broken until') && repeats > REJECTIONS_PER_FAULT_MAX)
+  if (message?.includes(MOUNT_FAULT) && repeats > REJECTIONS_PER_FAULT_MAX)
     yield `was sent to a host ${repeats} times during one fault (${message})`;
   const allowed = request.retry.attempts;
   if (task.isActive && usedMin >= allowed)
@@ -158,7 +162,7 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   const isPermanent = request.retry.nonRetryableExitCodes?.includes(node.exitCode ?? 0);
   if (hasGivenUp && !isPermanent && usedMax < allowed && !node.chart.killRequested)
     yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
-  if (request.retry.backoffFactor !== undefined)
+  if (request.retry.backoffFactor !== undefined && excused === 0)
     yield* validateRetryPolicy(facts, task, count(failures));
 }
 

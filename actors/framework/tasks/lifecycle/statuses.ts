@@ -36,11 +36,11 @@ const eventsByState: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
 
 export function toTaskEvent(
   { request, chart, losses = 0 }: Task,
-  { state, reason, exit_code: exitCode, killed_within_allocation: isWithinAllocation }: TaskStatus,
+  { state, reason, exit_code: exitCode, failed_with_host: failedWithHost }: TaskStatus,
 ): TaskEventType {
   const mayRequeue = request.requeue !== false;
   // Its host has failed the task, so its exit code says nothing about it.
-  const isVictim = isWithinAllocation && losses < limits.lossesPerTask;
+  const isVictim = failedWithHost && losses < limits.lossesPerTask;
   if (isVictim && mayRequeue && !chart.context.killRequested) return 'AGENT_LOST';
   if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))
     return 'ATTEMPT_FAILED_PERMANENTLY';

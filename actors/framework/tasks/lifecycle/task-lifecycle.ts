@@ -13,6 +13,7 @@ import { taskMachine } from '#machines/scheduling/task.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
+import { agentLossReasons } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from '../model/chart.ts';
 import { recordChanges } from '../model/request.ts';
@@ -275,14 +276,14 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   /**
-   * Delays a task whose loss may repeat at once: what exhausted the host's memory may still run,
+   * Delays a task whose loss may repeat at once: what exhausted its host may still run,
    * and a task that keeps losing its wrapper may be killing it.
    */
   private countLoss(task: Task, details: TransitionDetails): void {
-    const isForMemory = details.memoryKill !== undefined;
-    if (!isForMemory && details.reason !== 'REASON_EXIT_UNKNOWN') return;
+    const hasFailed = !agentLossReasons.includes(details.reason!);
+    if (!hasFailed && details.reason !== 'REASON_EXIT_UNKNOWN') return;
     task.losses = (task.losses ?? 0) + 1;
-    const delays = isForMemory ? task.losses : task.losses - limits.lossesPerTask;
+    const delays = hasFailed ? task.losses : task.losses - limits.lossesPerTask;
     if (delays < 1 || task.chart.value !== 'queued') return;
     const exponent = Math.min(delays, limits.lossesPerTask) - 1;
     const delayMs = LOSS_BACKOFF_MS * LOSS_BACKOFF_FACTOR ** exponent;

@@ -44,7 +44,7 @@ export interface StoredTaskFields {
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
   attempts: number;
-  /** The number of attempts that were lost with their wrapper, or to their host's lack of memory. */
+  /** The number of attempts that were lost with their wrapper, or failed with their host. */
   losses?: number;
   /** An attempt on lent cpus has run out of time or memory, so the task borrows none again. */
   needsOwnCpus?: true | undefined;

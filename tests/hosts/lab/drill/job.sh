@@ -22,5 +22,7 @@ case $kind in
   gpu) [ -n "$CUDA_VISIBLE_DEVICES" ]; nvidia-smi -L ;;
   chain) sbatch -J "$SLURM_JOB_NAME-successor" /mnt/job.sh plain "$seconds" ;;
 esac
+# This fails if the host's disk has filled up meanwhile.
+[[ $SLURM_JOB_NAME != held-* ]] || head -c 8M /dev/zero >"$MESOZOO_SANDBOX/scratch"
 echo "$SLURM_JOB_NAME $(id -un)" >"result-$SLURM_JOB_ID"
 record end

@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import type { Obstacle } from '#protocol/agents/prerequisites.ts';
+import { AgentWorld, launchMessage } from '../testing/world.ts';
+
+const directory = { kind: 'directory', path: '/home/ada' } as const;
+const broken: Obstacle = { ...directory, message: 'fails with EIO' };
+
+test.each<[string, { exitCode?: number; diskError?: string; obstacle?: Obstacle }, boolean]>([
+  ['a full disk', { diskError: 'the disk is full' }, true],
+  ['a broken mount', { obstacle: broken }, true],
+  ['a lost account', { obstacle: { kind: 'account', message: 'none', isMissing: true } }, true],
+  ['a deleted directory', { obstacle: { ...broken, isMissing: true } }, false],
+  ['a sound host', {}, false],
+  ['a success on a full disk', { exitCode: 0, diskError: 'the disk is full' }, false],
+])('the end of a command with %s', (_, { exitCode = 1, diskError, obstacle }, failedWithHost) => {
+  const world = AgentWorld.registered();
+  world.sendFromMaster({ ...launchMessage('t1.1'), prerequisites: [directory] });
+  world.run(5);
+  world.hostUsage.diskError = diskError;
+  world.run(30_000);
+  world.hostUsage.diskError = undefined;
+  world.run(30_000);
+  world.processes.obstacle = obstacle;
+  world.processes.end('t1.1', { kind: 'exited', exitCode });
+  world.run(100);
+  const end = world.updates('t1.1').at(-1)!;
+  expect([end.exitCode, end.failedWithHost ?? false]).toEqual([exitCode, failedWithHost]);
+});
