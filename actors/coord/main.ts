@@ -21,7 +21,7 @@ import { collectProcessMetrics, readProcessInfo } from '#runtime/process/process
 import { runProcess } from '#runtime/process/run.ts';
 import { reduceMajorGcFrequency, tuneForShortLivedObjects } from '#runtime/process/v8-flags.ts';
 import { version } from '#runtime/process/version.ts';
-import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../ports/actor.ts';
 import { ClusterFilter } from '../shared/cluster-filter.ts';
@@ -49,7 +49,7 @@ void runProcess({
   name: (config) => `coord-${config.member}`,
   async prepare(config, log) {
     const secret = followKeyring(config.keyringFile, config.systemSecret);
-    const unlock = await lockDataDirectory(config.data);
+    const unlock = await lockDirectory(config.data);
     const storage = openFileStorage(join(config.data, 'state'));
     const name = `coord-${config.member}`;
     // `noEcho`: a member handles its own broadcasts in process and must not receive them from NATS.

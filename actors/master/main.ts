@@ -29,7 +29,7 @@ import { runProcess } from '#runtime/process/run.ts';
 import { writeSessionFile } from '#runtime/process/session-file.ts';
 import { countBuffersWithHeap, reduceMajorGcFrequency } from '#runtime/process/v8-flags.ts';
 import { version } from '#runtime/process/version.ts';
-import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { SqliteHistory } from '#runtime/storage/history/store.ts';
 import { withWebUi } from '#web/server/middleware.ts';
@@ -51,7 +51,7 @@ void runProcess({
     // Clients connect to the hostname that the master advertises.
     const isNameWrong = config.hostname === hostname() && isOnlyAtLocalhost(settings);
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
-    const unlock = directory === undefined ? undefined : await lockDataDirectory(directory);
+    const unlock = directory === undefined ? undefined : await lockDirectory(directory);
     const history = directory === undefined ? undefined : new SqliteHistory(directory, log);
     const storage =
       directory === undefined ? undefined : openFileStorage(join(directory, 'secrets'));

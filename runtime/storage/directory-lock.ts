@@ -37,7 +37,8 @@ export async function lockDirectory(directory: string): Promise<() => void> {
 
 /**
  * Like `lockDirectory`, and also excludes other containers with the same volume, which do not see
- * the socket. That part needs Perl and a file system with locks.
+ * the socket. That part needs Perl and a file system with locks. It is not for coords and masters,
+ * whose directories docker-compose.yml has locked already.
  */
 export async function lockDataDirectory(directory: string): Promise<() => void> {
   const unlockSocket = await lockDirectory(directory);
