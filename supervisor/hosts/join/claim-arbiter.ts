@@ -16,6 +16,8 @@ import { describeClaimant } from './identity-claim.ts';
 /** Longer than a host pauses between two polls while another server is down. */
 const ANSWER_TIMEOUT_MS = 5_000;
 const POLL_MS = 50;
+/** A refusal is reported again, because no master may lead now, or the leader may fail. */
+const REPORT_DELAYS_MS = [0, 15_000, 30_000, 45_000];
 
 type Sighting = Claimant & { readonly ip: string };
 
@@ -53,7 +55,11 @@ export class ClaimArbiter {
       refused: formatLocation(newcomer),
     };
     const { ports, subjects } = this.connection;
-    ports.transport.publish(subjects.duplicates(), pack(report));
+    for (const delayMs of REPORT_DELAYS_MS)
+      setTimeout(
+        () => ports.transport.publish(subjects.duplicates(), pack(report)),
+        delayMs,
+      ).unref();
     throw createDuplicateError(report);
   }
 

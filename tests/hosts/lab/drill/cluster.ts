@@ -12,7 +12,7 @@ import { waitFor } from './timeline.ts';
 export const SERVERS = ['head', 'n1', 'n2'];
 export const GPU_HOST = 'gpu1';
 export const HOSTS = [...SERVERS, GPU_HOST];
-/** `status` keeps this problem for two minutes after the copy has gone. */
+/** `status` keeps this problem for some minutes after the copy has gone. */
 export const REFUSED_COPY = /its copy on .* was refused/;
 const SERVICES = [
   { name: 'wiki', owner: 'root', count: 2, listen: 8700 },
@@ -106,7 +106,8 @@ export class DrillCluster {
   waitUntilHealthy(): Promise<void> {
     return waitFor('the cluster is healthy', async () => {
       const status = await this.readStatus();
-      return [...status.problems, ...listMissingServers(status)];
+      const problems = status.problems.filter((message) => !REFUSED_COPY.test(message));
+      return [...problems, ...listMissingServers(status)];
     });
   }
 

@@ -27,7 +27,7 @@ export const ALL_FAULTS = KINDS.flatMap((kind) =>
 
 /** An entry is `KIND`, `KIND@HOST` or `KIND@server`. */
 export function planRounds(random: SeededRandom, entries: readonly string[]): Round[] {
-  return moveCopiesForward(random.shuffle(entries)).map((entry, index) => {
+  return random.shuffle(entries).map((entry, index) => {
     const [kind = '', place = kind === 'upgrade' || random.chance(0.6) ? 'server' : GPU_HOST] =
       entry.split('@');
     const host = place === 'server' ? random.pick(SERVERS) : place;
@@ -35,17 +35,6 @@ export function planRounds(random: SeededRandom, entries: readonly string[]): Ro
       throw new Error(`"${entry}" is no fault: the kinds are ${KINDS}, and the hosts ${HOSTS}`);
     return planRound(random, index + 1, kind as Round['kind'], host);
   });
-}
-
-/**
- * The upgrade and the end of the drill wait until `status` has forgotten the copies. To save that
- * time, the copies begin the longer of the stretches before and after the upgrade.
- */
-function moveCopiesForward(entries: readonly string[]): string[] {
-  const copies = entries.filter((entry) => entry.startsWith('copy'));
-  const others = entries.filter((entry) => !copies.includes(entry));
-  const afterUpgrade = others.findIndex((entry) => entry.startsWith('upgrade')) + 1;
-  return others.toSpliced(afterUpgrade <= others.length / 2 ? afterUpgrade : 0, 0, ...copies);
 }
 
 function planRound(random: SeededRandom, number: number, kind: Round['kind'], host: string): Round {
