@@ -219,7 +219,7 @@ describe('mesozoo up', () => {
       const run = up('--no-example', '--coords', '1', '--masters', '2');
       await run.waitForOutput('Ctrl-C to stop');
       const inspect = mesozoo('inspect', '--nats', natsUrl);
-      await inspect.waitForOutput(/host\.\S+ .*standalone/);
+      await inspect.waitForOutput(/host\.\S+ .*joined\.up/);
       for (const name of ['nats', 'coord-1', 'master-2', 'agent-1'])
         await inspect.waitForOutput(new RegExp(`child\\.${name} .*running`));
       process.kill(getChildPid('master-2'), 'SIGKILL');

@@ -211,6 +211,15 @@ describe.each(servers)(
       await expectProxyToReach(first, far);
     });
 
+    test('a used join token installs nothing', async () => {
+      const { code, all } = await second.run(farJoinCommand);
+      expect({ code, all }).toEqual({
+        code: 1,
+        all: expect.stringContaining('has already been used'),
+      });
+      expect(readdirSync(second.path('/usr/local/lib'))).toEqual([]);
+    });
+
     test('a running agent-only host gets a new address, and keeps its task and its instance', async () => {
       const { finish } = await startBlockingTask(far, 'address');
       far.changeAddress('10.19.0.104');
@@ -247,15 +256,6 @@ describe.each(servers)(
       await expectAddressInUse(first);
       await far.runOk(`mesozoo up --server first=${first.address}`);
       expect(await runHostnameOn(far)).toBe('far');
-    });
-
-    test('a used join token installs nothing', async () => {
-      const { code, all } = await second.run(farJoinCommand);
-      expect({ code, all }).toEqual({
-        code: 1,
-        all: expect.stringContaining('has already been used'),
-      });
-      expect(readdirSync(second.path('/usr/local/lib'))).toEqual([]);
     });
 
     test('a task survives an upgrade of its host and a network partition', async () => {

@@ -113,7 +113,7 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
   const readMembers = () => run('mesozoo zk get /zookeeper/config');
   expect(await readMembers()).toContain(':participant;');
-  expect(await fail('mesozoo host invite --trust-accounts')).toContain('the cluster version 1.3');
+  expect(await fail(`${NEXT} host invite --trust-accounts`)).toContain('the cluster version 1.3');
   const setDefaultMemory = `${NEXT} role set lab --mem-per-cpu-default 1g`;
   expect(await fail(setDefaultMemory)).toContain('the cluster version 1.3');
   await runGuide(GUIDE, 'Finalize');
