@@ -1,7 +1,7 @@
 /** Logins, messages and `doctor` on joined hosts. The tests build on each other. */
 import { cpSync, globSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { HostReplies } from '#protocol/cluster/host-api.ts';
 import { ensurePythonModule } from '#tests/support/python.ts';
 import { type Account, GROUP_ID } from './accounts.ts';
@@ -151,14 +151,23 @@ test('a withdrawal ends connections and logins for good, and commands say how to
 });
 
 test('a name service that is down or hangs delays only its own accounts', async () => {
+  onTestFinished(() => {
+    desk.stopAccounts();
+    for (const host of [head, desk]) host.startAccounts();
+  });
   head.stopAccounts();
-  await desk.runOk('cd /run/extrausers; rm passwd; mkfifo -m 644 passwd');
-  const [down, hung] = [head, desk].map((host) => fail(host, 'mesozoo whoami', 'ada'));
-  expect(await fail(desk, 'mesozoo whoami', 'root')).toContain('the system account root');
-  expect(await down).toMatch(/name service may be down; try again/);
-  expect(await hung).toMatch(/name service of desk does not answer: try again/);
-  desk.stopAccounts();
-  for (const host of [head, desk]) host.startAccounts();
+  // The commands keep a sound copy, because no shell starts while its name service hangs.
+  const commands =
+    'mount --bind /run/sound /run/extrausers; runuser -u ada mesozoo whoami & sleep 1; mesozoo whoami; wait $!';
+  const script = `cd /run; cp -a extrausers sound; rm extrausers/passwd; mkfifo -m 644 extrausers/passwd
+    unshare --mount sh -c '${commands}'`;
+  const [down, hung] = await Promise.all([
+    fail(head, 'mesozoo whoami', 'ada'),
+    fail(desk, script, 'root'),
+  ]);
+  expect(down).toMatch(/name service may be down; try again/);
+  expect(hung).toContain('the system account root');
+  expect(hung).toMatch(/name service of desk does not answer: try again/);
 });
 
 test('while the host is stopped, people are told so and a task waits', async () => {
