@@ -12,7 +12,8 @@ export const DEFAULT_DATA_DIRECTORY = '.mesozoo';
  */
 export function formatPath(path: string): string {
   const short = relative(process.cwd(), path);
-  return short.startsWith('..') ? path : short;
+  // A unit runs in /, and its log is read elsewhere.
+  return short.startsWith('..') || process.cwd() === '/' ? path : short;
 }
 
 /**
