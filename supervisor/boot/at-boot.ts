@@ -116,7 +116,7 @@ export function stopAtBoot(data: DataDirectory, shouldRemove: boolean, reporter:
   } else {
     const start = systemd.formatCommand('systemctl', 'start', unit);
     reporter.line(
-      `The cluster starts again at boot, or with "${start}". Use --not-at-boot to remove the unit.`,
+      `mesozoo starts again at boot, or with "${start}". Use --not-at-boot to remove the unit.`,
     );
   }
 }

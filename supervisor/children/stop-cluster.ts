@@ -81,7 +81,7 @@ export async function stopSupervisor(
 ): Promise<boolean> {
   const { supervisor } = data.readProcesses();
   if (supervisor === undefined || !signalProcess(supervisor, signal)) return false;
-  reporter.progress(`stopping the cluster in ${data.path}`);
+  reporter.progress(`stopping the processes of ${data.path}`);
   let deadline = performance.now() + SUPERVISOR_MS;
   while (isAlive(supervisor) && performance.now() < deadline) {
     if (areInstancesStopping(data)) deadline = performance.now() + SUPERVISOR_MS;
