@@ -10,6 +10,15 @@ const suffixes: Readonly<Record<NonNullable<EndCauses['stop']>, string>> = {
   preemption: ' DUE TO PREEMPTION',
 };
 
+/** A file system that hangs must not keep a cancelled task alive. */
+const TIMEOUT_MS = 10_000;
+/** An agent that stops must report the end before it exits, or the task is not requeued. */
+const SHUTDOWN_TIMEOUT_MS = 2_000;
+
+export function getEndReportTimeoutMs({ stop }: EndCauses): number {
+  return stop === 'nodeFailure' ? SHUTDOWN_TIMEOUT_MS : TIMEOUT_MS;
+}
+
 export function formatEndReport(
   { number, hostname }: NonNullable<OutputFiles['endReport']>,
   { stop, isOom }: EndCauses,

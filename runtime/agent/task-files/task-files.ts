@@ -48,7 +48,7 @@ import {
   requestArtifacts,
   withRetries,
 } from './client.ts';
-import { formatEndReport } from './end-report.ts';
+import { formatEndReport, getEndReportTimeoutMs } from './end-report.ts';
 import { fetchInputs, PARTIAL_SUFFIX } from './inputs.ts';
 import { RevocationChecker } from './revocation-checker.ts';
 import { createSandboxFiles } from './sandbox-files.ts';
@@ -62,9 +62,6 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   NO_FILE: 404,
   TOO_MANY_REQUESTS: 429,
 };
-
-/** A file system that hangs must not keep a cancelled task alive. */
-const END_REPORT_TIMEOUT_MS = 10_000;
 
 export interface TaskFilesOptions extends Pick<ServerDeps, 'runAsRoot'> {
   readonly data: string;
@@ -300,7 +297,7 @@ export class LocalTaskFiles implements TaskFiles {
     const path = resolve(this.getRoots(exit)[0]!, this.expandPattern(exit, stderr.path));
     const text = formatEndReport(endReport, causes);
     const written = this.readers.forAccount(user)('append', path, text);
-    const timeout = once(AbortSignal.timeout(END_REPORT_TIMEOUT_MS), 'abort');
+    const timeout = once(AbortSignal.timeout(getEndReportTimeoutMs(causes)), 'abort');
     await Promise.race([written, timeout]).catch(() => undefined);
   }
 
