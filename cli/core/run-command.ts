@@ -23,6 +23,9 @@ const BRIEF_LOGIN_MS = 200;
 const URGENT_LOGIN_MS = 3_000;
 /** The same for other commands on an agent-only host, which may issue no logins anyway. */
 const JOINED_LOGIN_MS = 30_000;
+/** In a task, these wait for a leading master as long as for a login, because the task would fail. */
+const WAITING_COMMANDS = ['submit', 'sbatch', 'scontrol', 'squeue', 'scancel'];
+const OUTAGE_TIMEOUT_MS = 300_000;
 const CLUSTER_OPTIONS = ['nats', 'cluster', 'context', 'config'];
 
 /** The dependencies that every command receives. */
@@ -114,7 +117,8 @@ export async function connectCommand(
       return await platform.connect(address, report, { timeoutMs: BRIEF_LOGIN_MS });
     const loginTimeoutMs = isUrgent ? URGENT_LOGIN_MS : JOINED_LOGIN_MS;
     const timeouts = mayUseAgent && (isUrgent || isJoined) ? { loginTimeoutMs } : {};
-    return await platform.connect(address, report, timeouts);
+    const connection = await platform.connect(address, report, timeouts);
+    return hasAgent && WAITING_COMMANDS.includes(name) ? extendRetries(connection) : connection;
   } catch (error) {
     if (!hasAgent) throw error;
     const refusal = explainMissingLogin(error);
@@ -124,6 +128,18 @@ export async function connectCommand(
     const owner = env.MESOZOO_OWNER || LOCAL_USER;
     return connectThroughAgent({ url, token, cluster, owner }, refusal);
   }
+}
+
+/** A request that is meant to be sent once stays so. */
+function extendRetries(connection: Connection): Connection {
+  return {
+    ...connection,
+    call: (name, request, options = {}) => {
+      const { retryTimeoutMs: ownMs = OUTAGE_TIMEOUT_MS } = options;
+      const retryTimeoutMs = ownMs === 0 ? 0 : Math.max(ownMs, OUTAGE_TIMEOUT_MS);
+      return connection.call(name, request, { ...options, retryTimeoutMs });
+    },
+  };
 }
 
 /** Returns an error with the exit code of `cause`. Throws an unexpected one. */
