@@ -18,7 +18,7 @@ export function formatLocation({ hostname, ip }: { hostname: string; ip?: string
 }
 
 export function describeDuplicate({ name, holder, refused }: DuplicateReport): string {
-  return `${name} is already running on ${holder}, so its copy on ${refused} was refused: give that machine an empty data directory of its own, and add it to the cluster again`;
+  return `${name} is already running on ${holder}, so its copy on ${refused} was refused: give that machine an empty data directory of its own, and add it to the cluster again. If it is the original, keep its data, stop the other one, and start it again`;
 }
 
 export function createDuplicateError(report: DuplicateReport): MesozooError {
