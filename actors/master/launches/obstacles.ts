@@ -29,6 +29,9 @@ const PROBE_INTERVAL_MS = 5_000;
 /** Lengthens the interval of a probe that goes to more than 500 agents. */
 const INTERVAL_PER_AGENT_MS = 10;
 const PROBES_PER_TICK = 4;
+/** How often a listed host is asked for the directories of its tasks, and for how many of them. */
+const IN_USE_INTERVAL_MS = 15_000;
+const IN_USE_PER_AGENT = 4;
 /** The number of other agents that are asked whether they have what one agent misses. */
 const WITNESSES = 3;
 const HOSTS_LISTED = 5;
@@ -69,6 +72,7 @@ export class ObstacleTracker implements LaunchObstacles {
   private readonly lastProved = new Map<string, Prerequisite>();
   private lastId = 0;
   private expiredAtMs = 0;
+  private inUseRound = 0;
 
   constructor(deps: ObstacleTrackerDeps) {
     this.deps = deps;
@@ -176,10 +180,29 @@ export class ObstacleTracker implements LaunchObstacles {
   tick(): void {
     const nowMs = this.deps.clock.monotonicMs();
     if (nowMs - this.expiredAtMs >= EXPIRY_INTERVAL_MS) this.expire(nowMs);
+    this.probeDirectoriesInUse(Math.floor(nowMs / IN_USE_INTERVAL_MS));
     const due = this.watched.entries().filter(([, dueMs]) => dueMs <= nowMs);
     for (const [entry] of due.take(PROBES_PER_TICK).toArray()) {
       this.watched.delete(entry);
       if (entry.answers.values().some(isBlocking)) this.probeAgain(entry, nowMs);
+    }
+  }
+
+  /** Tasks that hang on a mount keep their host full, so no launch would meet the fault. */
+  private probeDirectoriesInUse(round: number): void {
+    if (round === this.inUseRound) return;
+    this.inUseRound = round;
+    const { agents, hosts } = this.deps;
+    for (const { id, attempts } of agents.all()) {
+      if (attempts.size === 0 || !agents.isActive(id) || !hosts.findAgent(id)) continue;
+      const directories = attempts
+        .values()
+        .flatMap((launch) => launch.framework.launchOwner.listPrerequisites?.(launch) ?? [])
+        .filter(({ kind, isUnproved }) => kind === 'directory' && !isUnproved);
+      const distinct = [...new Map(directories.map((one) => [toKey(one), one])).values()];
+      const first = (round % Math.ceil(distinct.length / IN_USE_PER_AGENT)) * IN_USE_PER_AGENT;
+      for (const one of distinct.slice(first, first + IN_USE_PER_AGENT))
+        this.query(this.createProbe(one), id);
     }
   }
 

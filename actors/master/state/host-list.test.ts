@@ -212,3 +212,18 @@ test('a host that returns without its homes is named before a task needs them', 
   cluster.run(2_000);
   expect(lab.listProblems()).toEqual(['host gpu cannot start some tasks: /home is not mounted']);
 });
+
+test('a mount that hangs under a running task is named, and the task goes on', () => {
+  const { cluster, agent, listProblems } = createLab();
+  const [cwd, cwdMarker] = ['/home/ada', '1:2:3'];
+  agent.directories.set(cwd, cwdMarker);
+  agent.onLaunch = ({ attemptId }) => agent.run(attemptId);
+  const taskId = cluster.submit({ name: 'job', cwd, cwdMarker });
+  cluster.run(1_000);
+  agent.obstacle = { kind: 'directory', path: cwd, message: 'no answer' };
+  cluster.run(20_000);
+  expect(listProblems()).toEqual(['host gpu cannot start some tasks: no answer']);
+  agent.obstacle = undefined;
+  cluster.run(10_000);
+  expect([listProblems(), cluster.get(taskId).state]).toEqual([[], 'TASK_RUNNING']);
+});
