@@ -8,9 +8,9 @@ import { createConnection } from '#runtime/nats/client-connection.ts';
 import type { Interrupt } from '../core/context.ts';
 import { errorToExitCode, formatError } from '../core/exit-codes.ts';
 import { submitJob } from './jobs/submit.ts';
-import { submitUnlessInterrupted } from './requests.ts';
+import { keptMarkers, submitUnlessInterrupted } from './requests.ts';
 
-const request = { name: 'a', command: 'true' };
+const request = { name: 'a', command: 'true', cwdMarker: 'marker' };
 
 /** The master, if there is one, dies when it has received the request. */
 async function submit(hasMaster: boolean, interruptAtMs?: number) {
@@ -64,4 +64,10 @@ test('a job does not claim that no task was submitted', async () => {
       idempotencyKey: 'run/a',
     },
   );
+});
+
+test.each([true, false])('the marker file stays if the task may exist: %s', async (hasMaster) => {
+  keptMarkers.clear();
+  await submit(hasMaster);
+  expect(keptMarkers.has(request.cwdMarker)).toBe(hasMaster);
 });

@@ -1,6 +1,6 @@
 /** Submits tasks and waits for them, across the failover of a master. */
 
-import { isTransient, type MesozooError } from '#protocol/core/errors.ts';
+import { isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
@@ -25,11 +25,19 @@ export async function submitTask(
   request: SubmitInput,
   options = SUBMIT,
 ): Promise<TaskReplies['submit']> {
-  const reply = await connection.call(
-    'task.submit',
-    request.idempotencyKey === undefined ? { ...request, idempotencyKey: createRunKey() } : request,
-    options,
-  );
+  const reply = await connection
+    .call(
+      'task.submit',
+      request.idempotencyKey === undefined
+        ? { ...request, idempotencyKey: createRunKey() }
+        : request,
+      options,
+    )
+    .catch((error: unknown) => {
+      // A master may still accept the request, and no host could then prove the task's directory.
+      if (error instanceof MesozooError && !error.definite) keptMarkers.add(request.cwdMarker);
+      throw error;
+    });
   if (reply.keepsMarker) keptMarkers.add(request.cwdMarker);
   return reply;
 }

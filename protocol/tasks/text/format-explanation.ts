@@ -34,7 +34,7 @@ export function formatExplanation(reply: Explanation, nowMs: number): readonly s
     sentences.push(`Drained agents, which were not considered: ${agentsDrained}.`);
   for (const { hostname, reason } of reply.faults ?? [])
     sentences.push(`Fault on ${hostname}: ${reason}.`);
-  if (directory !== undefined) {
+  if (directory !== undefined && directory.agents.length > 0) {
     const { path, agents } = directory;
     const named = formatTruncatedList(agents.slice(0, AGENTS_NAMED), agents.length);
     sentences.push(`It starts in ${path}, which is on ${named}.`);
