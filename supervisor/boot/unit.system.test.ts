@@ -55,6 +55,10 @@ test('a user unit belongs to one host', () => {
   expect(isUnitOf(spec.data, text.replace('ConditionHost=', '$&another-'))).toBe(false);
 });
 
+test("the environment file keeps the place of Docker's logins", () => {
+  expect(renderEnvironment({ DOCKER_CONFIG: '/etc/logins' })).toBe('DOCKER_CONFIG="/etc/logins"\n');
+});
+
 test('the environment file keeps mesozoo settings, but not the join token or terminal variables', () => {
   const env = { PATH: '/a/node_modules/.bin:.:/usr/bin', MESOZOO_GPUS: 'a"$b', TERM: 'xterm' };
   expect(renderEnvironment({ ...env, MESOZOO_INVITATION: 'mz1' })).toBe(

@@ -97,7 +97,7 @@ function renderMarkerLine(data: string): string {
 }
 
 const INHERITED_VARIABLES =
-  /^(HOME|USER|LOGNAME|LANG|LC_\w+|TZ|MESOZOO_(?!INVITATION$|DETACHED$)\w+)$/;
+  /^(HOME|USER|LOGNAME|LANG|LC_\w+|TZ|DOCKER_CONFIG|MESOZOO_(?!INVITATION$|DETACHED$)\w+)$/;
 
 /**
  * Renders the variables of `env` that the service should inherit. They go in a separate file

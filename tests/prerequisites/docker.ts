@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseEnv, promisify } from 'node:util';
 import { which } from '#supervisor/core/programs.ts';
+import { unpack } from './debian.ts';
 
 export const BUSYBOX = '/bin/busybox';
 const LOG_CHARACTERS_SHOWN = 2000;
@@ -37,6 +38,17 @@ export async function openDocker(): Promise<() => Promise<void>> {
 export async function providePlugins(): Promise<void> {
   const { stdout } = await run(join(import.meta.dirname, 'docker-images.sh'), ['plugins']);
   Object.assign(process.env, parseEnv(stdout));
+}
+
+/**
+ * Resolves with the directory of `pass` and `docker-credential-pass`. It must stay off the PATH, where
+ * every `docker login` would choose them by itself.
+ */
+export async function ensureCredentialHelper(): Promise<string> {
+  const directory = join(root, 'node_modules/.cache/credential-helper');
+  if (!existsSync(join(directory, 'usr/bin/pass')))
+    await unpack(directory, 'golang-docker-credential-helpers', 'pass');
+  return join(directory, 'usr/bin');
 }
 
 /** Also fills the build cache with the npm packages of infra/Dockerfile. */

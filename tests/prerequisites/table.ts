@@ -21,7 +21,12 @@ import { ensureAdapter, ensureSwarmClient } from '../workloads/kubernetes/progra
 import { ensureExamplesPython } from '../workloads/spark/differential/examples.ts';
 import { ensureSpark } from '../workloads/spark/distribution.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
-import { hasStaticBusybox, prepareImages, providePlugins } from './docker.ts';
+import {
+  ensureCredentialHelper,
+  hasStaticBusybox,
+  prepareImages,
+  providePlugins,
+} from './docker.ts';
 
 /** Shows that a package is present: a program on the PATH, an absolute path pattern, or a check. */
 export type Evidence = string | (() => boolean);
@@ -126,6 +131,11 @@ const table = {
       'libdevmapper1.02.1': library('libdevmapper'),
     },
     unpacked: { 'docker.io': 'dockerd', containerd: 'containerd', tini: 'docker-init' },
+  },
+  'credential helper': {
+    suites: ['tests/services/images/versions.'],
+    packages: { gpg: 'gpg', 'gpg-agent': 'gpg-agent', tree: 'tree' },
+    download: ["Docker's credential helper for pass", ensureCredentialHelper],
   },
   'Docker Compose': {
     suites: COMPOSE_SUITES,

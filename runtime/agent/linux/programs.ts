@@ -14,6 +14,7 @@ const packages = {
   nsenter: 'util-linux',
   env: 'coreutils',
   rm: 'coreutils',
+  timeout: 'coreutils',
   tar: 'tar',
 } as const;
 const found = new Map<string, string>();

@@ -181,7 +181,7 @@ export class ImageHost {
     return (server.address() as AddressInfo).port;
   }
 
-  /** Writes files into a directory of the host, and returns its path. */
+  /** Writes files into a directory of the host, and returns its path. `bin` is on the PATH. */
   write(name: string, files: Files): string {
     const directory = join(this.directory, 'files', name);
     writeFiles(directory, files);
@@ -244,7 +244,7 @@ function buildHostFiles({ directory, socket, namespacePid }: TestEngine): Files 
   return {
     'docker/config.json': JSON.stringify({ cliPluginsExtraDirs: [plugins] }),
     enter: `#!/bin/sh
-export PATH='${dirname(MESOZOO)}:${process.env.PATH}' no_proxy='*'
+export PATH='${directory}/files/bin:${dirname(MESOZOO)}:${process.env.PATH}' no_proxy='*'
 export DOCKER_HOST='unix://${socket}' DOCKER_CONFIG='${directory}/docker'
 export MESOZOO_ANONYMOUS=off MESOZOO_CPU_PRIORITY=0 XDG_CONFIG_HOME='${directory}/config'
 exec nsenter --target=${namespacePid} --net --mount env --chdir="$PWD" "$@"

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { silentLog } from '#actors/testing/silent-log.ts';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { KeptImages } from '#runtime/agent/containers/docker/kept-images.ts';
+import { ensureCredentialHelper } from '../../prerequisites/docker.ts';
 import { ImageHost } from './host.ts';
 
 const GOOD = ['CMD ["sleep", "600"]', 'EXPOSE 80'];
@@ -95,6 +96,34 @@ test('a failed pull stops nothing, and a rollback returns to the digest', async 
   });
   await host.mesozoo('service', 'restart', 'db');
   expect(await host.mesozoo('service', 'status', 'db')).toContain(`${image}@${digest}`);
+}, 300_000);
+
+test('a login through a credential helper resolves a tag, and pulls its digest again', async () => {
+  const registry = await host.startRegistry({ user: 'ann', password: 'secret' });
+  const image = `${registry}/helped`;
+  const spec = { name: 'helped', image, container: { pull: 'always' } };
+  const setUp = `export HOME=${host.write('keys', {})} PATH=${await ensureCredentialHelper()}:$PATH`;
+  host.write('bin', {
+    'docker-credential-own': `#!/bin/sh\n${setUp}\nexec docker-credential-pass "$@"`,
+  });
+  await host.build(image, [...GOOD, 'ENV HELPED=1']);
+  await host.shell(`${setUp}
+    gpg --batch --passphrase '' --quick-generate-key ann future-default; pass init ann
+    echo '{"credHelpers": {"${registry}": "own"}}' >$DOCKER_CONFIG/config.json
+    docker login --username=ann --password=secret ${registry}
+    docker push ${image}; docker rmi ${image}`);
+  expect(await apply(spec)).toMatchObject({ code: 0 });
+
+  const taskId = await getTaskId('helped');
+  await host.mesozoo('service', 'scale', 'helped', '0');
+  await host.docker('rmi', image);
+  await host.mesozoo('service', 'scale', 'helped', '1');
+  expect(await getTaskId('helped')).not.toBe(taskId);
+
+  await host.docker('logout', registry);
+  expect((await apply(spec)).output).toContain(
+    `docker-credential-own has no login for ${registry}`,
+  );
 }, 300_000);
 
 test('the status names an engine that has stopped', async () => {
