@@ -101,4 +101,6 @@ export interface ContainerIdentity {
   /** The container's IP address, if it has its own network. */
   readonly address?: string | undefined;
   readonly published?: readonly PublishedPort[];
+  /** Where the container differs from its spec. */
+  readonly warning?: string | undefined;
 }

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { ProcessIdentity } from '#actors/ports/processes.ts';
@@ -62,6 +63,10 @@ describe('the container executor', () => {
     await fails({ image }, 'docker login');
     writeFileSync(join(at.rootDirectory, 'config.json'), '{');
     await fails({ image }, 'config.json cannot be read');
+    writeFileSync(join(at.rootDirectory, 'config.json'), '{"credsStore": "absent"}');
+    await fails({ image }, "docker-credential-absent is not on the agent's PATH");
+    const publicImage = { image: TOOL, container: { pull: 'always' } } as const;
+    expect(await at.run('true', publicImage)).toMatchObject({ exitCode: 0 });
     const auths = { '127.0.0.1:5001': { auth: btoa('anna:secret') } };
     writeFileSync(join(at.rootDirectory, 'config.json'), JSON.stringify({ auths }));
     expect(await at.run('true', { image })).toMatchObject({ exitCode: 0 });
@@ -96,6 +101,16 @@ describe('the container executor', () => {
     expect(await engine.docker('inspect', '--format', format, id!)).toBe('SIGINT 45\n');
     at.release(running);
     await running.ended;
+  });
+
+  it.each<[service: string, container: TaskOverrides['container'], expected: string]>([
+    ['a'.repeat(60), { network: 'bridge' }, `${'a'.repeat(60)}-12`],
+    ['a'.repeat(61), { network: 'none' }, `${'a'.repeat(51)}-35d5fc17-12`],
+    ['db', { network: 'none', parameters: [{ key: 'hostname', value: 'written' }] }, 'written'],
+    ['db', { network: 'host' }, hostname()],
+  ])('names the container of an instance of %s with %j', async (service, container, expected) => {
+    const env = { MESOZOO_SERVICE: service, MESOZOO_INSTANCE: '12' };
+    expect((await at.run('hostname', { env, container })).stdout).toBe(`${expected}\n`);
   });
 
   it('aborts a pull when the task is killed', async () => {

@@ -148,7 +148,9 @@ export class AttemptRunner implements AttemptControl {
   }
 
   getRunningStatus(attempt: Attempt): Status {
-    return { state: 'TASK_RUNNING', ...this.getLocation(attempt) };
+    const { started } = attempt;
+    const message = started && this.getProcessExecutor(attempt).getWarning?.(started.handle);
+    return { state: 'TASK_RUNNING', ...this.getLocation(attempt), ...(message && { message }) };
   }
 
   /** Returns the attempt's pid and container, if it has them. */

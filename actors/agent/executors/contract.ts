@@ -43,6 +43,8 @@ export interface ProcessBackedExecutor<Own extends Handle = Handle> {
   /** Reported with TASK_RUNNING. */
   getPid?(handle: Own): number;
   getContainerStatus?(handle: Own): StatusUpdate['container'];
+  /** Returns the message of the status TASK_RUNNING. */
+  getWarning?(handle: Own): string | undefined;
   /**
    * Calls `ended` once, even if the attempt has already exited. If `status` is passed, it is
    * reported instead of `end`.

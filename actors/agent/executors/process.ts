@@ -51,6 +51,7 @@ export function processExecutor(
     resolveAddress,
     getPid: ({ pid }) => pid,
     getContainerStatus,
+    getWarning: ({ container }) => container?.warning,
     find: (attemptId) => processes.find(attemptId),
     watch: (attemptId, identity, ended) =>
       processes.watch(attemptId, identity, (end) => ended(withCause(processes, attemptId, end))),

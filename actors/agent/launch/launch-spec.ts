@@ -25,6 +25,7 @@ import type { AssignedTask } from '../model/task.ts';
 import { toCgroupLimits } from './cgroup-limits.ts';
 import { validateContainer, withContainer } from './container.ts';
 import { withDeclaredImage } from './declared-image.ts';
+import { withInstanceHostname } from './instance-hostname.ts';
 
 const isRunnable = ({ command, container }: TaskInfo) =>
   Boolean(command && (command.value || getImage(container)));
@@ -100,7 +101,8 @@ export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal
     ...(rlimits !== undefined && { limits: rlimits }),
     ...(input !== undefined && { input }),
   };
-  return withGpus(withDeclaredImage(withContainer(spec, info), task, payload), gpus);
+  const contained = withInstanceHostname(withContainer(spec, info), task);
+  return withGpus(withDeclaredImage(contained, task, payload), gpus);
 }
 
 /** Adds environment variables, overriding the task's own. */

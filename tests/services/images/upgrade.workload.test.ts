@@ -40,6 +40,7 @@ test('a running service keeps its user and volume', async () => {
   await previous('up', '--detach', '--no-example', '--no-link');
   await previous('service', 'apply', write({ name: 'old' }));
   const taskId = await getTaskId('old');
+  await previous('service', 'apply', write({ name: 'named', container: { network: 'none' } }));
   // In release 1.2, the first runs as the account, and the second confined as the image's user.
   const ofAda = { plain: '65534\n', confined: '70\n' };
   const applyAsAda = (name: string) =>
@@ -69,7 +70,7 @@ test('a running service keeps its user and volume', async () => {
     await host.mesozoo('service', 'restart', name);
     expect(await readUsers(name)).toBe(line + line);
   }
-  expect(await host.shell('docker ps -aq | wc -l')).toBe('3\n');
+  expect(await host.shell('docker ps -aq | wc -l')).toBe('4\n');
   await host.mesozoo('service', 'apply', write({ name: 'old' }));
   await host.mesozoo('upgrade', 'finalize');
   await expect
@@ -80,4 +81,13 @@ test('a running service keeps its user and volume', async () => {
 
   await host.mesozoo('service', 'apply', write({ name: 'old', env: { CHANGED: 'yes' } }));
   expect(await readUsers('old')).toBe('70\n70\n');
+
+  // The changelog's way to keep the random host name that release 1.2 gave.
+  const readHostname = async (name: string) =>
+    (await host.mesozoo('exec', await getTaskId(name), '--', 'hostname')).trim();
+  const value = await readHostname('named');
+  expect(value).toMatch(/^[0-9a-f]{12}$/);
+  const container = { network: 'none', parameters: [{ key: 'hostname', value }] };
+  await host.mesozoo('service', 'apply', write({ name: 'named', container }));
+  expect([await readHostname('named'), await readHostname('plain')]).toEqual([value, 'plain-0']);
 }, 1_200_000);

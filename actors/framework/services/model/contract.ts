@@ -17,6 +17,7 @@ export type InstanceTask = Pick<
   TaskView,
   | 'state'
   | 'attempt'
+  | 'history'
   | 'reason'
   | 'message'
   | 'exitCode'

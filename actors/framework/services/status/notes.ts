@@ -15,12 +15,12 @@ import {
   listUnmountedPaths,
   withImageVolumes,
 } from '#protocol/services/spec/image-volumes.ts';
-import { isWithin } from '#protocol/services/spec/mounts.ts';
+import { isWithin, WRITABLE_SUBMOUNTS } from '#protocol/services/spec/mounts.ts';
 import { joinsNetworks } from '#protocol/services/spec/networks.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import { explainEntrypoint } from '../instances/ends.ts';
 import { explainUser } from '../instances/user.ts';
-import type { Service, Version } from '../model/records.ts';
+import { listInstances, type Service, type Version } from '../model/records.ts';
 import { listSandboxMounts } from '../needs/mounts.ts';
 import type { Deps } from '../store/deps.ts';
 
@@ -31,6 +31,7 @@ const sources: readonly NoteSource[] = [
   listHealthCheckNotes,
   listImageSourceNotes,
   listDeclarationNotes,
+  listSubmountNotes,
   listPortNotes,
 ];
 
@@ -74,6 +75,16 @@ function listDeclarationNotes(version: Version, service: Service, deps: Deps) {
     listFormerVolumeNotes(version, service, deps),
     [...listSettingNotes(version)],
   );
+}
+
+/** Only an instance's agent knows its mounts and its engine. A task's history outlasts its end. */
+function listSubmountNotes({ number }: Version, service: Service, { tasks }: Deps): string[] {
+  const notes = listInstances(service).flatMap(({ version, taskId }) => {
+    const task = version === number && taskId !== undefined ? tasks.get(taskId) : undefined;
+    const entry = task?.history.findLast(({ message }) => message?.startsWith(WRITABLE_SUBMOUNTS));
+    return entry && task?.attempt ? `on ${task.attempt.hostname}, ${entry.message}` : [];
+  });
+  return [...new Set(notes)];
 }
 
 function explainVolume(version: Version, path: string): string {

@@ -39,6 +39,7 @@ export function createInstanceTasks(
       return {
         state: chart.state,
         attempt,
+        history: task.history,
         reason,
         message,
         exitCode,

@@ -44,6 +44,7 @@ const checks: Record<keyof Contents, Check<unknown>> = {
       sandbox: anyText,
       id: optional(objectId),
       network: anyText,
+      warning: optional(anyText),
       published: optional(list(record({}))),
     }),
     stagedMounts: optional(anyText),

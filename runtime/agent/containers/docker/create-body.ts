@@ -136,13 +136,7 @@ function buildMounts(
   });
   const directories = mounts
     .filter(({ source }) => isAbsolute(source))
-    .map((mount) => ({
-      Type: 'bind',
-      Source: mount.source,
-      ...toTarget(mount),
-      // Engines before 25 leave what is mounted below it writable.
-      BindOptions: { NonRecursive: mount.readOnly },
-    }));
+    .map((mount) => ({ Type: 'bind', Source: mount.source, ...toTarget(mount) }));
   const volumes = engineVolumes.map((volume) => ({
     Type: 'volume',
     Source: volume.name,

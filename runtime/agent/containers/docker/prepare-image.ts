@@ -16,6 +16,7 @@ import { createBody } from './create-body.ts';
 import { chooseUserMode, shareSandbox } from './image-user.ts';
 import { ensureImage } from './images.ts';
 import type { PrivateNetworks } from './private-networks.ts';
+import { explainWritableSubmounts } from './read-only-mounts.ts';
 import { prepareVolumes } from './volume-preparation.ts';
 
 export interface PreparationDeps extends ContainerDeps {
@@ -62,11 +63,12 @@ export async function prepareContainer(
     cgroupParent: context.cgroupParent,
     mounts,
   });
+  const warning = await explainWritableSubmounts(engine, body.HostConfig);
   const id = await networks.createContainer(spec.sandbox, body, container);
   const { network, published } = container;
   return {
     created: {
-      identity: { kind: 'image', sandbox: spec.sandbox, id, network, published },
+      identity: { kind: 'image', sandbox: spec.sandbox, id, network, published, warning },
       hasInit: body.HostConfig.Init,
       stopSignal: image.Config?.StopSignal || undefined,
       memBytes: body.HostConfig.Memory,

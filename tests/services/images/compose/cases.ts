@@ -217,6 +217,28 @@ services:
     shows: 'failed: outside 8007\nstarted 2 as 0\nworked: outside 8017',
   },
   {
+    name: 'queue',
+    compose: `
+services:
+  broker:
+    image: proxy:${TAG}
+    command: [sh, -c, "mkdir -p /store/$$HOSTNAME; hostname >/store/name; cd /store/$$(hostname); exec serve 80 ."]
+    restart: always
+    volumes: [store:/store]
+  exporter:
+    image: app:1
+    volumes: [store:/store:ro, /:/rootfs:ro, /sys:/sys:ro]
+volumes: { store: }`,
+    crashes: 'broker',
+    inside: {
+      // Under Compose, only a crash keeps the host name.
+      broker: 'last $(hostname)/log; [ "$PHASE" != crash ] || cat /store/$(hostname)/log',
+      exporter: 'last $(cat /store/name)/log; ls /rootfs/run/netns; try touch /rootfs/run/written',
+    },
+    onHost: '',
+    shows: 'started 2 as 0\noutside',
+  },
+  {
     name: 'workers',
     compose: `
 services:

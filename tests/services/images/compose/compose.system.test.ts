@@ -39,6 +39,57 @@ describe('a Compose file', { concurrent: true, timeout: 900_000 }, () => {
     },
   );
 
+  test('keeps the host names of its replicas, under which they resolve', async () => {
+    const apply = (tag: number) => {
+      const cwd = host.write('named', {
+        'compose.yaml': `
+services:
+  queue:
+    image: proxy:${tag}
+    command: [sh, -c, "mkdir -p /store/$$HOSTNAME; exec serve 80 /store/$$(hostname)"]
+    healthcheck: { test: wget -q --spider $$HOSTNAME/log, interval: 1s, retries: 60 }
+    labels: [named=yes]
+    deploy: { replicas: 2 }
+    volumes: [/store]`,
+      });
+      return host.shell('mesozoo service apply compose.yaml', { cwd });
+    };
+    const readLogs = () =>
+      host.shell(
+        'docker exec $(docker ps -lqf label=named) wget -Y off -qO- named-queue-0/log named-queue-1/log',
+      );
+    const afterCrash = 'started 1 as 0\n'.repeat(2);
+    await apply(1);
+    await host.shell('docker kill $(docker ps -qf label=named)');
+    await vi.waitFor(async () => expect(await readLogs()).toBe(afterCrash.repeat(2)), POLLING);
+    await apply(2);
+    expect(await readLogs()).toBe(`${afterCrash}stopped by TERM\nstarted 2 as 0\n`.repeat(2));
+  });
+
+  test('sees the disks below a read-only mount, and is told of exactly those that it can write', async () => {
+    const cwd = host.write('disks', {
+      'compose.yaml': `
+services:
+  backup:
+    image: proxy:1
+    restart: "no"
+    command: [sh, -c, 'cat /in/*/file >/out/seen; for d in /in /in/*; do ! touch "$$d/new" || echo $$d; done >/out/written']
+    volumes: [./media:/in:ro, ./media/listed:/in/listed:ro, ./out:/out]`,
+    });
+    const script = `for disk in "a disk" listed locked; do
+        mkdir -p "media/$disk"; mount -t tmpfs tmpfs "media/$disk"; echo $disk >"media/$disk/file"
+      done
+      mount -o remount,ro media/locked
+      trap 'umount media/*' EXIT
+      mesozoo service apply compose.yaml 2>&1`;
+    const output = await host.shell(script, { cwd });
+    expect(read(`${cwd}/out/seen`)).toBe('a disk\nlisted\nlocked\n');
+    const written = read(`${cwd}/out/written`).trim();
+    // Which of the two holds depends on the engine.
+    expect(['', '/in/a disk']).toContain(written);
+    expect(/mount are writable \((.*?)\)/.exec(output)?.[1] ?? '', output).toBe(written);
+  });
+
   test('of the guide runs as written, and its bad update rolls back by itself', async () => {
     const guide = read('docs/guides/compose-files.md');
     const compose = read('examples/compose/compose.yaml');
