@@ -217,7 +217,8 @@ export interface ServiceCatalog {
   /** Whether all proxies have the revision that removed the endpoint, and no connection to it. */
   isDrained(endpointId: string, revision: number): boolean;
   /** Returns the last report of each connected agent. */
-  listReports(): readonly (ProxyReport & { readonly hostname: string })[];
+  listReports(): readonly (ProxyReport &
+    Readonly<Record<'agentId' | 'hostname' | 'proxyHost', string>>)[];
 }
 
 export interface ServiceHost {

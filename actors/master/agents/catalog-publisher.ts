@@ -7,7 +7,12 @@
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import { isSupported } from '#protocol/core/formats.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
+import {
+  type CatalogEntry,
+  DEFAULT_PROXY_HOST,
+  PROXY_HOST_ATTRIBUTE,
+  type ProxyReport,
+} from '#protocol/services/catalog.ts';
 import type { ServiceCatalog, ServiceListener } from '../../client/system/service-host.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { type Agent, isConnected } from '../model/agent.ts';
@@ -123,7 +128,9 @@ export class CatalogPublisher implements ServiceCatalog {
   listReports(): ReturnType<ServiceCatalog['listReports']> {
     return [...this.deps.agents.all()].filter(hasProxy).flatMap((agent) => {
       const { report } = this.getProgress(agent);
-      return report ? { ...report, hostname: agent.info!.hostname } : [];
+      const { hostname, attributes } = agent.info!;
+      const proxyHost = attributes[PROXY_HOST_ATTRIBUTE] ?? DEFAULT_PROXY_HOST;
+      return report ? { ...report, agentId: agent.id, hostname, proxyHost } : [];
     });
   }
 

@@ -96,7 +96,7 @@ test('names and aliases resolve within the networks of one application', async (
 });
 
 test('only published ports are bound, each to its address', async () => {
-  expect(printed).toContain('published at 0.0.0.0:8080: other hosts can connect');
+  expect(printed).toMatch(/published at 0.0.0.0:8080 on \S+: other hosts can connect/);
   expect(await host.outside(`curl -sS ${HOST_ADDRESS}:8080`)).toBe('shop-api\n');
   expect(await host.shell('curl -sS 127.0.0.1:8081')).toBe('shop-front\n');
   await expect(host.outside(`curl -sS ${HOST_ADDRESS}:8081`)).rejects.toThrow('exited with 7');

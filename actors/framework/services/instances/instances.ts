@@ -189,7 +189,9 @@ export class InstanceController {
       const cause = [formatOutcome(task), ...hints].join('; ');
       const hasRun = task.attempt !== undefined && toCause(task) !== 'launch';
       const event = !hasRun || takeRestart(service, instance) ? 'CRASHED' : 'FAILED';
-      this.onCrash(service, instance, `its task ended: ${cause}`, instance.taskId, event);
+      // A port or a path that a launch lacks is that of its agent, and not of the reader's host.
+      const where = task.attempt && !hasRun ? ` on ${task.attempt.agentId}` : '';
+      this.onCrash(service, instance, `its task ended${where}: ${cause}`, instance.taskId, event);
     }
   }
 

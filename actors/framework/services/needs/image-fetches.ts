@@ -4,13 +4,21 @@
  */
 
 import type { AgentMessages } from '#protocol/agents/messages.ts';
-import { getRepository, type ImageRequest } from '#protocol/services/spec/images.ts';
+import { formatImageDenial } from '#protocol/auth/image-permission.ts';
+import {
+  getImageReference,
+  getRepository,
+  type ImageRequest,
+} from '#protocol/services/spec/images.ts';
 import type { ImageFetch, Service, Version } from '../model/records.ts';
 import type { Deps } from '../store/deps.ts';
+import { explainMissingImage } from './image.ts';
 
 const RESEND_MS = 2_000;
 /** An agent replies to each repetition, however long its pull takes. */
 const SILENT_AFTER_MS = 15_000;
+/** An image may be loaded or removed at any time, so an answer counts only for this long. */
+export const ANSWER_AGE_MAX_MS = 10_000;
 const REQUEST_ID_MAX = 2 ** 32;
 
 /** Starts or continues a fetch. A result that is older than `ageMaxMs` is fetched again. */
@@ -36,6 +44,27 @@ export function fetchImage(
     serviceHost.fetchImage(agentId, { ...request, service: service.name, requestId });
   }
   return { result, isSilent: result === undefined && nowMs - heardAtMs > SILENT_AFTER_MS };
+}
+
+/** Has the agent fetch the version's image. Returns undefined once it has that image. */
+export function provideImage(
+  deps: Deps,
+  service: Service,
+  version: Version,
+  agentId: string,
+): { readonly message: string; readonly hasFailed: boolean } | undefined {
+  const { image, request } = version;
+  if (image === undefined) return undefined;
+  if (!deps.serviceHost.isImageAllowed(service.owner, agentId))
+    return { message: formatImageDenial(service.owner), hasFailed: false };
+  const name = getImageReference(image);
+  const pull = image.digest === undefined ? 'never' : 'missing';
+  const { result } = fetchImage(deps, service, agentId, { name, pull }, ANSWER_AGE_MAX_MS);
+  if (result === undefined)
+    return { message: `${agentId} fetches the image ${request.image}`, hasFailed: false };
+  if (result.image !== undefined) return undefined;
+  const error = result.error && `on ${agentId}, ${result.error}`;
+  return { message: error ?? explainMissingImage(version, agentId), hasFailed: true };
 }
 
 export function recordFetchReply(

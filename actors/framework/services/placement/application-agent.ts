@@ -1,36 +1,51 @@
 /**
  * Chooses the one agent of an application with networks. The choice changes only while the
- * application is known to have no task, so it is never split (decision 127).
+ * application has no task there that the master still counts on (decision 127).
  */
 
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
+import { isLoopback } from '#actors/shared/http/server.ts';
 import { AUTO } from '#protocol/core/auto.ts';
 import { listMounts } from '#protocol/services/spec/mounts.ts';
+import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
 import {
   type AgentBinding,
   awaitsImage,
   type Definition,
   getTargetVersion,
+  getVersion,
+  type Instance,
   listInstances,
+  listLiveVersions,
   listPlacedVersions,
   type Service,
 } from '../model/records.ts';
+import { provideImage } from '../needs/image-fetches.ts';
 import { listMembers } from '../needs/membership.ts';
 import { listWantedIndexes } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
+import { AGENTS_REGISTER_MS } from './blockage.ts';
 import {
   createRoomCheck,
   listGroupAgents,
+  listGroupVolumes,
   listLiveTasks,
   NO_GROUP_ROOM,
   toProposal,
 } from './group-room.ts';
+import { BINDING_RULES, findRejection } from './rules.ts';
 
-/** Call before the service submits any task in a pass. */
-export function updateBinding(deps: Deps, service: Service): void {
+/** A brief fault of the host must not restart the instances that still run there. */
+const UNHEALTHY_WAIT_MS = 30_000;
+
+/**
+ * Call before the service submits any task in a pass. Returns the instances whose queued tasks may
+ * name the former agent in their constraints.
+ */
+export function updateBinding(deps: Deps, service: Service): Instance[] {
   if (!hasNetworks(service)) {
     setBinding(deps, service, undefined);
-    return;
+    return [];
   }
   const members = listBoundMembers(deps, getTargetVersion(service));
   let binding = findBinding(members);
@@ -41,19 +56,54 @@ export function updateBinding(deps: Deps, service: Service): void {
     if (typeof choice !== 'string' && choice.agentId !== binding?.agentId)
       binding = { agentId: choice.agentId, generation: (binding?.generation ?? 0) + 1 };
   }
+  // The previous leader may have committed a move, but not the withdrawal of those tasks.
+  const isInDoubt = !deps.serviceHost.isSettled() && (binding?.generation ?? 0) > 1;
+  const moved = members.filter((one) => isInDoubt || one.binding?.agentId !== binding?.agentId);
   for (const member of members) setBinding(deps, member, binding);
+  return moved.flatMap(listInstances);
+}
+
+/** Returns the instances that stop at once, because their application moves or has moved. */
+export function listLeavingInstances(deps: Deps, service: Service): Instance[] {
+  const agentId = service.binding?.agentId;
+  if (agentId === undefined || !service.chart.isActive) return [];
+  const placed = listInstances(service).filter(({ chart, location }) => chart.isActive && location);
+  const isLeaving = placed.length > 0 && mustLeaveAgent(deps, service, agentId);
+  // The previous leader may have committed a move, but not the loss of the former tasks.
+  return placed.filter(({ version, location }) =>
+    location!.agentId === agentId ? isLeaving : getVersion(service, version).settings.networks,
+  );
 }
 
 /**
- * Whether all instances of the service's application stop now, so that it can move: its agent is past
- * the deadline of a drain, another one can take it, and no written `maxUnavailable` forbids that.
+ * Whether the agent is past the deadline of a drain, or too unhealthy to start a missing instance,
+ * while another one can take the application, and no written `maxUnavailable` forbids that.
  */
-export function mustLeaveAgent(deps: Deps, service: Service): boolean {
-  const agentId = service.binding?.agentId;
-  if (!agentId || deps.serviceHost.getAgent(agentId)?.state !== 'pastDrainDeadline') return false;
+function mustLeaveAgent(deps: Deps, service: Service, agentId: string): boolean {
+  const state = deps.serviceHost.getAgent(agentId)?.state;
+  if (state !== 'pastDrainDeadline' && state !== 'unhealthy') return false;
   const members = listBoundMembers(deps, getTargetVersion(service));
-  if (members.some(mountsHostPath) || !members.every(mayStopAll)) return false;
+  const isOverdue = ({ chart, location, volatile }: Instance) =>
+    (chart.value === 'pending' || (chart.value === 'starting' && !location)) &&
+    deps.timers.isDue(service, volatile.enteredAtMs + UNHEALTHY_WAIT_MS);
+  if (state === 'unhealthy' && !members.flatMap(listInstances).some(isOverdue)) return false;
+  if (findLocalNeed(deps, members, agentId) || !members.every(mayStopAll)) return false;
   return typeof chooseAgent(deps, members, agentId) !== 'string';
+}
+
+/** Returns why the definition's application has not left its unusable agent, as a clause. */
+export function explainStay(deps: Deps, definition: Definition, agentId: string): string {
+  const members = listBoundMembers(deps, definition);
+  const need = findLocalNeed(deps, members, agentId);
+  if (need !== undefined) return `it waits for ${need} there`;
+  for (const member of members) {
+    const found = findRejection(deps, toProposal(member), BINDING_RULES);
+    if (found !== undefined)
+      return `it needs another agent, but for ${member.name}, the agent ${found.agentId} is ${found.reason}`;
+  }
+  const choice = chooseAgent(deps, members, agentId);
+  if (typeof choice === 'string') return `it needs another agent, but ${choice}`;
+  return `it moves to ${choice.agentId} once none of its instances runs`;
 }
 
 /** Returns the agent of the definition's application, if no other one could be chosen now. */
@@ -86,7 +136,7 @@ function findBinding(members: readonly Service[]): AgentBinding | undefined {
 
 /** A running application that gets networks stays where it is, above all beside its host paths. */
 function findUsedAgent(members: readonly Service[]): string | undefined {
-  const instances = [...members.filter(mountsHostPath), ...members].flatMap(listInstances);
+  const instances = [...members.filter(needsItsHost), ...members].flatMap(listInstances);
   return instances.find(({ location }) => location)?.location?.agentId;
 }
 
@@ -108,15 +158,51 @@ function mayChoose(
   const { serviceHost } = deps;
   if (!serviceHost.isSettled()) return false;
   if (binding === undefined) return true;
-  if (members.some((one) => listLiveTasks(deps, one).length > 0)) return false;
-  if (serviceHost.isAgentGone(binding.agentId)) return true;
-  // An absent agent may still run the tasks that the master has given up.
-  return serviceHost.isAgentReconciled(binding.agentId) && !members.some(mountsHostPath);
+  const { agentId } = binding;
+  const hasStartedTask = (one: Service) =>
+    listLiveTasks(deps, one).some(({ state }) => one.beforeDeploy || state !== 'TASK_QUEUED');
+  if (members.some(hasStartedTask)) return false;
+  if (serviceHost.isAgentGone(agentId)) return true;
+  if (serviceHost.getAgent(agentId) !== undefined)
+    return serviceHost.isAgentReconciled(agentId) && !members.some(needsItsHost);
+  return serviceHost.servingForMs() > AGENTS_REGISTER_MS && !findLocalNeed(deps, members, agentId);
+}
+
+/** Names something that only this agent has. A version to which a rollback would return counts too. */
+function findLocalNeed(deps: Deps, members: readonly Service[], agentId: string) {
+  const group = members.flatMap((one) =>
+    listLiveVersions(one).map((definition) => ({ ...toProposal(one), definition })),
+  );
+  const volume = listGroupVolumes(deps, group).find(
+    ({ existing }) => existing?.agentId === agentId,
+  );
+  if (volume !== undefined) return `the volume ${volume.name}`;
+  return group.flatMap(({ definition }) => listHostNeeds(definition)).at(0);
+}
+
+function needsItsHost(service: Service): boolean {
+  return listHostNeeds(getTargetVersion(service)).length > 0;
 }
 
 /** The same path on another host would have other data. So would a volume of Docker's own. */
-function mountsHostPath(service: Service): boolean {
-  return listMounts(getTargetVersion(service).request).some(({ kind }) => kind !== 'sandbox');
+function listHostNeeds(definition: Definition): string[] {
+  const { cwd, container } = definition.request;
+  const devices = getParameterValues(container?.parameters, 'device');
+  return [
+    ...listMounts(definition.request)
+      .filter(({ kind }) => kind !== 'sandbox')
+      .map(({ kind, source }) => `the ${kind === 'host' ? 'path' : 'Docker volume'} ${source}`),
+    ...(cwd === undefined ? [] : [`the path ${cwd}`]),
+    ...devices.map((text) => `the device ${text.split(':')[0]}`),
+    ...listHostAddresses(definition).map((address) => `the address ${address}`),
+  ];
+}
+
+/** Returns the written addresses that not every host has. */
+function listHostAddresses({ settings }: Definition): string[] {
+  return (settings.hostPorts ?? [])
+    .flatMap(({ address }) => address ?? [])
+    .filter((address) => !isLoopback(address) && address !== '0.0.0.0' && address !== '::');
 }
 
 /** Returns the agent, or why there is none. */
@@ -130,9 +216,30 @@ function chooseAgent(
   const group = members.map(toProposal);
   const allowed = listGroupAgents(deps, group);
   if (typeof allowed === 'string') return allowed;
+  const { serviceHost } = deps;
+  const mayStay = currentId && findBinding(members) && !serviceHost.isAgentGone(currentId);
+  const isCurrent = ({ agentId }: CandidateAgent) => agentId === currentId;
   // Without an alternative, the allocator says best what is missing.
-  if (allowed.length === 1) return allowed[0]!;
-  const isCurrent = ({ agentId }: CandidateAgent) => Number(agentId === currentId);
-  const best = allowed.toSorted((a, b) => isCurrent(b) - isCurrent(a) || b.free.cpus - a.free.cpus);
-  return best.find(createRoomCheck(deps, group)) ?? NO_GROUP_ROOM;
+  if (allowed.length === 1 && (!mayStay || isCurrent(allowed[0]!))) return allowed[0]!;
+  const addresses = group.flatMap(({ definition }) => listHostAddresses(definition));
+  const hasAddress = ({ agentId }: CandidateAgent) =>
+    addresses.some((address) => address === serviceHost.getAgent(agentId)?.address);
+  const best = allowed.toSorted(
+    (a, b) =>
+      Number(isCurrent(b)) - Number(isCurrent(a)) ||
+      Number(hasAddress(b)) - Number(hasAddress(a)) ||
+      b.free.cpus - a.free.cpus,
+  );
+  let obstacle = NO_GROUP_ROOM;
+  for (const agent of best.values().filter(createRoomCheck(deps, group))) {
+    if (!mayStay || isCurrent(agent)) return agent;
+    // An application does not move back, so it must not move to where it cannot start.
+    const waits = members
+      .filter(({ chart }) => chart.isActive)
+      .flatMap((one) => provideImage(deps, one, getTargetVersion(one), agent.agentId) ?? []);
+    const failure = waits.find(({ hasFailed }) => hasFailed);
+    if (failure === undefined) return waits[0]?.message ?? agent;
+    obstacle = failure.message;
+  }
+  return obstacle;
 }

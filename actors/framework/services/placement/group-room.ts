@@ -92,7 +92,7 @@ export function listLiveTasks({ tasks }: Deps, service: Service) {
     .filter(({ state }) => !isFinal(state));
 }
 
-function listGroupVolumes(deps: Deps, group: readonly Proposal[]): InstanceVolume[] {
+export function listGroupVolumes(deps: Deps, group: readonly Proposal[]): InstanceVolume[] {
   return group.flatMap((member) => {
     // A service that is scaled to 0 will need its data again.
     const first = listInstanceVolumes(deps, member.definition, member.owner, 0);

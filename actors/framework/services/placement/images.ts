@@ -1,7 +1,5 @@
 /** Has the agents of new instances fetch their image, and follows which agents have a local one. */
 
-import { formatImageDenial } from '#protocol/auth/image-permission.ts';
-import { getImageReference } from '#protocol/services/spec/images.ts';
 import {
   type Definition,
   getDeployment,
@@ -12,8 +10,8 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import { explainMissingImage, getImageHolders } from '../needs/image.ts';
-import { fetchImage } from '../needs/image-fetches.ts';
+import { getImageHolders } from '../needs/image.ts';
+import { ANSWER_AGE_MAX_MS, fetchImage, provideImage } from '../needs/image-fetches.ts';
 import type { Deps } from '../store/deps.ts';
 import { BINDING_RULES, collectAllowedIds, type Rule } from './rules.ts';
 import { awaitSuccessor, withdrawIfQueued } from './waits.ts';
@@ -22,8 +20,6 @@ import { awaitSuccessor, withdrawIfQueued } from './waits.ts';
 export const HOLDERS_MAX = 256;
 /** Room for one agent's id in a record. */
 const HOLDER_BYTES = 128;
-/** An image may be loaded or removed at any time, so an answer counts only for this long. */
-const ANSWER_AGE_MAX_MS = 10_000;
 const HEALTHY_ANSWER_AGE_MAX_MS = 60_000;
 
 /** These rules do not keep an agent from fetching an image. */
@@ -55,27 +51,6 @@ export function isImageProvided(
   if (wait.hasFailed && predecessor.version !== version.number)
     service.volatile.imageFailure = wait.message;
   return false;
-}
-
-/** Has the agent fetch the version's image. Returns undefined once it has that image. */
-function provideImage(
-  deps: Deps,
-  service: Service,
-  version: Version,
-  agentId: string,
-): { readonly message: string; readonly hasFailed: boolean } | undefined {
-  const { image, request } = version;
-  if (image === undefined) return undefined;
-  if (!deps.serviceHost.isImageAllowed(service.owner, agentId))
-    return { message: formatImageDenial(service.owner), hasFailed: false };
-  const name = getImageReference(image);
-  const pull = image.digest === undefined ? 'never' : 'missing';
-  const { result } = fetchImage(deps, service, agentId, { name, pull }, ANSWER_AGE_MAX_MS);
-  if (result === undefined)
-    return { message: `${agentId} fetches the image ${request.image}`, hasFailed: false };
-  if (result.image !== undefined) return undefined;
-  const error = result.error && `on ${agentId}, ${result.error}`;
-  return { message: error ?? explainMissingImage(version, agentId), hasFailed: true };
 }
 
 /** Call in each pass. Follows where local images are, and the pulls of a deployment's launches. */

@@ -1,59 +1,7 @@
-/** An application with networks on a real master. Every launch checks that it is not split. */
+/** An application with networks on a real master. */
 import { describe, expect, test } from 'vitest';
 import { serviceSpec } from '#protocol/services/service-spec.ts';
-import { ServiceCluster } from '../testing/service-cluster.ts';
-
-const define = (name: string, fields: object = {}) => ({
-  name: `shop-${name}`,
-  application: 'shop',
-  image: 'app',
-  command: name,
-  networks: { default: {} },
-  resources: { cpus: 1, mem: 64 },
-  update: { minReadySeconds: 1 },
-  ...fields,
-});
-const ports = [{ name: 'http', containerPort: 80, listen: 8080 }];
-const volumes = [{ name: 'data', sizeMiB: 10 }];
-const mounts = [{ source: '/srv', target: '/srv' }];
-
-class Shop extends ServiceCluster {
-  constructor(cpus = [4, 4]) {
-    super([]);
-    for (const count of cpus) {
-      const agent = this.addAgent({ docker: 'yes' }, { cpus: count });
-      const { onLaunch } = agent;
-      agent.onLaunch = (launch) => {
-        onLaunch(launch);
-        expect(this.usedAgents).toHaveLength(1);
-      };
-    }
-  }
-
-  get usedAgents(): string[] {
-    return [...new Set(this.running.map(({ agent }) => agent.agentId))];
-  }
-
-  get report(): string {
-    return JSON.stringify(this.call('service.status', { name: 'shop-web' }));
-  }
-
-  applyAll(db: object = {}, web: object = {}): this {
-    const services = [define('db', db), define('web', { count: 2, ports, ...web })];
-    expect(this.cluster.ask('service.applyAll', { services }).error).toBeUndefined();
-    this.run(10_000);
-    return this;
-  }
-
-  stopAll(): void {
-    for (const name of ['shop-db', 'shop-web']) this.call('service.stop', { name });
-    this.run(5_000);
-  }
-
-  expectOn(agentId: string): void {
-    expect([this.usedAgents, this.running.length]).toEqual([[agentId], 3]);
-  }
-}
+import { define, mounts, ports, Shop, volumes } from '../testing/shop.ts';
 
 describe('the agent', () => {
   test('has room for all services', () => {
@@ -80,14 +28,15 @@ describe('the agent', () => {
     shop.applyAll({}, { image: 'local' }).expectOn(shop.agents[1]!.agentId);
   });
 
-  test('is awaited in an outage, until it is marked as gone', () => {
-    const shop = new Shop([8, 4]).applyAll();
+  test('with a host path is awaited in an outage, until it is marked as gone', () => {
+    const db = { container: { mounts } };
+    const shop = new Shop([8, 4]).applyAll(db);
     const [lost, other] = shop.agents;
     lost!.silent = true;
     shop.run(60_000);
     shop.failOver();
     shop.stopAll();
-    shop.applyAll().run(30_000);
+    shop.applyAll(db).run(30_000);
     expect(shop.started).toHaveLength(3);
     expect(shop.report).toContain('mesozoo agent gone');
     lost!.attempts.clear();

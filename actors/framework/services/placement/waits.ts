@@ -32,7 +32,7 @@ import {
   listInstanceVolumes,
 } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { explainMissingBinding } from './application-agent.ts';
+import { explainMissingBinding, explainStay } from './application-agent.ts';
 import { collectAllowedIds, listAllowedAgents, type NextTask, toNextTask } from './rules.ts';
 import { explainNoCommonAgent } from './shared-volumes.ts';
 import { explainUnconfirmed } from './singleton.ts';
@@ -80,11 +80,16 @@ function findNetworkWait(deps: Deps, { definition }: NextTask) {
         `${subject} and needs one agent, but ${explainMissingBinding(deps, definition)}`,
     };
   const agent = deps.serviceHost.getAgent(agentId);
-  if (agent !== undefined && !agent.isDrained) return undefined;
-  const condition = agent
-    ? 'drained: undrain it, or stop and apply the application, which moves it unless it has volumes or host paths there'
-    : 'not connected: start that agent, or if it will not return, run "mesozoo agent gone" for it';
-  return waitFor('agent', agentId, `${subject} on ${agentId}, which is ${condition}`);
+  if (agent !== undefined && !agent.isDrained && agent.state !== 'unhealthy') return undefined;
+  let condition =
+    'not connected (start it, or if it will not return, run "mesozoo agent gone" for it)';
+  if (agent?.isDrained) condition = 'drained (undrain it, or stop and apply the application)';
+  else if (agent) condition = 'unhealthy (see "mesozoo status")';
+  return {
+    blocker: { kind: 'agent', name: agentId } as const,
+    explain: () =>
+      `${subject} on ${agentId}, which is ${condition}; ${explainStay(deps, definition, agentId)}`,
+  };
 }
 
 function findDependencyWait(deps: Deps, { definition }: NextTask) {

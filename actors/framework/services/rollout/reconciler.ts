@@ -40,13 +40,13 @@ import {
   listStoppingDependents,
 } from '../needs/dependencies.ts';
 import { findLinkedVersion, hasStaleLinks } from '../needs/links.ts';
-import { mustLeaveAgent, updateBinding } from '../placement/application-agent.ts';
+import { listLeavingInstances, updateBinding } from '../placement/application-agent.ts';
 import { observeImages } from '../placement/images.ts';
 import { assignAgentIndexes } from '../placement/per-agent.ts';
 import { isBound } from '../placement/rules.ts';
 import { confirmEnds } from '../placement/singleton.ts';
 import { recordKnownAgents } from '../placement/spreading.ts';
-import { hasVersionWait, selectSubmittable } from '../placement/waits.ts';
+import { hasVersionWait, selectSubmittable, withdrawIfQueued } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
 import { DeploymentController } from './deployments.ts';
 import { PlacePlan } from './places.ts';
@@ -80,7 +80,9 @@ export class Reconciler {
     service.volatile.wait = undefined;
     this.deployments.advanceResolution(service);
     observeImages(this.deps, service);
-    updateBinding(this.deps, service);
+    for (const instance of updateBinding(this.deps, service)) withdrawIfQueued(this.deps, instance);
+    for (const instance of listLeavingInstances(this.deps, service))
+      store.retireInstance(instance, explainRetirement(this.deps, service, instance));
     const isPreparationTimed = advancePreparation(this.deps, service);
     service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
     confirmEnds(this.deps, service);
@@ -184,13 +186,9 @@ export class Reconciler {
   ): boolean {
     const { store } = this.deps;
     const { update } = resolveAuto(version);
-    // No successor can start until the whole application has left its agent.
-    const maxUnavailable = mustLeaveAgent(this.deps, service)
-      ? indexes.length
-      : update.maxUnavailable;
     for (const instance of instances) this.adopt(service, instance, version);
     const { start, retire, isComplete } = this.places.planStep(
-      { ...update, maxUnavailable, indexes, usedSurge, isExclusive: isExclusive(version) },
+      { ...update, indexes, usedSurge, isExclusive: isExclusive(version) },
       version,
       instances.map((instance) => ({ instance, ...this.assess(service, instance, version) })),
     );

@@ -1,12 +1,5 @@
 /** What a user should know about a version, although nothing is wrong. `apply` and `status` print it. */
 
-import { isLoopback } from '#actors/shared/http/server.ts';
-import {
-  DEFAULT_PROXY_HOST,
-  formatHostPort,
-  PROXY_HOST_ATTRIBUTE,
-} from '#protocol/services/catalog.ts';
-import { listProxiedPorts } from '#protocol/services/ports.ts';
 import { findImageHealthCheck } from '#protocol/services/spec/image-health-check.ts';
 import {
   findOverlapField,
@@ -16,13 +9,13 @@ import {
   withImageVolumes,
 } from '#protocol/services/spec/image-volumes.ts';
 import { isWithin } from '#protocol/services/spec/mounts.ts';
-import { joinsNetworks } from '#protocol/services/spec/networks.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import { explainEntrypoint } from '../instances/ends.ts';
 import { explainUser } from '../instances/user.ts';
 import type { Service, Version } from '../model/records.ts';
 import { listSandboxMounts } from '../needs/mounts.ts';
 import type { Deps } from '../store/deps.ts';
+import { listPortNotes } from './port-notes.ts';
 
 /** Returns clauses without a final period. The version may not have its image yet. */
 type NoteSource = (version: Version, service: Service, deps: Deps) => readonly string[];
@@ -31,7 +24,7 @@ const sources: readonly NoteSource[] = [
   listHealthCheckNotes,
   listImageSourceNotes,
   listDeclarationNotes,
-  listPortNotes,
+  (_, service, deps) => [...listPortNotes(deps, service)],
 ];
 
 export function listNotes(deps: Deps, service: Service, version: Version): string[] {
@@ -111,42 +104,4 @@ function* listSettingNotes(version: Version) {
     yield `the image's StopTimeout of ${stopTimeoutSeconds} s is not used: set killGraceSeconds`;
   if (exposedPorts !== undefined && getNetwork(request) === 'host')
     yield `the container has the host's network, so the image's ports (${exposedPorts.join(', ')}) are not private: give a port a containerPort, or use networks`;
-}
-
-/** Says where the published ports of a service on a private network can be reached. */
-function listPortNotes(
-  { settings }: Version,
-  { binding }: Service,
-  { serviceHost }: Deps,
-): string[] {
-  if (!joinsNetworks(settings)) return [];
-  const agents = serviceHost.listAgents([]);
-  const own = agents.filter(({ agentId }) => agentId === (binding?.agentId ?? agentId));
-  const hosts = new Set(
-    own.map((agent) => agent.getAttribute(PROXY_HOST_ATTRIBUTE) ?? DEFAULT_PROXY_HOST),
-  );
-  // Until the agent is chosen, the address is known only if all agents have the same.
-  if (hosts.size !== 1) return [];
-  const [host] = [...hosts] as [string];
-  const proxied = listProxiedPorts(settings).map(({ listen }) => formatHostPort(host, listen));
-  const following = [...proxied];
-  const written: string[] = [];
-  for (const { address, port, protocol } of settings.hostPorts ?? []) {
-    const place = port
-      ? formatHostPort(address ?? host, port)
-      : `a port of ${address ?? host} that "docker ps" shows`;
-    (address ? written : following).push(protocol === 'udp' ? `${place} (UDP)` : place);
-  }
-  const advice = isLoopback(host)
-    ? 'start the host with --proxy-host 0.0.0.0 to admit other hosts'
-    : 'other hosts can connect, unless the host is started with --proxy-host 127.0.0.1';
-  const notes: string[] = [];
-  if (following.length > 0) notes.push(`it is published at ${following.join(', ')}: ${advice}`);
-  if (written.length > 0) notes.push(`it is published at ${written.join(', ')}, as its file says`);
-  const address = binding && serviceHost.getAgent(binding.agentId)?.address;
-  if (proxied.length > 0 && isLoopback(host) && address && !isLoopback(address))
-    notes.push(
-      `the proxies forward to its ports on ${address}, which other hosts can reach too: hostPorts with an address avoids that`,
-    );
-  return notes;
 }

@@ -4,7 +4,7 @@ import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
 import { warnIfFilling } from '#protocol/cluster/volume-usage.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
-import { listProxiedPorts } from '#protocol/services/ports.ts';
+import { listForwardedIndexes, listProxiedPorts } from '#protocol/services/ports.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type {
   DeploymentView,
@@ -15,6 +15,7 @@ import type {
 } from '#protocol/services/service-views.ts';
 import { withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
 import { getImageReference } from '#protocol/services/spec/images.ts';
+import { joinsNetworks } from '#protocol/services/spec/networks.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { listPortWarnings } from '../discovery/stable-ports.ts';
 import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../instances/draining.ts';
@@ -130,7 +131,7 @@ export function toStatus(
     imageCheck: isInspected ? toImageCheck(service) : undefined,
     waitingFor: isInspected ? explainServiceWait(service) : undefined,
     instances: instances.map((one) => ({
-      ...toInstanceView(one),
+      ...toInstanceView(service, one),
       reservedOn: findReservedAgent(deps, service, one),
       message: explain(one),
       ...(isInspected && explainDrain(connectionCounts, service, one)),
@@ -164,9 +165,13 @@ function mayInspect(service: Service, caller: Caller): boolean {
   return mayManage(caller, service.owner, getTargetVersion(service).request.queue);
 }
 
-function toInstanceView(instance: Instance): InstanceView {
+function toInstanceView(service: Service, instance: Instance): InstanceView {
   const { id, index, version, chart, sinceMs, restarts, taskId, location } = instance;
-  return { id, index, version, state: chart.value, sinceMs, restarts, taskId, ...location };
+  const { settings } = getVersion(service, version);
+  // On a private network, the other allocated ports are not bound on the host.
+  const bound = joinsNetworks(settings) ? listForwardedIndexes(settings) : undefined;
+  const ports = location?.ports.filter((_, at) => bound?.includes(at) ?? true);
+  return { id, index, version, state: chart.value, sinceMs, restarts, taskId, ...location, ports };
 }
 
 function findReservedAgent({ serviceHost }: Deps, service: Service, instance: Instance) {
