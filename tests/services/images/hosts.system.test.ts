@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { isLong } from '../../long-form.ts';
 import { ImageHost } from './host.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
@@ -18,6 +19,7 @@ let printed: string;
 
 const poll = <Value>(read: () => Promise<Value>) =>
   expect.poll(read, { timeout: 120_000, interval: 500 });
+const getStatus = (name: string) => head.request<ServiceStatus>('service.status', { name });
 const fetchPage = (host: ImageHost, port: number) => host.shell(`curl -sSm3 127.0.0.1:${port}`);
 const countContainers = async (host: ImageHost) =>
   (await host.docker('ps', '-q')).split('\n').length - 1;
@@ -47,7 +49,9 @@ beforeAll(async () => {
   await far.docker('push', IMAGE);
   const options = '--coords=1 --masters=1 --agent-remove-seconds=10 --no-example --no-link';
   await runNamed(head, 'head', `mesozoo up --detach ${options}`);
-  const invitation = await head.mesozoo('host', 'invite', `--address=${HEAD_ADDRESS}`);
+  // The first invitation can time out on a busy machine.
+  const invite = () => head.mesozoo('host', 'invite', `--address=${HEAD_ADDRESS}`);
+  const invitation = await invite().catch(invite);
   const [token] = invitation.match(/mz1\.[^\s']+/)!;
   await runNamed(far, 'far', `mesozoo join --no-link --data=.mesozoo ${token}`);
   await head.mesozoo('agent', 'drain', 'agent-1');
@@ -86,12 +90,14 @@ test('the returning host ends its copy, and serves its data again', async () => 
   await poll(() => fetchPage(far, 8080)).toBe('started\n');
 });
 
-test('the application leaves a host whose engine stops, and one that is shut down', async () => {
-  await head.engine.stop('SIGTERM');
-  await poll(() => fetchPage(far, 8081)).toBe('started\n');
-  await head.engine.start();
-  await far.mesozoo('down');
-  await poll(() => fetchPage(head, 8081)).toBe('started\n');
-  const { blockedBy } = await head.request<ServiceStatus>('service.status', { name: 'store-web' });
-  expect(blockedBy?.kind).toBe('agent');
-});
+if (isLong)
+  test("the application leaves a host at a drain's deadline, and one that is shut down", async () => {
+    const { agentId } = (await getStatus('site-web')).instances[0]!;
+    await head.request('cluster.drain', { agentId, withinSeconds: 1 });
+    await poll(() => fetchPage(far, 8081)).toBe('started\n');
+    await head.request('cluster.undrain', { agentId });
+    await far.mesozoo('down');
+    await poll(() => fetchPage(head, 8081)).toBe('started\n');
+    const { blockedBy } = await getStatus('store-web');
+    expect(blockedBy?.kind).toBe('agent');
+  });

@@ -76,7 +76,7 @@ test('a singleton follows only once its end is confirmed', () => {
 });
 
 test('a completed dependency does not run again', () => {
-  const web = { dependsOn: ['shop-db'], conditions: { 'shop-db': 'completed' } };
+  const web = { dependsOn: [{ service: 'shop-db', condition: 'completed' }] };
   const shop = new Shop([8, 4]).applyAll({ restart: 'never' }, web);
   shop.agents[0]!.finish(shop.running[0]!.launch.attemptId);
   shop.run(10_000);
