@@ -17,6 +17,8 @@ export interface Mount {
   readonly volumeName?: string | undefined;
   /** Also creates a missing source on the host, with the permissions of the task's account. */
   readonly isMade?: boolean;
+  /** Options of `docker run --volume`: an SELinux label, and a propagation. */
+  readonly bindOptions?: readonly string[];
 }
 
 /** A named Docker volume. The engine creates it on first use, and it outlives the task. */

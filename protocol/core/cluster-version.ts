@@ -17,6 +17,7 @@ const features = {
   namedSenders: { since: '1.3', name: 'ignoring a coord that does not name its cluster' },
   accountTrust: { since: '1.3', name: 'trusting a host with its accounts' },
   addressSources: { since: '1.3', name: "a coord's address that names its source" },
+  dockerParameters: { since: '1.3', name: 'this option of Docker' },
   defaultMemory: { since: '1.3', name: "a role's default memory" },
 } as const satisfies Record<string, { since: string; name: string }>;
 export type Feature = keyof typeof features;

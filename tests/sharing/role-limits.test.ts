@@ -180,12 +180,20 @@ test('a retry, a plan and a gang get the present default memory, and a service n
   expect(toCgroupLimits(world.started[0]!.launch.info).memMiBMax).toBeUndefined();
 });
 
-test('a default memory and trust in accounts are refused until the upgrade is finalized', () => {
+test('the features of 1.3 are refused until the upgrade is finalized', () => {
   const cluster = new SmallCluster('1.2');
   cluster.lead(cluster.master('m1'));
   const role = { role: 'lab', memMiBPerCpuDefault: 100 };
   expect(cluster.refusal('role.set', role).code).toBe('NOT_FINALIZED');
   expect(cluster.refusal('role.apply', { roles: [role] }).code).toBe('NOT_FINALIZED');
+  for (const parameter of [
+    { key: 'tty', value: 'true' },
+    { key: 'volume', value: '/a:/a:ro,z' },
+  ]) {
+    const request = { name: 'web', image: 'app', container: { parameters: [parameter] } };
+    expect(cluster.refusal('task.submit', request).code).toBe('NOT_FINALIZED');
+    expect(cluster.refusal('service.apply', request).code).toBe('NOT_FINALIZED');
+  }
   expect(cluster.refusal('host.trust', { name: 'a', trustAccounts: true }).code).toBe(
     'NOT_FINALIZED',
   );

@@ -3,7 +3,10 @@
  * volumes.
  */
 import type { ContainerInfo, ContainerVolume } from '#protocol/tasks/spec/container-info.ts';
-import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
+import {
+  getParameterValues,
+  parseVolumeParameter,
+} from '#protocol/tasks/spec/docker-parameters.ts';
 import type { EngineVolume, Mount } from '../../ports/containers.ts';
 
 /** With `createsHostPaths`, missing host paths are created, as Mesos does for the type DOCKER. */
@@ -13,15 +16,20 @@ export function translateVolumes(
 ) {
   const all = [
     ...volumes.map((volume) => translateVolume(volume, createsHostPaths)),
-    ...getParameterValues(docker?.parameters, 'volume').map((text) => {
-      const [name, target, mode] = text.split(':');
-      return toMountOrVolume({ name: name!, target: target!, readOnly: mode === 'ro' });
-    }),
+    ...getParameterValues(docker?.parameters, 'volume').map(translateParameter),
   ];
   return {
     mounts: all.filter((one) => 'source' in one),
     engineVolumes: all.filter((one) => 'name' in one),
   };
+}
+
+function translateParameter(text: string): Mount | EngineVolume {
+  const { source, target, readOnly, options } = parseVolumeParameter(text);
+  const mount = toMountOrVolume({ name: source, target, readOnly });
+  if (options.length === 0 || 'name' in mount) return mount;
+  const bindOptions = options.filter((option) => option !== 'nocreate');
+  return { ...mount, bindOptions, isMade: !options.includes('nocreate') };
 }
 
 function translateVolume(volume: ContainerVolume, isMade: boolean): Mount | EngineVolume {

@@ -47,7 +47,7 @@ test.each([
   expect(withContainer(plain, info).container).toMatchObject({ network });
 });
 
-test.each(['../a:/b', 'a/..:/b', '/a:/b/..', '/a:b', '/a:/b:rshared', '/a'])(
+test.each(['../a:/b', 'a/..:/b', '/a:/b/..', '/a:b', '/a:/b:roz', '/a'])(
   'volume=%s is refused',
   (value) => {
     expect(() =>

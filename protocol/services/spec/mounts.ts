@@ -1,5 +1,5 @@
 /** What a service's container mounts besides its volumes. */
-import { getParameterValues } from '../../tasks/spec/docker-parameters.ts';
+import { getParameterValues, parseVolumeParameter } from '../../tasks/spec/docker-parameters.ts';
 import type { TaskRequest } from '../../tasks/task-request.ts';
 
 export interface WrittenMount {
@@ -23,9 +23,9 @@ export function listMounts({ container }: TaskRequest): WrittenMount[] {
     }),
   );
   for (const text of getParameterValues(container?.parameters, 'volume')) {
-    const [source = '', target = '', mode] = text.split(':');
+    const { source, target, readOnly } = parseVolumeParameter(text);
     const kind = /^\.|\//.test(source) ? locate(source) : 'engine';
-    mounts.push({ field: 'container.parameters', kind, source, target, readOnly: mode === 'ro' });
+    mounts.push({ field: 'container.parameters', kind, source, target, readOnly });
   }
   return mounts;
 }

@@ -3,6 +3,7 @@
  * runtime/agent/containers/docker/.
  */
 import { z } from 'zod';
+import { isFeatureEnabled, refuseFeature } from '../../core/cluster-version.ts';
 import { limits } from '../../core/limits.ts';
 
 const PARAMETERS_MAX = 128;
@@ -12,6 +13,7 @@ const name = [/^[\w.:/-]{1,253}$/, 'a name'] as const;
 const pair = [/^[^=\0]+=[^\0]*$/, 'NAME=VALUE'] as const;
 const capability = [/^\w+$/, 'a capability such as NET_ADMIN'] as const;
 const namespace = [/^(host|private)$/, 'host or private'] as const;
+const hostNamespace = [/^host$/, 'host'] as const;
 export const hostnamePattern = /^[\w.-]{1,64}$/;
 
 /** The pattern of each option's value, and its description for error messages. */
@@ -24,8 +26,11 @@ const valuePatterns = {
     'NAME=VALUE, with a name that does not start with "mesozoo."',
   ],
   init: flag,
+  tty: flag,
+  interactive: flag,
 
   hostname: [hostnamePattern, 'a host name'],
+  domainname: name,
   'add-host': [/^[\w.-]+:\S+$/, 'NAME:ADDRESS'],
   dns: [/^[\da-f.:]+$/i, 'an address'],
   'dns-search': name,
@@ -35,8 +40,8 @@ const valuePatterns = {
   ip: [/^[\d.]{7,15}$/, 'an IPv4 address'],
 
   volume: [
-    /^(?!(.*\/)?\.\.([/:]|$))[^:\p{Cc}\p{Zl}\p{Zp}]+:\/[^:\p{Cc}\p{Zl}\p{Zp}]+(:r[ow])?$/u,
-    'SOURCE:/TARGET or SOURCE:/TARGET:ro, without ".."',
+    /^(?!(.*\/)?\.\.([/:]|$))[^:\p{Cc}\p{Zl}\p{Zp}]+:\/[^:\p{Cc}\p{Zl}\p{Zp}]+(:(?!,)(,?\b(r[ow]|[zZ]|r?(shared|slave|private)|nocreate)\b)+)?$/u,
+    'SOURCE:/TARGET or SOURCE:/TARGET:ro, without ".."; further options are z, Z, nocreate and a propagation',
   ],
   'volume-driver': [/^[\w.:/-]*$/, 'the name of a driver'],
   tmpfs: [/^\/[^:\0]+(:[\w,=%]+)?$/, 'PATH or PATH:OPTIONS'],
@@ -50,6 +55,7 @@ const valuePatterns = {
   ulimit: [/^[a-z]+=(-1|\d{1,15})(:(-1|\d{1,15}))?$/, 'NAME=SOFT or NAME=SOFT:HARD'],
   gpus: [/^"?(all|\d{1,4}|device=[\w,-]+)"?$/, 'all, a number, or device=0,1'],
   device: [/^\/[^:\0]+(:\/[^:\0]+)?(:[rwm]{1,3})?$/, 'the path of a device, or PATH:TARGET:rwm'],
+  'device-cgroup-rule': [/^[abc] (\d+|\*):(\d+|\*) [rwm]{1,3}$/, 'a rule such as c 189:* rw'],
 
   user: [/^[\w.-]+(:[\w.-]+)?$/, 'USER or USER:GROUP'],
   'group-add': name,
@@ -60,11 +66,22 @@ const valuePatterns = {
   runtime: name,
   ipc: namespace,
   cgroupns: namespace,
-  pid: [/^host$/, 'host'],
+  pid: hostNamespace,
+  uts: hostNamespace,
+  userns: hostNamespace,
   'log-driver': name,
   'log-opt': pair,
 } as const;
 export type ParameterKey = keyof typeof valuePatterns;
+
+const KEYS_SINCE_1_3: readonly ParameterKey[] = [
+  'tty',
+  'interactive',
+  'domainname',
+  'device-cgroup-rule',
+  'uts',
+  'userns',
+];
 
 export const dockerParameters = z
   .array(
@@ -80,6 +97,26 @@ export const dockerParameters = z
   )
   .max(PARAMETERS_MAX);
 export type DockerParameters = z.output<typeof dockerParameters>;
+
+/** `options` are those other than `ro` and `rw`. */
+export function parseVolumeParameter(text: string) {
+  const [source = '', target = '', mode = 'rw'] = text.split(':');
+  const words = mode.split(',');
+  const options = words.filter((word) => word !== 'ro' && word !== 'rw');
+  return { source, target, readOnly: words.includes('ro'), options };
+}
+
+/** Returns the refusal of a parameter that release 1.2 would ignore or misread, as `ro,z` for writable. */
+export function refuseNewParameters(
+  parameters: DockerParameters | undefined,
+  clusterVersion: string,
+) {
+  const found = parameters?.find(({ key, value }) =>
+    key === 'volume' ? !/^r[ow]$/.test(value.split(':')[2] ?? 'rw') : KEYS_SINCE_1_3.includes(key),
+  );
+  if (found === undefined || isFeatureEnabled('dockerParameters', clusterVersion)) return undefined;
+  return refuseFeature('dockerParameters', clusterVersion, `${found.key}=${found.value}`);
+}
 
 /** Returns all values of an option in order. For a single-valued option, the last one wins. */
 export function getParameterValues(

@@ -171,8 +171,13 @@ function buildCommandRequest(
   { command, argv, resources, timeoutSeconds }: Command,
 ) {
   const { readinessCheck, timeoutWarning, ...base } = toRequest(deps, { owner, definition });
+  // Nobody can type into the command, so it would wait for input forever.
+  const parameters = base.container?.parameters?.filter(
+    ({ key }) => key !== 'tty' && key !== 'interactive',
+  );
   return {
     ...base,
+    ...(parameters && { container: { ...base.container, parameters } }),
     name: `${name.slice(0, TASK_NAME_LENGTH_MAX - purpose.length - 1)}.${purpose}`,
     command,
     argv,

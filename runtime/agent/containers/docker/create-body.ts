@@ -56,9 +56,10 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
     // These apply when the engine itself shuts down before the agent.
     StopSignal: spec.killSignal,
     StopTimeout: spec.graceMs && Math.ceil(spec.graceMs / 1000),
-    Tty: typeof spec.input === 'object',
-    OpenStdin: hasInput,
+    Tty: hasInput ? typeof spec.input === 'object' : parameters.last('tty') === 'true',
+    OpenStdin: hasInput || parameters.last('interactive') === 'true',
     StdinOnce: spec.input === 'stream',
+    Domainname: parameters.last('domainname'),
     ExposedPorts: Object.fromEntries(Object.keys(ports).map((port) => [port, {}])),
     NetworkingConfig: parameters.networkingConfig(container.network),
     HostConfig: {
@@ -122,20 +123,22 @@ function buildPortBindings({ published, direct = [] }: ImageSpec) {
 
 /**
  * Uses `Binds` for sources that may not exist until the start (paths in the
- * sandbox), and `Mounts` for those that the engine must never create.
+ * sandbox), and `Mounts` for those that the engine must never create. Only `Binds` takes a label.
  */
 function buildMounts(
   { mounts, work }: ResolvedLaunch,
   { engineVolumes }: ImageSpec,
   parameters: RunParameters,
 ) {
-  const inSandbox = mounts.filter(({ source }) => !isAbsolute(source));
+  const binds = mounts.filter(
+    ({ source, bindOptions }) => !isAbsolute(source) || bindOptions?.length,
+  );
   const toTarget = ({ target, readOnly }: Mount | EngineVolume) => ({
     Target: resolve(SANDBOX, target),
     ReadOnly: readOnly,
   });
   const directories = mounts
-    .filter(({ source }) => isAbsolute(source))
+    .filter((mount) => !binds.includes(mount))
     .map((mount) => ({
       Type: 'bind',
       Source: mount.source,
@@ -155,9 +158,10 @@ function buildMounts(
     },
   }));
   return {
-    Binds: [{ source: '.', target: '.', readOnly: false }, ...inSandbox].map(
-      (one) => `${resolve(work, one.source)}:${toTarget(one).Target}:${one.readOnly ? 'ro' : 'rw'}`,
-    ),
+    Binds: [{ source: '.', target: '.', readOnly: false }, ...binds].map((one: Mount) => {
+      const options = [one.readOnly ? 'ro' : 'rw', ...(one.bindOptions ?? [])];
+      return `${resolve(work, one.source)}:${toTarget(one).Target}:${options.join()}`;
+    }),
     Mounts: [...directories, ...volumes],
   };
 }

@@ -21,6 +21,9 @@ $SIG{$_} = 'IGNORE' for qw(HUP INT TERM QUIT PIPE);
 system qw(stty raw -echo) if $has_terminal;
 my $prelude = @prelude && run_prelude();
 my $sentinel = open_sentinel();
+# A container can have a terminal without input.
+my (undef, $created) = request('GET', 'json') or fail_launch($UNAVAILABLE);
+my $is_unframed = $created =~ /"Tty":true/;
 my $stream = attach() or fail_launch($UNAVAILABLE);
 my $pid = start();
 while (1) {
@@ -69,7 +72,7 @@ sub copy_streams {
     shutdown $stream, 1;
     exit;
   }
-  if ($has_terminal) { copy($stream, $outputs[1]) }
+  if ($is_unframed) { copy($stream, $outputs[1]) }
   else {
     while (read($stream, my $head, 8) == 8) {
       my ($number, $length) = unpack 'C x3 N', $head;
