@@ -273,7 +273,7 @@ export const limits = {
   /** Each is examined whenever an instance of the service is about to start. */
   dependenciesPerService: 32,
   /** The services of a file are checked and stored in one turn. */
-  servicesPerFile: 50,
+  servicesPerFile: 100,
   /** Each `${{ config.… }}` or `${{ secret.… }}` can expand to 64 KiB on the agent. */
   valueReferencesPerService: 100,
   /** Tasks that one request retries; their payloads are read first, and held in memory. */
