@@ -5,6 +5,7 @@ import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { Context, Interrupt } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { printResult } from '../core/print-result.ts';
+import { NoteSummary } from './file/notes.ts';
 import type { ServiceFile } from './file/service-file.ts';
 import { type FollowOptions, followChange } from './follow.ts';
 import { formatMessage, formatPlan } from './format.ts';
@@ -26,7 +27,13 @@ export async function applyFile(
   }
   await reportLeftovers(context, services);
   const reply = await locateError(file, send(context, 'service.applyAll', { services }));
-  return followAll(context, reply.services, (own, change) => followChange(own, change, options));
+  const repeatedNotes = new NoteSummary();
+  const code = await followAll(context, reply.services, (own, change) =>
+    followChange(own, change, options, repeatedNotes),
+  );
+  for (const { names, note } of repeatedNotes.list())
+    context.report(`${names}: note: ${formatMessage(note)}`);
+  return code;
 }
 
 export async function planFile(

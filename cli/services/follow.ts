@@ -9,6 +9,7 @@ import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { printResult } from '../core/print-result.ts';
 import type { Stream } from '../tasks/stream.ts';
+import type { NoteSummary } from './file/notes.ts';
 import {
   formatChange,
   formatFailure,
@@ -39,6 +40,7 @@ export async function followChange(
   context: Context,
   reply: ServiceChangeReply,
   { detach }: FollowOptions,
+  repeatedNotes?: NoteSummary,
 ): Promise<number> {
   const { name, deployment, warning } = reply;
   const { number, version } = deployment;
@@ -50,7 +52,7 @@ export async function followChange(
     const work = isRunning
       ? `deployment ${number} of version ${version}`
       : 'the check of its image';
-    new ProgressReporter(context).reportNotes(reply);
+    new ProgressReporter(context).reportNotes(reply, repeatedNotes);
     return printResult(context, reply, `${name}: ${work} is in progress; ${hint}\n`);
   }
   return runUntilInterrupt(context, `the deployment continues; ${hint}`, async (signal) => {
@@ -64,7 +66,12 @@ export async function followChange(
     }
     const { number, state } = checked.deployment;
     const isUnchanged = !checked.changed && state === 'succeeded';
-    const result = await followDeployment(context, { name, number, isUnchanged }, signal);
+    const result = await followDeployment(
+      context,
+      { name, number, isUnchanged },
+      signal,
+      repeatedNotes,
+    );
     if (context.json) context.printJson({ ...checked, ...result });
     return toExitCode([result]);
   });
@@ -106,6 +113,7 @@ export async function followDeployment(
   context: Context,
   { name, number, isUnchanged }: { name: string; number: number; isUnchanged?: boolean },
   signal: AbortSignal,
+  repeatedNotes?: NoteSummary,
 ): Promise<DeploymentResult> {
   const progress = new ProgressReporter(context);
   let needsHeading = !isUnchanged;
@@ -116,7 +124,7 @@ export async function followDeployment(
       for (const change of deployment.changes) context.report(`  ${formatChange(change)}`);
     }
     needsHeading = false;
-    progress.reportNotes(status);
+    progress.reportNotes(status, repeatedNotes);
     progress.update(status);
     if (deployment.endedAtMs === undefined) continue;
     if (deployment.state !== 'succeeded')

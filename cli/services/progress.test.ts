@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { ServiceCluster } from '#actors/framework/services/testing/service-cluster.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Context } from '../core/context.ts';
+import { NoteSummary } from './file/notes.ts';
 import { ProgressReporter } from './progress.ts';
 
 /** Returns the lines of a removal during which the requests for tasks fail with `error`. */
@@ -19,6 +20,17 @@ async function reportRemoval(error: Error): Promise<string[]> {
   await progress.reportRemoved('web');
   return lines;
 }
+
+test('a note of several services is reported for the first, and summed up for the others', () => {
+  const lines: string[] = [];
+  const connection = { ports: { clock: { monotonicMs: () => 0 } } };
+  const context = { connection, report: (line: string) => lines.push(line) } as unknown as Context;
+  const repeated = new NoteSummary();
+  for (const name of 'abc')
+    new ProgressReporter(context).reportNotes({ name, notes: ['same', 'same'] }, repeated);
+  expect(lines).toEqual(['a: note: same']);
+  expect(repeated.list()).toEqual([{ names: 'b, c', note: 'same' }]);
+});
 
 test('a removal says when it cannot tell how an instance ended', async () => {
   expect(await reportRemoval(new MesozooError('UNAVAILABLE', 'no master answers'))).toEqual([

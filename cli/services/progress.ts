@@ -8,6 +8,7 @@ import type {
 } from '#protocol/services/service-views.ts';
 import { formatForcedKill } from '#protocol/services/stop-policy.ts';
 import type { Context } from '../core/context.ts';
+import type { NoteSummary } from './file/notes.ts';
 import {
   formatIndexes,
   formatMessage,
@@ -76,10 +77,16 @@ export class ProgressReporter {
     }
   }
 
-  /** Reports each note once. */
-  reportNotes({ name, notes = [] }: Pick<ServiceStatus, 'name' | 'notes'>): void {
+  /** Reports each note once. One that another service has reported is left to `repeated`. */
+  reportNotes(
+    { name, notes = [] }: Pick<ServiceStatus, 'name' | 'notes'>,
+    repeated?: NoteSummary,
+  ): void {
     for (const note of notes) {
-      if (!this.notes.has(note)) this.context.report(`${name}: note: ${formatMessage(note)}`);
+      if (this.notes.has(note)) continue;
+      if (repeated?.has(note)) repeated.add(note, name);
+      else this.context.report(`${name}: note: ${formatMessage(note)}`);
+      repeated?.add(note);
       this.notes.add(note);
     }
   }

@@ -22,6 +22,8 @@ const OVERRIDE_NAMES = [
   'docker-compose.override.yml',
   'docker-compose.override.yaml',
 ];
+/** Compose repeats it for each use of the variable. Any other wording is printed as it is. */
+const UNSET_WARNING = /^.*The \W+(\w+)\W+ variable is not set\. Defaulting to a blank string.*\n/gm;
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface ComposeOptions extends VariableOptions {
@@ -83,6 +85,7 @@ export class ComposeFile {
   translate(): ServiceFile {
     const translation = translateProject(this.project, {
       hostname: hostname(),
+      architecture: process.arch,
       images: new Set(listLocalImages(this.project).filter((image) => this.hasImage(image))),
       ...this.probeCompose(listSecretVariables(this.project)),
       composeCommand: this.command,
@@ -122,8 +125,12 @@ export class ComposeFile {
         `${this.label}: ${reason}\nmesozoo: if it is a service file of mesozoo, pass --no-compose`,
       );
     }
-    // Compose warns of variables that are not set.
-    this.platform.stderr.write(stderr);
+    this.platform.stderr.write(stderr.replace(UNSET_WARNING, ''));
+    const unset = [...new Set(stderr.matchAll(UNSET_WARNING).map(([, name]) => name!))].sort();
+    if (unset.length > 0)
+      this.platform.stderr.write(
+        `mesozoo: warning: not set, so Compose takes them as empty: ${unset.join(', ')}\n`,
+      );
     // The output is a Compose file again, in which a dollar is written twice.
     return JSON.parse(stdout.replaceAll('$$', '$'));
   }

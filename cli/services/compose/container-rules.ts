@@ -4,7 +4,6 @@ import type { ParameterKey } from '#protocol/tasks/spec/docker-parameters.ts';
 import { NOT_INHERITABLE } from '#protocol/tasks/spec/task-info.ts';
 import {
   allowKeys,
-  allowValues,
   defineRule,
   type Fragment,
   type Project,
@@ -41,17 +40,19 @@ const securityOption = z
     'not supported: remove it',
   );
 
+const nativePlatforms: Readonly<Record<string, RegExp>> = {
+  x64: /^(linux\/)?(amd64|x86[_-]64)(\/v1)?$/i,
+  arm64: /^(linux\/)?(arm64|aarch64)(\/v8)?$/i,
+};
+
 export const containerRules = {
   image: defineRule(z.string(), (image) => ({ image })),
   // Its keys are for `docker compose build`.
   build: defineRule(z.unknown(), (_, context) => requireLocalImage(context)),
-  pull_policy: defineRule(
-    allowValues('missing', 'if_not_present', 'always', 'never'),
-    (policy, context) => {
-      if (policy === 'always') return { container: { pull: policy } };
-      return policy === 'never' && !context.service.build ? requireLocalImage(context) : {};
-    },
-  ),
+  pull_policy: defineRule(z.string(), translatePullPolicy),
+  // It belongs to the policy `refresh`.
+  pull_refresh_after: defineRule(z.unknown(), () => []),
+  platform: defineRule(z.string(), translatePlatform),
   entrypoint: defineRule(texts, ([entrypoint = '', ...words]) => ({
     container: { entrypoint },
     ...toArguments(words),
@@ -60,6 +61,13 @@ export const containerRules = {
   environment: defineRule(z.record(z.string(), z.string().nullable()), translateEnvironment),
   // Compose has left out the services of other profiles.
   profiles: defineRule(texts, () => []),
+  // Compose has added its content to `labels`.
+  label_file: defineRule(z.unknown(), () => []),
+  annotations: defineRule(z.unknown(), (_, { name, service, note, refuse }) => {
+    if (service.runtime) return refuse('not supported with runtime, which may read it: remove it');
+    note('annotations are ignored', name);
+    return [];
+  }),
   privileged: defineRule(z.boolean(), (privileged) => ({ container: { privileged } })),
   logging: defineRule(
     allowKeys({ driver: z.string(), options: pairs }),
@@ -82,13 +90,18 @@ export const containerRules = {
   cap_drop: passAs('cap-drop'),
   cgroup: passAs('cgroupns'),
   cpuset: passAs('cpuset-cpus'),
+  device_cgroup_rules: passAs('device-cgroup-rule'),
   dns: passAs('dns'),
   dns_opt: passAs('dns-option'),
   dns_search: passAs('dns-search'),
+  domainname: passAs('domainname'),
   group_add: passAs('group-add'),
   hostname: passAs('hostname'),
   init: passAs('init'),
-  ipc: passAs('ipc'),
+  // No other container can ask to share the namespace.
+  ipc: defineRule(z.string(), (mode) =>
+    toParameters('ipc', mode === 'shareable' ? 'private' : mode),
+  ),
   labels: passAs('label'),
   memswap_limit: passAs('memory-swap'),
   pid: passAs('pid'),
@@ -96,18 +109,26 @@ export const containerRules = {
   runtime: passAs('runtime'),
   security_opt: defineRule(z.array(securityOption), (all) => toParameters('security-opt', ...all)),
   shm_size: passAs('shm-size'),
+  stdin_open: passAs('interactive'),
   storage_opt: passAs('storage-opt'),
   sysctls: passAs('sysctl'),
   tmpfs: passAs('tmpfs'),
-  user: passAs('user'),
+  tty: passAs('tty'),
+  // Unset variables leave parts of `$UID:$GID` empty. To Docker, those mean root and the user's group.
+  user: defineRule(z.string(), (user) =>
+    toParameters('user', user.replace(/^:/, '0:').replace(/:$/, '')),
+  ),
+  userns_mode: passAs('userns'),
+  uts: passAs('uts'),
   working_dir: passAs('workdir'),
 };
 
 /** Returns the images that the engine of this machine must have. */
 export function listLocalImages(project: Project): string[] {
-  return Object.entries(project.services)
+  const images = Object.entries(project.services)
     .filter(([, { build, pull_policy }]) => build || pull_policy === 'never')
     .map(([name]) => getImageName(project, name));
+  return [...new Set(images)];
 }
 
 function getImageName(project: Project, service: string): string {
@@ -121,6 +142,28 @@ function requireLocalImage(context: RuleContext): Fragment {
   if (local.images.has(image)) return { image, ...requireThisHost(context) };
   const command = service.build ? `${local.composeCommand} build ${name}` : `docker pull ${image}`;
   return refuse(`the image ${image} does not exist yet. Run: ${command}`);
+}
+
+function translatePullPolicy(policy: string, context: RuleContext): Fragment {
+  const { name, service, note, refuse } = context;
+  if (/^(always|refresh|daily|weekly|every_\w+)$/.test(policy)) {
+    if (policy !== 'always') note('the image is pulled at every apply', name);
+    return { container: { pull: 'always' } };
+  }
+  if (policy === 'never') return service.build ? {} : requireLocalImage(context);
+  if (policy === 'build') note('apply builds nothing, so run "docker compose build" first', name);
+  else if (policy !== 'missing' && policy !== 'if_not_present') refuse('not supported: remove it');
+  return {};
+}
+
+/** An engine pulls the image of its own architecture, and only that of this machine is known. */
+function translatePlatform(platform: string, context: RuleContext): Fragment {
+  const { local, name, note, refuse } = context;
+  if (platform === 'linux') return {};
+  if (!nativePlatforms[local.architecture]?.test(platform))
+    return refuse('not the platform of this machine: remove it, or apply the file on such a host');
+  note('platform ties the application to this host', name);
+  return requireThisHost(context);
 }
 
 /** For a key that is an option of `docker run`, with one value, a list or a map. */
@@ -137,11 +180,10 @@ function toArguments(argv: string[]): Fragment {
 /** Any value may be a password, so all are sealed, except the few that an agent would then drop. */
 function translateEnvironment(
   variables: Record<string, string | null>,
-  { name, note }: RuleContext,
+  { note }: RuleContext,
 ): Fragment[] {
-  const unset = Object.keys(variables).filter((variable) => variables[variable] === null);
-  if (unset.length > 0)
-    note(`not set, so ${name} gets only what its image defines: ${unset.join(', ')}`);
+  for (const [variable, value] of Object.entries(variables))
+    if (value === null) note('not set, so only an image can define them', variable);
   return Object.entries(variables).map(([variable, value]) =>
     value === null
       ? {}

@@ -19,6 +19,8 @@ const MIB = 1024 * 1024;
 const DEFAULT_RESOURCES = { cpus: 0.05, mem: 32 };
 /** Docker's default. */
 const STOP_GRACE_SECONDS = 10;
+/** The kernel's default. */
+const CPU_PERIOD_US = 100_000;
 
 const conditions = {
   service_started: 'started',
@@ -53,14 +55,12 @@ const healthcheck = allowKeys({
 const positive = amount.transform((value) => (value > 0 ? value : undefined));
 const mebibytes = positive.transform((bytes) => bytes && Math.ceil(bytes / MIB));
 const gpus = allowKeys({
-  capabilities: z.array(allowValues('gpu')),
+  capabilities: z.array(allowValues('gpu', 'compute', 'utility')),
   driver: allowValues('nvidia'),
   count: z.int(),
 }).refine(({ count = 0 }) => count > 0, { path: ['count'], message: 'give the number of GPUs' });
 const deploy = allowKeys({
-  mode: allowValues('replicated'),
   replicas: z.int(),
-  placement: allowKeys({}),
   restart_policy: allowKeys({
     condition: allowValues('none', 'on-failure', 'any'),
     max_attempts: positive,
@@ -89,6 +89,15 @@ export const lifecycleRules = {
   stop_signal: defineRule(z.string(), translateSignal),
   scale: defineRule(z.int(), (count) => ({ count })),
   cpus: defineRule(positive, (cpus) => ({ limits: { cpus } })),
+  cpu_quota: defineRule(positive, (quotaUs, { service }) => ({
+    limits: { cpus: quotaUs && quotaUs / Number(service.cpu_period ?? CPU_PERIOD_US) },
+  })),
+  cpu_period: defineRule(positive, () => []),
+  gpus: defineRule(z.array(gpus).max(1), (all) =>
+    all.map(({ count }) => ({ resources: { gpus: count! } })),
+  ),
+  // Its weights are ignored, and its limits refused.
+  blkio_config: defineRule(allowKeys({}), () => []),
   mem_limit: defineRule(mebibytes, (mem) => ({ limits: { mem } })),
   mem_reservation: defineRule(mebibytes, (mem) => (mem ? { resources: { mem } } : [])),
   pids_limit: defineRule(positive, (processes) => ({ limits: { processes } })),
@@ -110,15 +119,16 @@ export function buildDefaults({ limits }: Fragment): Fragment {
 function translateDependency(
   name: string,
   { condition = 'service_started', required = true, restart }: z.output<typeof dependency>,
-  { project, service, refuse }: RuleContext,
+  { project, name: dependent, service, note, refuse }: RuleContext,
 ): Fragment {
   // An optional dependency whose profile is off.
   if (!Object.hasOwn(project.services, name)) return {};
-  if (!required) refuse('not supported while that service is enabled: remove it', name, 'required');
+  if (!required && condition !== 'service_started')
+    refuse('not supported while that service is enabled: remove it', name, 'required');
   // Compose sets it by itself for these keys. A link needs no restart here, where addresses last.
   const implied = [service.links, service.volumes_from, service.network_mode].flat();
   if (restart && !implied.some((one) => String(one).split(':').includes(name)))
-    refuse('not supported: remove it; the dependency keeps its address', name, 'restart');
+    note('not restarted with a dependency, which keeps its address', dependent);
   return { dependsOn: [{ service: toServiceName(name), condition: conditions[condition] }] };
 }
 

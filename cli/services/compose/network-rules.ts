@@ -6,6 +6,7 @@ import {
   allowValues,
   defineRule,
   type Fragment,
+  getWrittenName,
   type RuleContext,
   refuseWith,
   texts,
@@ -35,6 +36,10 @@ export const networkRules = {
   networks: defineRule(z.record(z.string(), attachment), (networks, context) =>
     Object.entries(networks).map(([network, written]) => {
       const aliases = new Set([...listNames(context), ...(written.aliases ?? [])]);
+      // Docker also resolves SERVICE.NETWORK, but knows the network by another name.
+      const domain = getWrittenName(context.project, 'networks', network);
+      const { container_name: container = context.name } = context.service;
+      if (domain) aliases.add(`${context.name}.${domain}`).add(`${container}.${domain}`);
       aliases.delete(toServiceName(context.name));
       return { networks: { [network]: aliases.size === 0 ? {} : { aliases: [...aliases] } } };
     }),
@@ -64,7 +69,7 @@ function translatePorts(
 ): Fragment[] {
   const mode = service.network_mode;
   if (mode === 'host' || mode === 'none') {
-    note(`the ports of ${name} have no effect with network_mode: ${mode}, as under Compose`);
+    note(`ports have no effect with the network_mode ${mode}, as under Compose`, name);
     return [];
   }
   const needsProxy = mode === 'bridge' || (service.scale ?? service.deploy?.replicas ?? 1) > 1;

@@ -34,6 +34,8 @@ export interface ComposeService {
 /** What the translation must know of the machine that has the file. */
 export interface LocalFacts {
   readonly hostname: string;
+  /** As in `process.arch`. */
+  readonly architecture: string;
   /** Those of `listLocalImages` that its engine has. */
   readonly images: ReadonlySet<string>;
   /** Those of `listSecretVariables` that are set. */
@@ -52,7 +54,8 @@ export interface RuleContext {
   readonly service: ComposeService;
   /** `path` is relative to the row's key. Returns an empty fragment. */
   refuse(message: string, ...path: PropertyKey[]): Fragment;
-  note(message: string): void;
+  /** Each message is printed once, followed by the first few of its names. */
+  note(message: string, name: string): void;
 }
 
 export interface Rule<Value = unknown> {
@@ -120,6 +123,16 @@ export function toServiceName(composeName: string): string {
     .toLowerCase()
     .replace(/[_.]/g, '-')
     .replace(/^-+|-+$/g, '');
+}
+
+/** Returns the `name` of a network or volume, unless it is the one that Compose gives by itself. */
+export function getWrittenName(
+  project: Project,
+  kind: 'networks' | 'volumes',
+  key: string,
+): string | undefined {
+  const name = project[kind]?.[key]?.name;
+  return name === `${project.name}_${key}` ? undefined : name;
 }
 
 export function requireThisHost({ local }: RuleContext): Fragment {

@@ -8,9 +8,9 @@ import {
   amount,
   defineRule,
   type Fragment,
+  getWrittenName,
   type Project,
   type RuleContext,
-  refuseWith,
   requireThisHost,
   toParameters,
 } from './rule.ts';
@@ -27,18 +27,22 @@ const mount = allowKeys({
   read_only: z.boolean(),
   // It has no effect on Linux.
   consistency: z.string(),
-  bind: allowKeys({ create_host_path: z.boolean(), propagation: allowValues('rprivate') }),
-  volume: allowKeys({}),
+  bind: allowKeys({
+    create_host_path: z.boolean(),
+    propagation: z.string(),
+    selinux: allowValues('z', 'Z'),
+    recursive: allowValues('enabled'),
+  }),
+  volume: allowKeys({ labels: z.unknown() }),
   tmpfs: allowKeys({ size: amount, mode: amount }),
 });
 
-const permission = refuseWith("remove it; all of the container's users can read the file");
 const grant = allowKeys({
   source: z.string(),
   target: z.string(),
-  uid: permission,
-  gid: permission,
-  mode: permission,
+  uid: z.unknown(),
+  gid: z.unknown(),
+  mode: z.unknown(),
 });
 
 export const storageRules = {
@@ -56,6 +60,11 @@ export function listSecretVariables({ secrets = {}, configs = {} }: Project): st
   );
 }
 
+/** As under Compose, the data goes with a written `name`, and not with the key. */
+export function toVolumeName(project: Project, key: string): string {
+  return getWrittenName(project, 'volumes', key) ?? key;
+}
+
 function translateMount(written: z.output<typeof mount>, context: RuleContext): Fragment {
   const { type, source, read_only: readOnly, bind, tmpfs = {} } = written;
   const path = posix.resolve(written.target!);
@@ -70,11 +79,14 @@ function translateMount(written: z.output<typeof mount>, context: RuleContext): 
   }
   if (type === 'bind') {
     const hostPath = posix.normalize(source!);
-    // Only the parameter creates a missing directory.
     const isCreated = bind && (bind.create_host_path ?? context.local.createsHostPathByDefault);
-    const fragment = isCreated
-      ? toParameters('volume', `${hostPath}:${path}${readOnly ? ':ro' : ''}`)
-      : { container: { mounts: [{ source: hostPath, target: path, readOnly }] } };
+    const options = [bind?.selinux, bind?.propagation !== 'rprivate' && bind?.propagation];
+    const mode = [readOnly && 'ro', ...options, !isCreated && 'nocreate'].filter(Boolean).join();
+    // Only the parameter creates a missing directory, and takes options.
+    const fragment =
+      isCreated || options.some(Boolean)
+        ? toParameters('volume', `${hostPath}:${path}${mode && `:${mode}`}`)
+        : { container: { mounts: [{ source: hostPath, target: path, readOnly }] } };
     return { ...fragment, ...requireThisHost(context) };
   }
   if (source === undefined)
@@ -82,16 +94,27 @@ function translateMount(written: z.output<typeof mount>, context: RuleContext): 
   const { external, name = source } = context.project.volumes?.[source] ?? {};
   return {
     volumes: [
-      external ? { name, path, readOnly, scope: 'external' } : { name: source, path, readOnly },
+      external
+        ? { name, path, readOnly, scope: 'external' }
+        : { name: toVolumeName(context.project, source), path, readOnly },
     ],
   };
 }
 
 /** The content is part of the version, so a change is deployed and can be rolled back. */
 function defineFileRule(kind: 'secrets' | 'configs', directory: string) {
-  return defineRule(z.array(grant), (grants, { project, local, refuse }) =>
-    grants.map(({ source: name = '', target = name }, index) => {
+  return defineRule(z.array(grant), (grants, { project, local, note, refuse }) =>
+    grants.map(({ source: name = '', target = name, ...permissions }, index) => {
       const { file, environment, content } = project[kind]?.[name] ?? {};
+      for (const key of Object.keys(permissions))
+        if (file !== undefined)
+          note('ignored for a secret or config from a file, as under Compose', key);
+        else
+          refuse(
+            "not supported: remove it; all of the container's users can read the file",
+            index,
+            key,
+          );
       const data = content ?? (environment ? local.variables[environment] : '');
       if (data === undefined)
         return refuse(

@@ -2,11 +2,13 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { ServiceFile } from '../file/service-file.ts';
+import { ignoredKeys } from './ignored-keys.ts';
 import type { LocalFacts } from './rule.ts';
 import { findComposeKey, rules, toApplicationName, translateProject } from './translate.ts';
 
 const local: LocalFacts = {
   hostname: 'here',
+  architecture: 'x64',
   images: new Set(['shop-web']),
   variables: { TOKEN: 'swordfish' },
   createsHostPathByDefault: false,
@@ -59,6 +61,24 @@ test.each<[object, object]>([
   [
     { image: null, build: { context: '/src' } },
     { image: 'shop-web', constraints: pinned },
+  ],
+  [{ platform: 'linux/amd64' }, { constraints: pinned }],
+  [{ pull_policy: 'daily' }, { container: { pull: 'always' } }],
+  [{ cpu_quota: 25_000, cpu_period: 50_000 }, { limits: { cpus: 0.5 } }],
+  [{ gpus: [{ count: 1 }] }, { resources: { gpus: 1 } }],
+  [
+    {
+      volumes: [
+        {
+          type: 'bind',
+          source: '/a',
+          target: '/b',
+          read_only: true,
+          bind: { selinux: 'z', propagation: 'rslave' },
+        },
+      ],
+    },
+    { container: { parameters: [{ key: 'volume', value: '/a:/b:ro,z,rslave,nocreate' }] } },
   ],
   [{ restart: 'no' }, { restart: 'never' }],
   [{ restart: 'on-failure:3' }, { restart: 'on-failure', maxRestarts: 3 }],
@@ -151,32 +171,30 @@ test('names every key and value that it cannot honour', () => {
   const web = {
     constructor: 1,
     'x-own': 1,
-    ipc: 'shareable',
+    ipc: 'service:My_db',
     ports: [{ target: 80, published: '80-90', protocol: 'sctp' }],
     volumes: [{ type: 'volume', source: 'data', target: '/d', volume: { nocopy: true } }],
     secrets: [{ source: 'unset' }],
-    depends_on: { My_db: { condition: 'service_started', restart: true } },
+    depends_on: { My_db: { condition: 'service_healthy', required: false } },
     stop_signal: 'SIGRTMIN+3',
-    deploy: { placement: { constraints: [] }, update_config: {} },
+    deploy: { future: 1 },
   };
   const topLevel = { models: {}, volumes: { data: { name: 'global', driver: 'nfs' } } };
   expect(
     translate(web, topLevel).issues.map(({ path }) => path.join('.').replace('services.web.', '')),
   ).toEqual([
-    ...['volumes.data.driver', 'models', 'volumes.data.name', 'constructor', 'ipc'],
+    ...['volumes.data.driver', 'models', 'constructor', 'ipc'],
     ...['ports.0.published', 'ports.0.protocol', 'volumes.0.volume.nocopy', 'secrets.0'],
-    ...[
-      'depends_on.My_db.restart',
-      'stop_signal',
-      'deploy.placement.constraints',
-      'deploy.update_config',
-    ],
+    ...['depends_on.My_db.required', 'stop_signal', 'deploy.future'],
   ]);
 });
 
 test.each<[object, string]>([
   [{ security_opt: ['seccomp:unconfined', 'seccomp=./profile.json'] }, 'security_opt.1'],
   [{ network_mode: 'bridge', ports: [{ target: 53, protocol: 'udp' }] }, 'ports.0'],
+  [{ platform: 'linux/arm64' }, 'platform'],
+  [{ blkio_config: { weight: 10, device_read_bps: [] } }, 'blkio_config.device_read_bps'],
+  [{ secrets: [{ source: 'token', mode: 0o400 }] }, 'secrets.0.mode'],
 ])('refuses %j', (web, key) => {
   expect(translate(web).issues.map(({ path }) => path.slice(2).join('.'))).toEqual([key]);
 });
@@ -200,6 +218,36 @@ test('the errors of the reader and of the master name the key that the user wrot
   expect(file.locate('services.shop-my-db: resources: no')).toContain('plan --print');
 });
 
+test('the notes of a large file are as short as those of a small one', () => {
+  const services = Array.from({ length: 60 }, (_, index) => [
+    `s${index}`,
+    {
+      image: 'app',
+      cpu_shares: 2,
+      deploy: { placement: {} },
+      environment: { [`V${index}`]: null },
+    },
+  ]);
+  const topLevel = { services: Object.fromEntries(services) };
+  expect(read({}, topLevel)).toHaveLength(60);
+  expect(translate({}, topLevel).notes).toEqual([
+    expect.stringMatching(/^ignored.*: cpu_shares$/),
+    expect.stringMatching(/^not set.*V4 and 55 more$/),
+    expect.stringContaining('s4 and 55 more will be restarted'),
+  ]);
+});
+
+test("a volume's written name selects its data, but never that of another volume", () => {
+  const web = { volumes: [{ type: 'volume', source: 'data', target: '/d' }] };
+  const data = { name: 'blue' };
+  expect(read(web, { volumes: { data } })[0]!.volumes).toMatchObject([
+    { name: 'blue', scope: 'application' },
+  ]);
+  expect(translate(web, { volumes: { data, blue: { name: 'shop_blue' } } }).issues).toMatchObject([
+    { path: ['volumes', 'data', 'name'] },
+  ]);
+});
+
 test('different names stay different', () => {
   expect(['a-b', 'a_b'].map(toApplicationName)).toEqual(['a-b', 'a--b']);
   expect(() => toApplicationName('a--b')).toThrow('--project-name');
@@ -212,5 +260,10 @@ test('the reference lists every key', () => {
     new URL('../../../docs/reference/services/compose.md', import.meta.url),
     'utf8',
   );
-  expect(Object.keys(rules).filter((key) => !reference.includes(`\`${key}\``))).toEqual([]);
+  const ignored = Object.values(ignoredKeys)
+    .flat()
+    .map((path) => path.split('.').at(-1));
+  expect(
+    [...Object.keys(rules), ...ignored].filter((key) => !reference.includes(`\`${key}\``)),
+  ).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /**
  * Translates the output of `docker compose config` into a service file (decision 126). A key is
- * honoured by a row of `rules`, or else refused.
+ * honoured by a row of `rules`, listed in `ignoredKeys`, or else refused.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
@@ -9,7 +9,9 @@ import { getField } from '#protocol/services/interpolation/fields.ts';
 import { OPENING } from '#protocol/services/interpolation/syntax.ts';
 import { serviceFields } from '#protocol/services/service-file.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
+import { NoteSummary, summarizeNames } from '../file/notes.ts';
 import { containerRules } from './container-rules.ts';
+import { dropIgnoredKeys } from './ignored-keys.ts';
 import { buildDefaults, lifecycleRules } from './lifecycle-rules.ts';
 import { networkRules } from './network-rules.ts';
 import {
@@ -17,6 +19,7 @@ import {
   allowValues,
   dropUnsetKeys,
   type Fragment,
+  getWrittenName,
   type LocalFacts,
   type Project,
   type Rule,
@@ -24,7 +27,7 @@ import {
   refuseWith,
   toServiceName,
 } from './rule.ts';
-import { storageRules } from './storage-rules.ts';
+import { storageRules, toVolumeName } from './storage-rules.ts';
 
 /** Rows apply in this order, so a later one overrides a value, and appends to a list. */
 export const rules: Readonly<Record<string, Rule>> = {
@@ -53,6 +56,8 @@ const projectSchema = allowKeys({
   networks: definitions({
     driver: allowValues('bridge'),
     internal: z.boolean(),
+    enable_ipv4: allowValues(true),
+    enable_ipv6: allowValues(false),
     // Any container can be attached to a bridge.
     attachable: z.boolean(),
     ipam: allowKeys({ driver: allowValues('default') }),
@@ -87,8 +92,11 @@ export interface Translation extends Findings {
 }
 
 /** Throws like `toApplicationName`. */
-export function translateProject(project: Project, local: LocalFacts): Translation {
-  const findings: Findings = { issues: findProjectIssues(project), notes: [], origins: [] };
+export function translateProject(written: Project, local: LocalFacts): Translation {
+  const summary = new NoteSummary();
+  const note = summary.add.bind(summary);
+  const project = dropIgnoredKeys(written, note);
+  const findings: Findings = { issues: findProjectIssues(project, note), notes: [], origins: [] };
   const name = toApplicationName(project.name);
   if (name !== project.name)
     findings.notes.push(`the project ${project.name} is the application ${name}`);
@@ -100,9 +108,12 @@ export function translateProject(project: Project, local: LocalFacts): Translati
         path: ['services', key],
         message: `two services would be named ${ownName}: rename one`,
       });
-    services.set(ownName, translateService(project, key, local, findings));
+    services.set(ownName, translateService({ project, name: key, local, note }, findings));
   }
-  findings.notes.push(...addRestartPolicies(project, services));
+  findings.notes.push(
+    ...summary.list().map((one) => `${one.note}: ${one.names}`),
+    ...addRestartPolicies(project, services),
+  );
   // With a network, even an unused one, all services run on one agent.
   const { networks = { default: {} }, volumes = {} } = project;
   const ownVolumes = Object.keys(volumes).filter((key) => !volumes[key]?.external);
@@ -112,7 +123,7 @@ export function translateProject(project: Project, local: LocalFacts): Translati
       Object.entries(networks).map(([key, one]) => [key, one?.internal ? { internal: true } : {}]),
     ),
     ...(ownVolumes.length > 0 && {
-      volumes: Object.fromEntries(ownVolumes.map((key) => [key, {}])),
+      volumes: Object.fromEntries(ownVolumes.map((key) => [toVolumeName(project, key), {}])),
     }),
     services: Object.fromEntries(services),
   };
@@ -147,28 +158,38 @@ export function toApplicationName(project: string): string {
   );
 }
 
-function findProjectIssues(project: Project): FieldIssue[] {
+function findProjectIssues(project: Project, note: RuleContext['note']): FieldIssue[] {
   const issues = listIssues(projectSchema.safeParse(project).error);
-  for (const kind of ['networks', 'volumes'] as const)
-    for (const [key, definition] of Object.entries(project[kind] ?? {})) {
-      const { name, external } = dropUnsetKeys(definition);
-      if (external || name === undefined || name === `${project.name}_${key}`) continue;
-      issues.push({
-        path: [kind, key, 'name'],
-        message: `${UNSUPPORTED}; an application's ${kind} are named after it`,
-      });
+  for (const kind of ['networks', 'volumes'] as const) {
+    const own = Object.entries(project[kind] ?? {}).filter(
+      ([, one]) => !dropUnsetKeys(one).external,
+    );
+    for (const [key] of own) {
+      const name = getWrittenName(project, kind, key);
+      if (name === undefined) continue;
+      note(`other applications do not share these ${kind}, even under the same name`, name);
+      const isTaken = own.some(
+        ([other, one]) =>
+          other !== key &&
+          (one?.name === name || (kind === 'volumes' && toVolumeName(project, other) === name)),
+      );
+      if (isTaken)
+        issues.push({
+          path: [kind, key, 'name'],
+          message: `two ${kind} would be named ${name}: rename one`,
+        });
     }
+  }
   if (Object.keys(project.services).length === 0)
     issues.push({ path: ['services'], message: 'none is enabled: add one, or pass --profile' });
   return issues;
 }
 
 function translateService(
-  project: Project,
-  name: string,
-  local: LocalFacts,
-  { issues, notes, origins }: Findings,
+  context: Omit<RuleContext, 'service' | 'refuse'>,
+  { issues, origins }: Findings,
 ): Fragment {
+  const { project, name } = context;
   const service = dropUnsetKeys(project.services[name]);
   for (const key of Object.keys(service).filter((one) => !Object.hasOwn(rules, one)))
     issues.push({ path: ['services', name, key], message: UNSUPPORTED });
@@ -178,14 +199,7 @@ function translateService(
       issues.push({ path: ['services', name, key, ...path], message });
       return {};
     };
-    const fragment = applyRule(rule, service[key], {
-      project,
-      local,
-      name,
-      service,
-      refuse,
-      note: (text) => notes.push(text),
-    });
+    const fragment = applyRule(rule, service[key], { ...context, service, refuse });
     origins.push({ name, key, fragment });
     return fragment;
   });
@@ -224,7 +238,7 @@ function addRestartPolicies(project: Project, services: ReadonlyMap<string, Frag
   }
   if (restarted.length === 0) return [];
   return [
-    `${restarted.join(', ')} will be restarted after a failure; to prevent that, write restart: "no"`,
+    `${summarizeNames(restarted)} will be restarted after a failure; to prevent that, write restart: "no"`,
   ];
 }
 

@@ -46,13 +46,34 @@ services:
     restart: always
     ports: ["8001:3000"]
     volumes: [uploads:/srv, ./themes:/app/themes:ro]
-volumes: { db_data: , uploads: }`,
+  shell:
+    image: app:1
+    entrypoint: sh
+    healthcheck: { test: "true", interval: 2s }
+    tty: true
+    stdin_open: true
+    user: ":"
+    domainname: example.org
+    userns_mode: host
+    device_cgroup_rules: ["c 1:3 r"]
+    stop_signal: SIGKILL
+    labels: { role: shell }
+    depends_on: { db: { condition: service_started, restart: true } }
+    deploy: { mode: global, placement: { constraints: [node.role==none] } }
+    volumes: ["./themes:/themes:ro,Z", "uploads:/srv:z"]
+networks: { default: { name: blog-net } }
+volumes: { db_data: { name: posts }, uploads: }`,
     files: { 'themes/dark': 'a theme\n' },
     crashes: 'db',
     inside: {
       web: 'get db:5432/log db:5432/password db:5432/arguments; cat themes/dark; stat -c "%u %a" /srv; try touch themes/new',
+      shell:
+        'readlink /proc/1/fd/0; cat /themes/dark /proc/sys/kernel/domainname; try touch /themes/new; get db.blog-net:5432/password',
     },
-    onHost: 'get 127.0.0.1:8001/log; try outside 8001; try outside 5432',
+    onHost: `get 127.0.0.1:8001/log; try outside 8001; try outside 5432
+      shell=$(docker ps -qf label=role=shell)
+      docker inspect -f '{{.HostConfig.Binds}}' $shell | grep -o :/themes:ro,Z
+      docker inspect -f '{{.HostConfig.UsernsMode}} {{.HostConfig.DeviceCgroupRules}}' $shell`,
     shows: 'started 1 as 70\nstarted 1 as 70\nstopped by INT\nstarted 2 as 70\npa$word',
   },
   {

@@ -82,6 +82,32 @@ describe('a Compose file', { concurrent: true, timeout: 900_000 }, () => {
     },
   );
 
+  test('with a terminal or an open input has logs, runs commands, and shares no network', async () => {
+    const cwd = host.write('terminal', {
+      'compose.yaml': `
+x-base: &base
+  image: app:1
+  entrypoint: []
+  command: [sh, -c, "echo waiting >&2; exec cat"]
+  healthcheck: { test: "true", interval: 2s }
+  stop_signal: SIGKILL
+services:
+  input: { <<: *base, stdin_open: true, environment: [A=$UNSET, B=$UNSET] }
+  terminal: { <<: *base, tty: true }
+networks: { default: { name: common } }`,
+    });
+    const run = (words: string) => host.shell(`mesozoo service ${words} 2>&1`, { cwd });
+    const [output] = await Promise.all(
+      ['one', 'two'].map((name) => run(`apply compose.yaml -p ${name}`)),
+    );
+    expect(output).toContain('do not share these networks, even under the same name: common');
+    expect(output!.match(/UNSET/g)).toHaveLength(1);
+    expect(await run('logs one-terminal')).toContain('│ waiting');
+    const answer = await run('run one-input -- sh -c "cat; nslookup -type=a terminal."');
+    expect(answer.match(/^Name:/gm)).toHaveLength(1);
+    await Promise.all(['one', 'two'].map((name) => run(`rm -a ${name}`)));
+  });
+
   test('is refused with every key that cannot be honoured, and changes nothing', async () => {
     const cwd = host.write('refused', {
       'prod.yaml': `
@@ -91,7 +117,7 @@ services:
     build: .
     profiles: [site]
     platform: wasi/wasm
-    stdin_open: true
+    cgroup_parent: own
     networks: { default: { ipv4_address: 172.20.0.2 } }
 networks: { default: { ipam: { config: [{ subnet: 172.20.0.0/24 }] } } }`,
     });
@@ -100,9 +126,9 @@ networks: { default: { ipam: { config: [{ subnet: 172.20.0.0/24 }] } } }`,
     expect(code).toBe(2);
     expect(output.match(/(?<=^mesozoo: prod.yaml: )[\w.]+/gm)).toEqual([
       'networks.default.ipam.config',
-      'services.web.platform',
-      'services.web.stdin_open',
+      'services.web.cgroup_parent',
       'services.web.build',
+      'services.web.platform',
       'services.web.networks.default.ipv4_address',
     ]);
     expect(output).toContain('Run: docker compose -f prod.yaml -p other --profile site build web');
