@@ -1,6 +1,7 @@
 /** Chooses the processes that get a warning or a user's signal (decision 118). */
 import type { Recipients } from '#actors/ports/processes.ts';
 import { isInStep, type TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import { isApptainer } from './apptainer.ts';
 import { type ProcessStat, readEnvironment } from './proc.ts';
 import { findHandlers, findTopmost } from './signal-targets.ts';
 import {
@@ -29,11 +30,11 @@ export function selectRecipients(
   if (isForAll) return all;
   const tasks = findStepTasks(all);
   const others = excludeStepTasks(all, tasks);
-  if (to === 'console') return others;
+  if (to === 'console') return excludeApptainer(others);
   const select = (members: readonly ProcessStat[]) => {
-    if (to === 'all') return members;
+    if (to === 'all') return excludeApptainer(members);
     const handlers = findHandlers(members, signal);
-    return handlers.length > 0 || to === 'handlers' ? handlers : members;
+    return handlers.length > 0 || to === 'handlers' ? handlers : excludeApptainer(members);
   };
   const selected = new Set([
     ...(isSingleStep(all) ? all.slice(0, 1) : select(others)),
@@ -45,6 +46,10 @@ export function selectRecipients(
 /** Whether the main process is itself a step's task, as in the job of a plain `srun PROGRAM`. */
 export function isSingleStep([main]: readonly { pid: number }[]): boolean {
   return main !== undefined && isInStep(readEnvironment(main.pid), 'steps');
+}
+
+function excludeApptainer(members: readonly ProcessStat[]): ProcessStat[] {
+  return members.filter((member) => !isApptainer(member));
 }
 
 /** Returns the processes of each task of the step, the task itself first. */

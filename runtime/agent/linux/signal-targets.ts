@@ -5,6 +5,7 @@
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import { isApptainer } from './apptainer.ts';
 import { type ProcessStat, readProc } from './proc.ts';
 
 const SHELL_NAME = /^-?(a|ba|da|k|z)?sh$/;
@@ -23,7 +24,8 @@ export interface Disposition {
 }
 
 /** Returns what a process is, and whether it handles the signal. */
-export function readDisposition({ pid }: ProcessStat, signal: TaskSignal): Disposition {
+export function readDisposition(member: ProcessStat, signal: TaskSignal): Disposition {
+  const { pid } = member;
   const status = readProc(`/proc/${pid}/status`) ?? '';
   const catches = isInMask(status, 'SigCgt', signal);
   // The name in `status` is that of the script.
@@ -33,7 +35,8 @@ export function readDisposition({ pid }: ProcessStat, signal: TaskSignal): Dispo
     const handles = catches && !(signal === 'SIGINT' && isCommandWithoutTrap(args));
     return { kind: 'shell', handles };
   }
-  if (LAUNCHER_NAME.test(status)) return { kind: 'launcher', handles: catches };
+  if (LAUNCHER_NAME.test(status) || isApptainer(member))
+    return { kind: 'launcher', handles: catches };
   // A server that uses signalfd or sigwait blocks the signal instead of catching it. During sigwait
   // itself, the kernel shows it as unblocked.
   const awaits = isInMask(status, 'SigBlk', signal) || isInSigwait(pid);

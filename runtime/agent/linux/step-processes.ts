@@ -51,6 +51,6 @@ export function listDescendants(all: readonly ProcessStat[], { pid }: ProcessSta
   return [...found];
 }
 
-function readTitle({ pid }: ProcessStat): string {
+export function readTitle({ pid }: { pid: number }): string {
   return readProc(`/proc/${pid}/cmdline`) ?? '';
 }

@@ -6,6 +6,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import { findBelowApptainer } from './apptainer.ts';
 import { isGone, type ProcessStat, readStat } from './proc.ts';
 import { type Disposition, findAncestors, findTopmost, readDisposition } from './signal-targets.ts';
 import { sendSignal } from './signals.ts';
@@ -90,10 +91,13 @@ export class Termination {
     // A shell above a handler would go on to its next command, or start the server again. Another
     // parent may read the server's output, and is spared unless the first round did not suffice.
     const ancestors = findAncestors(members, handlers);
+    // Apptainer removes the image when its command ends, so a shell there is paused until a later round.
+    const inImage = findBelowApptainer(members);
     for (const [other, kind] of others)
       if (ancestors.has(other.pid) && (kind === 'shell' || !isFirst))
-        sendSignal(other.pid, this.signal);
+        sendSignal(other.pid, kind === 'shell' && inImage.has(other) ? 'SIGSTOP' : this.signal);
     for (const target of targets) if (!isSrun(target)) sendSignal(target.pid, this.signal);
+    for (const target of targets) if (inImage.has(target)) sendSignal(target.pid, 'SIGCONT');
     return targets;
   }
 
