@@ -187,6 +187,12 @@ const table = {
     },
     unpacked: { 'openssh-server': 'sshd' },
   },
+  Apptainer: {
+    suites: ['tests/hosts/lab/guides.'],
+    packages: { 'busybox-static': hasStaticBusybox },
+    explainMissing: () => explainMissingProgram('apptainer'),
+    download: ['Apptainer from conda-forge', () => ensureCondaProgram('apptainer')],
+  },
   'test kernel': {
     suites: ['tests/limits/rootless-and-cgroup-v2.', 'tests/guest/'],
     packages: { 'user-mode-linux': 'linux.uml', 'busybox-static': hasStaticBusybox },

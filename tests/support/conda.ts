@@ -7,6 +7,7 @@ import { which } from '#supervisor/core/programs.ts';
 
 const CACHE = join(import.meta.dirname, '../../node_modules/.cache/conda');
 const versions = {
+  apptainer: '1.4.5',
   nomad: '1.11.3',
   traefik: '3.7.1',
   mpirun: '5.0.11',

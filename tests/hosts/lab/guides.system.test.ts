@@ -1,12 +1,14 @@
-/** Follows the two guides for a lab. The tests build on each other and must run in order. */
+/** Follows the guides for a lab. The tests build on each other and must run in order. */
 import { copyFileSync, mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { which } from '#supervisor/core/programs.ts';
 import { listGuideSteps } from '#tests/guide-steps.ts';
+import { ensureCondaProgram } from '#tests/support/conda.ts';
 import type { Account } from './accounts.ts';
 import type { LabHost } from './host.ts';
 import { Lab } from './lab.ts';
-import { quote } from './shell.ts';
+import { quote, runOk } from './shell.ts';
 
 const timeout = 400_000;
 let lab: Lab;
@@ -103,5 +105,99 @@ describe('ssh into a job', { timeout }, () => {
     expect(output).toBe('gpu1');
     await followThrough('scancel', head, 'ada');
     expect(steps).toEqual([]);
+  });
+});
+
+describe('Images on a shared cluster', { timeout }, () => {
+  const { steps, files, followThrough } = readGuide('apptainer');
+  const [batchScript, program] = files.map(quote);
+  const runAsAda = (script: string) => head.runOk(script, 'ada');
+  const awaitFile = (name: string, pattern: RegExp) =>
+    expect
+      .poll(() => runAsAda(`cat ${name}`), { timeout: 120_000, interval: 500 })
+      .toMatch(pattern);
+  /** Needs the image for a while after the signal. */
+  const SLOW_SAVER = `trap 'sleep 1; cat /message >>log; exit' USR1 TERM
+    echo ready >log; while :; do sleep 0.2; done`;
+
+  async function expectNothingLeft(job: string) {
+    await head.run(`mesozoo wait ${job}`);
+    // The agent reads the output as the job's account.
+    const list =
+      'pgrep -a -u ada -r D,R,S,T | grep -v reader-main; grep -l apptainer /proc/*/mounts';
+    for (const host of lab.hosts) expect((await host.run(list)).out).toBe('');
+  }
+
+  beforeAll(async () => {
+    const prefix = quote(join(await ensureCondaProgram('apptainer'), '../..'));
+    await runOk(`cp -a ${prefix} ${lab.outside}/apptainer`);
+    // Without udev, only root may open this machine's /dev/fuse. `--pid` needs a whole proc file
+    // system, and the lab's boot id covers a file of /proc.
+    for (const host of lab.hosts)
+      await host.runOk(`set -e; mknod -m 666 /run/fuse c 10 229; mount --bind /run/fuse /dev/fuse
+        mkdir /run/proc; mount -t proc proc /run/proc
+        ln -s /mnt/apptainer/bin/{apptainer,*squash*,fuse-overlayfs} /usr/local/bin`);
+    await runAsAda(`set -e; install -D /bin/busybox /tmp/image/bin/busybox
+      /tmp/image/bin/busybox --install /tmp/image/bin; echo saved >/tmp/image/message
+      apptainer build tools.sif /tmp/image
+      echo ${batchScript} >train.sbatch; echo ${program} >train.sh; echo ${quote(SLOW_SAVER)} >save.sh`);
+  }, timeout);
+
+  test('a colleague without the grant is sent to the guide', async () => {
+    await followThrough('grant');
+    const { all } = await head.run('mesozoo submit -d --image busybox -- true', 'ada');
+    expect(all).toMatch(/permission denied.*docs\/guides\/apptainer\.md/);
+  });
+
+  test('a job saves at its warning, resumes, and saves again when it is cancelled', async () => {
+    await followThrough('sbatch', head, 'ada');
+    await awaitFile('train.out', /from step 0/);
+    await gpu1.runOk('pgrep -u ada squashfuse');
+    await followThrough('TimeLimit', head, 'ada');
+    await awaitFile('train.out', /saved step (\d+)\n.*from step \1 [^\n]*$/s);
+    await followThrough('scancel', head, 'ada');
+    await expectNothingLeft('4');
+    await followThrough('grep', head, 'ada');
+  });
+
+  test('a clean environment names the GPUs only if they are passed on', async () => {
+    await followThrough('--cleanenv', head, 'ada');
+    expect(steps).toEqual([]);
+    const output = await runAsAda(
+      "srun --gres=gpu:1 apptainer exec --nv --cleanenv tools.sif sh -c 'env | grep CUDA; which nvidia-smi'",
+    );
+    expect(output).toBe('/usr/bin/nvidia-smi');
+  });
+
+  const WRAPPED = "tools.sif sh -c 'sh save.sh; echo next >>log'";
+  test.each([
+    {
+      name: 'a signal for all processes',
+      submit:
+        'sbatch --parsable --wrap "exec apptainer exec --writable-tmpfs tools.sif sh save.sh"',
+      signal: 'scancel -f -s USR1 $job',
+    },
+    {
+      name: 'SIGTERM, below a shell in the image',
+      submit: `mesozoo submit -d --grace 1h -- "apptainer exec --pid ${WRAPPED}; echo next >>log"`,
+      signal: 'scancel $job',
+    },
+    {
+      name: 'a warning, below a shell in the image',
+      submit: `mesozoo submit -d --timeout 1h --warning USR1@299s -- apptainer exec ${WRAPPED}`,
+      signal: 'scontrol update JobId=$job TimeLimit=5',
+      log: 'ready\nsaved\nnext',
+    },
+    {
+      name: 'SIGTERM, in a terminal',
+      submit: 'mesozoo submit -d --pty --grace 1m -- apptainer exec tools.sif sh save.sh',
+      signal: 'scancel $job',
+    },
+  ])('a program saves after $name', async ({ submit, signal, log = 'ready\nsaved' }) => {
+    const job = await runAsAda(`rm -f log; ${submit}`);
+    await awaitFile('log', /ready/);
+    await runAsAda(`job=${job}; ${signal}`);
+    await expectNothingLeft(job);
+    expect(await runAsAda('cat log')).toBe(log);
   });
 });
