@@ -180,7 +180,7 @@ export class AgentActor implements Actor {
       withdrawal: () => this.devices.withdrawal,
       onRegistered: (abandon, complete) => {
         for (const attemptId of abandon) this.attempts.abandon(attemptId);
-        this.devices.dropWaiting();
+        this.devices.onRegistered();
         this.attempts.resume();
         this.updates.restartRetries(!complete);
       },

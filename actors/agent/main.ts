@@ -193,20 +193,25 @@ void runProcess({
         proxy,
       },
       create(ports: AgentPorts) {
-        const overrides = { ...config, gpus: gpus?.own.length };
-        const total = detectHostResources(
-          config.data,
-          overrides,
-          config.agentsPerHost,
-          cgroups.allowance,
-        );
-        cgroups.limitAllTasks(total.mem, config.agentsPerHost);
+        const detectAndLimit = (disk = config.disk) => {
+          const { data, agentsPerHost } = config;
+          const overrides = { ...config, disk, gpus: 0 };
+          const found = detectHostResources(
+            data,
+            overrides,
+            agentsPerHost,
+            cgroups.readAllowance(),
+          );
+          cgroups.limitAllTasks(found.mem, agentsPerHost);
+          return found;
+        };
+        let total = detectAndLimit();
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
         const listOwnGpus = () => detection.current.gpus?.own ?? [];
         const describeHost = () => ({
           gpus: detection.current.gpus,
           bridgeAddress,
-          total: addResources({ ...total, gpus: 0 }, toGpuResources(listOwnGpus(), listOwnGpus())),
+          total: addResources(total, toGpuResources(listOwnGpus(), listOwnGpus())),
           attributes: {
             ...toAttributes([
               ...capabilities.map((each) => requireDeviceNodes(each, detection.current.gpus)),
@@ -231,6 +236,10 @@ void runProcess({
           account: { name: getCurrentAccount(), uid: process.getuid!() },
           ...describeHost(),
           describeHost,
+          rereadResources() {
+            // By now the free space lacks what tasks have written within their allocations.
+            total = detectAndLimit(total.disk);
+          },
           whyNotLending: lending[0].missing,
           lendableCpus: config.lendableCpus,
           timing: {

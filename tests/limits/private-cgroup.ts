@@ -23,6 +23,14 @@ export class PrivateCgroup {
     writeFileSync(files.find(existsSync)!, '10000');
   }
 
+  setMemory(mib: number): void {
+    const files = this.directories.flatMap((at) => [
+      `${at}/memory.limit_in_bytes`,
+      `${at}/memory.max`,
+    ]);
+    writeFileSync(files.find(existsSync)!, `${mib}M`);
+  }
+
   /** Resolves when the processes in it have ended. */
   remove(): Promise<void> {
     return until(() => this.directories.flatMap(listCgroupTree).map(remove).every(Boolean));

@@ -40,6 +40,8 @@ export interface AgentOptions {
     AgentOptions,
     'gpus' | 'total' | 'attributes' | 'bridgeAddress'
   >;
+  /** Reads the cpus, memory and limits of the host again, for `describeHost`. */
+  readonly rereadResources?: () => void;
   /** Why `Processes.lending` is missing, and the remedy. */
   readonly whyNotLending?: string | undefined;
   /** A fixed number of cpus to lend, instead of an estimate. */

@@ -89,9 +89,10 @@ export class DeviceAllocator {
     if (registration.mayLaunch()) for (const message of launches) attempts.launch(message);
   }
 
-  /** Call at a registration. The master resends the launches that it still wants. */
-  dropWaiting(): void {
+  onRegistered(): void {
+    // The master resends the launches that it still wants.
     this.waiting.clear();
+    this.deps.options.rereadResources?.();
   }
 
   /** Withdraws a failed GPU that an attempt has released, before the master learns of that end. */
@@ -189,14 +190,16 @@ export class DeviceAllocator {
     if (!this.monitor.isStale) this.releaseWaiting();
   }
 
-  /** Registers again if a GPU has appeared, or the Docker engine has started or stopped. */
+  /** Registers again if the resources have changed, or the Docker engine has started or stopped. */
   adoptHostChanges(): void {
     const { options, registration, log } = this.deps;
     const detected = options.describeHost?.();
     // A registration in progress may already have sent the old values, so a later call adopts them.
     if (detected === undefined || !registration.isAdmitted) return;
     const hasNewGpus = detected.gpus !== options.gpus;
-    const isSame = JSON.stringify(detected.attributes) === JSON.stringify(options.attributes);
+    const isSame =
+      JSON.stringify([detected.total, detected.attributes]) ===
+      JSON.stringify([options.total, options.attributes]);
     if (!hasNewGpus && isSame && detected.bridgeAddress === options.bridgeAddress) return;
     Object.assign(options, detected);
     if (hasNewGpus) log.info('GPUs detected', { gpus: detected.total.gpus });

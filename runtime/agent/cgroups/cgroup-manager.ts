@@ -57,15 +57,13 @@ export interface CgroupOptions {
 export type CgroupRequest = readonly [string, string, string, string];
 
 export class CgroupManager {
-  /**
-   * What the cgroups above the tasks allow, and those above the agent unless `cgroupRoot` is given.
-   */
-  readonly allowance: Allowance;
   /** The memory of all tasks together, once `limitAllTasks` has set it. */
   sharedMiB: number | undefined;
   private sharedLimits: Settings = [];
   private unappliedLimits: Settings = [];
-  private readonly baseAllowance: Allowance;
+  private shared: Allowance = { cpus: 0, memBytes: 0, processes: 0 };
+  private readonly aboveTasks: readonly string[];
+  private readonly aboveAgent: readonly string[];
   private readonly probed: ProbeResult;
   private readonly parents: ByController;
   /** Includes the parents of earlier agent runs, which may have been started in other cgroups. */
@@ -83,11 +81,9 @@ export class CgroupManager {
       isolation === 'none'
         ? { version: 1, bases: {}, errors: {}, files: new Set() }
         : probe(`${name}-probe`, cgroupRoot, placement);
-    const aboveTasks = Object.values(this.probed.bases).flatMap(listAncestry);
-    const isApart = cgroupRoot !== undefined && aboveTasks.length > 0;
-    const aboveAgent = isApart ? [] : readOwnHierarchies().flatMap(({ own }) => listAncestry(own));
-    this.baseAllowance = readAllowance(aboveTasks);
-    this.allowance = readAllowance([...aboveTasks, ...aboveAgent]);
+    this.aboveTasks = Object.values(this.probed.bases).flatMap(listAncestry);
+    const isApart = cgroupRoot !== undefined && this.aboveTasks.length > 0;
+    this.aboveAgent = isApart ? [] : readOwnHierarchies().flatMap(({ own }) => listAncestry(own));
     this.parents = Object.fromEntries(
       Object.entries(this.probed.bases).map(([controller, base]) => [controller, join(base, name)]),
     );
@@ -98,6 +94,11 @@ export class CgroupManager {
       withDevices: formatParents(this.parents, true),
       parentSettings: joinWithTabs(this.parentSettings()),
     };
+  }
+
+  /** What the cgroups above the tasks allow, and those above the agent unless `cgroupRoot` is given. */
+  readAllowance(): Allowance {
+    return readAllowance([...this.aboveTasks, ...this.aboveAgent]);
   }
 
   getCapabilities(): Capability[] {
@@ -122,7 +123,7 @@ export class CgroupManager {
     const { bases, errors, files } = this.probed;
     if (bases.cpu === undefined) return errors.cpu ?? '--isolation none';
     if (!files.has(IDLE_FILE)) return 'idle priority needs Linux 5.15 or later';
-    if (this.allowance.cpus < hostCpus)
+    if (this.readAllowance().cpus < hostCpus)
       return 'revocable tasks would use up the cpu quota of the others: limit the agent with a cpuset (AllowedCPUs=, --cpuset-cpus) or MESOZOO_CPUS instead';
     return undefined;
   }
@@ -161,18 +162,25 @@ export class CgroupManager {
 
   /**
    * Limits all tasks together to the memory that the agent offers, if that is not 0, and to this
-   * agent's share of the other limits. Call before the first launch.
+   * agent's share of the other limits. Call before the first launch. A later call lowers no limit,
+   * because that could end tasks that were admitted under the earlier one.
    */
   limitAllTasks(offeredMiB: number, agentsPerHost = 1): void {
-    const { allowance, baseAllowance, parents } = this;
+    const { parents, shared } = this;
+    const [allowance, baseAllowance] = [this.readAllowance(), readAllowance(this.aboveTasks)];
     const { processes } = baseAllowance;
-    this.sharedMiB = offeredMiB || undefined;
-    const limits = buildSharedLimits(this.probed.version, {
-      // The task scope is outside the agent's unit, whose quota must hold for the tasks too.
-      cpus: allowance.cpus < baseAllowance.cpus ? allowance.cpus / agentsPerHost : Infinity,
-      memBytes: offeredMiB * MIB || Infinity,
-      processes: Math.max(processes - PROCESSES_RESERVED, processes / 2) / agentsPerHost,
-    }).filter(([file]) => getController(file) in parents);
+    // The task scope is outside the agent's unit, whose quota must hold for the tasks too.
+    const cpus = allowance.cpus < baseAllowance.cpus ? allowance.cpus : Infinity;
+    const unreserved = Math.max(processes - PROCESSES_RESERVED, processes / 2);
+    this.sharedMiB = Math.max(this.sharedMiB ?? 0, offeredMiB) || undefined;
+    this.shared = {
+      cpus: Math.max(shared.cpus, cpus / agentsPerHost),
+      memBytes: (this.sharedMiB ?? Infinity) * MIB,
+      processes: Math.max(shared.processes, unreserved / agentsPerHost),
+    };
+    const limits = buildSharedLimits(this.probed.version, this.shared).filter(
+      ([file]) => getController(file) in parents,
+    );
     this.sharedLimits = limits;
     this.fields.parentSettings = joinWithTabs(this.parentSettings());
     this.unappliedLimits = limits;

@@ -33,13 +33,12 @@ export function detectHostResources(
   agents = 1,
   allowance: Pick<Allowance, 'cpus' | 'memBytes'> = { cpus: Infinity, memBytes: Infinity },
 ): Resources {
-  const disk = statfsSync(directory);
   const memBytes = Math.min(totalmem(), allowance.memBytes);
   return {
     ...overrides.resources,
     cpus: overrides.cpus ?? divideCpus(allowance.cpus, agents),
     mem: overrides.mem ?? divide(memBytes / MIB, MEM_RESERVED_MIB, agents),
-    disk: overrides.disk ?? divide((disk.bavail * disk.bsize) / MIB, DISK_RESERVED_MIB, agents),
+    disk: overrides.disk ?? divide(readFreeMib(directory), DISK_RESERVED_MIB, agents),
     gpus: overrides.gpus ?? 0,
     ports: overrides.ports ?? PORTS,
   };
@@ -57,6 +56,11 @@ function divideCpus(allowed: number, agents: number): number {
   const available = availableParallelism();
   if (allowed < available) return Math.max(1, Math.floor(Math.round(allowed * 100) / agents)) / 100;
   return Math.max(1, Math.floor(available / agents));
+}
+
+function readFreeMib(directory: string): number {
+  const { bavail, bsize } = statfsSync(directory);
+  return (bavail * bsize) / MIB;
 }
 
 function divide(totalMib: number, reservedMib: number, agents: number): number {
