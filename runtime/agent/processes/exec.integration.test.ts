@@ -109,3 +109,28 @@ it('a terminal is resizable and handles Ctrl-C', async () => {
   command.write(Buffer.from('\u0003'));
   expect(await end).toEqual({ exitCode: 130 });
 });
+
+it("only as many commands as the task's cpus allow outlast their session, and none starts twice", async () => {
+  const open = (digit: string) =>
+    inside('echo $$; exec cat', {
+      cgroupLimits: { cpus: 0.1 },
+      resumption: { id: digit.repeat(32), stdin: 0, stdout: 0, stderr: 0 },
+    });
+  const startAndDetach = async (digit: string) => {
+    const { command, heard, says } = open(digit);
+    await says(/\d\n/);
+    const wrapper = readStat(Number(heard.stdout))!.parent;
+    command.detach!();
+    return wrapper;
+  };
+  const awaitExit = (pid: number) =>
+    expect.poll(() => isGone(readStat(pid)), { timeout: 30_000 }).toBe(true);
+
+  const first = await startAndDetach('1');
+  await awaitExit(await startAndDetach('2'));
+  expect(await open('2').end).toEqual({ failure: expect.stringContaining('for each cpu') });
+  expect(await startAndDetach('1')).toBe(first);
+  open('1').command.destroy();
+  await awaitExit(first);
+  expect(await startAndDetach('3')).toBe(await startAndDetach('3'));
+});

@@ -15,6 +15,8 @@ import { encodeMessage, forkAs } from '../wrapper/launcher.ts';
 import { encodeRequest, type WrapperRequest } from '../wrapper/request.ts';
 
 const HEADER_BYTES = 5;
+/** Each holds up to 12 MiB outside the limits of its task. A further command ends with its session. */
+const RESUMABLE_COMMANDS_PER_CPU = 16;
 
 export interface ExecRequest {
   readonly request: WrapperRequest;
@@ -159,13 +161,14 @@ export class WrapperExecProcess implements ExecProcess {
 
 async function startWrapper(
   { request, uid }: ExecRequest,
-  { input, resumption }: LaunchSpec,
+  { input, resumption, cgroupLimits }: LaunchSpec,
 ): Promise<Socket> {
   const streams =
     typeof input === 'object'
       ? ['terminal', input.rows, input.columns, uid ?? '']
       : [input ? 'pipes' : 'none'];
-  const socket = await forkAs(['exec', resumption?.id ?? '', ...streams.map(String)]);
+  const slots = Math.floor((cgroupLimits?.cpus ?? 1) * RESUMABLE_COMMANDS_PER_CPU);
+  const socket = await forkAs(['exec', resumption?.id ?? '', slots, ...streams].map(String));
   socket.write(encodeRequest(request));
   return socket;
 }
@@ -187,7 +190,8 @@ async function resumeWrapper(
     socket.write(encodeMessage([stdin, stdout, stderr].map(String)));
     return socket;
   } catch (cause) {
-    throw new MesozooError('LAUNCH_FAILED', 'its wrapper was killed', { cause });
+    const message = `its wrapper was killed, or its job had more than ${RESUMABLE_COMMANDS_PER_CPU} such commands for each cpu`;
+    throw new MesozooError('LAUNCH_FAILED', message, { cause });
   } finally {
     closeSync(descriptor);
   }

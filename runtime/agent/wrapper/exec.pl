@@ -9,6 +9,7 @@
 #
 # A command with an ID is resumable: only `kill` or the task's end kills it. Without an agent, the wrapper waits at the
 # socket `execs/ID` of the task's run. The first message there has the client's offsets in stdin, stdout and stderr.
+# The wrapper is outside the task's limits, so only a number of them, the task's slots, may keep output and wait.
 use strict;
 our (%NUMBER, $agent);
 
@@ -18,19 +19,19 @@ my ($CHUNK_BYTES, $FINAL_CHUNKS_MAX) = (65536, 64);
 my $POLL_SECONDS = 0.2;
 my $START_SECONDS = 5;
 my ($stdin, $pty_master, %outputs, $input, $replies);
-my ($AF_UNIX, $SOCK_STREAM, $BACKLOG) = (1, 1, 128);
+my ($AF_UNIX, $SOCK_STREAM, $BACKLOG, $LOCK_EX_NB) = (1, 1, 128, 6);
 # More than can be on its way to the client: a channel's window, and the buffers of the socket and the agent.
 my $REPLAY_BYTES = 4 << 20;
 # `%offset` counts the bytes of each stream (i, o, e) that have passed, and `%recent` has the last ones of the outputs.
-my ($listener, $records, $socket_path, %offset, %recent, $repeated_input_bytes);
+my ($listener, $slot, $is_killed, $records, $socket_path, %offset, %recent, $repeated_input_bytes);
 
 # `$streams` is `none`, `pipes` or `terminal`.
 sub run_exec {
-  my ($id, $streams, @terminal) = @_;
+  my ($id, $slots, $streams, @terminal) = @_;
   my $request = read_request() or exit;
   $SIG{$_} = sub { } for qw(CHLD PIPE);
   my ($pid, $error_reader) = eval {
-    listen_for_agents($request, $id) if length $id;
+    listen_for_agents($request, $id, $slots) if length $id;
     start_exec($request, $streams, @terminal);
   };
   my $reason = $@;
@@ -43,26 +44,31 @@ sub run_exec {
     queue_reply(length $reason ? (f => $reason) : (x => $status));
     send $agent, $replies, 0;
     # Let the agent close first: writing input to a closed socket would discard the replies that it has not read yet.
-    while (my ($kind) = read_message()) { undef $listener if $kind eq 'kill' }
+    while (my ($kind) = read_message()) { $is_killed = 1 if $kind eq 'kill' }
   } while await_agent();
-  unlink $socket_path if $socket_path;
+  # A client that returns must find the dead socket, or its command would start again.
+  unlink $socket_path if $socket_path and ($is_killed or -l "${records}exit");
   exit;
 }
 
 sub listen_for_agents {
-  my ($request, $id) = @_;
+  my ($request, $id, $slots) = @_;
   $records = $request->{records};
   mkdir "${records}execs", 0700;
   my $socket;
   # The whole path may be too long for the address of a socket.
   chdir "${records}execs" and socket $socket, $AF_UNIX, $SOCK_STREAM, 0 and bind $socket, pack 'S Z*', $AF_UNIX, $id
     and listen $socket, $BACKLOG or die "${records}execs: $!\n";
-  ($listener, $socket_path) = ($socket, "${records}execs/$id");
+  $socket_path = "${records}execs/$id";
+  for my $number (1 .. $slots) {
+    open $slot, '>>', "slot.$number" or die "${records}execs: $!\n";
+    return $listener = $socket if flock $slot, $LOCK_EX_NB;
+  }
 }
 
 # Returns whether the command goes on with a new agent. Meanwhile it blocks once its output has filled a pipe.
 sub await_agent {
-  while ($listener and -S $socket_path and not -l "${records}exit") {
+  while ($listener and not $is_killed and -S $socket_path and not -l "${records}exit") {
     select(my $readable = fd_set($listener), undef, undef, $POLL_SECONDS) > 0 or next;
     accept $agent, $listener or next;
     my %wanted;
@@ -123,7 +129,7 @@ sub handle_message {
   my ($command, $error_reader) = @_;
   local $SIG{CHLD} = 'DEFAULT';    # a handler would interrupt the read
   my ($kind, @details) = read_message() or return await_agent();
-  if ($kind eq 'kill') { undef $listener }
+  if ($kind eq 'kill') { $is_killed = 1 }
   elsif ($kind eq 'input') {
     $input = pack 'H*', $details[0];
     $repeated_input_bytes -= length substr $input, 0, $repeated_input_bytes, '';

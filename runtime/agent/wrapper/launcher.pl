@@ -7,7 +7,8 @@
 #   wrapper
 #   stream.sh RUN                       a wrapper inside that shell script
 #   terminal.sh RUN ROWS COLUMNS UID    the same, with a new terminal
-#   exec ID STREAMS [ROWS COLUMNS UID]  a wrapper for one command inside a running task (exec.pl)
+#   exec ID SLOTS STREAMS [ROWS COLUMNS UID]
+#                                       a wrapper for one command inside a running task (exec.pl)
 #   program SECONDS DIRECTORY ARGV...   runs a program; replies with stdout and stderr, then NUL and the status
 #   probe OWNER ACTION PATH MARKER      checks a directory (probe.pl)
 use strict;
