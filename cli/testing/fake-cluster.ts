@@ -106,7 +106,7 @@ export class FakeCluster {
     for (const handler of [...this.interrupts]) handler('SIGINT');
   }
 
-  private connection(cluster: string): Connection {
+  connection(cluster: string): Connection {
     const nothing = () => undefined;
     const log = { debug: nothing, info: nothing, warn: nothing, error: nothing, child: () => log };
     return {

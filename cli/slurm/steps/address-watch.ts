@@ -7,16 +7,17 @@ import { createServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { AGENT_URL_VARIABLE, TASK_TOKEN_VARIABLE } from '#protocol/agents/task-relay.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 
 const POLL_MS = 5_000;
 const ONCE = { retryTimeoutMs: 0 };
 
-/** Watches until the socket closes. Exits the process if the job has `--no-requeue`. */
+/** Watches until the socket closes. Exits the process if the job cannot be requeued. */
 export async function watchLocalAddress(socket: Socket, taskId: string): Promise<void> {
   const { [AGENT_URL_VARIABLE]: url, [TASK_TOKEN_VARIABLE]: token } = process.env;
   const address = socket.localAddress;
+  let hasWarned = false;
   while (url && token && address && !socket.destroyed) {
     await pause(POLL_MS, undefined, { ref: false });
     if (!(await isRemoved(address))) continue;
@@ -26,12 +27,26 @@ export async function watchLocalAddress(socket: Socket, taskId: string): Promise
       { url, token, cluster: DEFAULT_CLUSTER, owner: LOCAL_USER },
       error,
     );
-    const task = await agent.call('task.get', { taskId }, ONCE).catch(() => undefined);
+    const task = await agent.call('task.get', { taskId }, ONCE).catch((cause: Error) => {
+      if (hasWarned || isTransient(cause)) return undefined;
+      // Without a master's answer, it is not known that the address is gone for good.
+      process.stderr.write(`srun: warning: ${error.message}, and ${cause.message}\n`);
+      hasWarned = true;
+    });
     // A host that has only lost its link gets the address back before it reaches a master.
     if (task === undefined || socket.destroyed || !(await isRemoved(address))) continue;
     process.stderr.write(`srun: error: ${error.message}\n`);
     if (task.request.requeue === false) process.exit(1);
-    if (await agent.call('task.requeue', { taskId }, ONCE).catch(() => undefined)) return;
+    try {
+      await agent.call('task.requeue', { taskId }, ONCE);
+      return;
+    } catch (cause) {
+      if (isTransient(cause)) continue;
+      process.stderr.write(
+        `srun: error: the job cannot be requeued: ${(cause as Error).message}\n`,
+      );
+      process.exit(1);
+    }
   }
 }
 

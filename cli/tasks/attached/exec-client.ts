@@ -9,6 +9,7 @@ import {
   OUTPUT_CHANNELS,
   type TerminalSize,
 } from '#protocol/agents/attachment.ts';
+import { type ErrorCode, isTransient, type MesozooError } from '#protocol/core/errors.ts';
 import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { InputSource, Output } from '../../core/context.ts';
@@ -19,6 +20,13 @@ import { ReplayedInput } from './replayed-input.ts';
 
 /** One window may wait here and one in the agent. A source does not pause at once. */
 const REPLAY_BYTES = 4 * CHANNEL_WINDOW_BYTES;
+/** The agent is away, or has too many sessions. If the task has ended, the next probe shows it. */
+const PASSING_CODES: readonly ErrorCode[] = [
+  'NO_AGENT',
+  'NO_OUTPUT',
+  'NOT_RUNNING',
+  'LAUNCH_FAILED',
+];
 
 export type StreamRequest = CallRequest<'task.exec'> & { stream: true };
 
@@ -87,7 +95,10 @@ export class ExecClient {
         this.isInterruptPending = false;
       },
       exited: this.streams.ended,
-      lost: () => void this.resume(),
+      lost: () =>
+        void this.resume().catch(({ message }: Error) =>
+          this.streams.ended({ failure: `the command cannot be resumed: ${message}` }),
+        ),
     });
     this.attachment = attachment;
     if (this.isInterruptPending) attachment.interrupt();
@@ -104,7 +115,9 @@ export class ExecClient {
       // After a rollback, the agent would run the program a second time. Only output proves a start.
       const hasStarted = this.offsets.stdout + this.offsets.stderr > 0;
       const repeated = { ...request, ...(hasStarted && { argv: ['false'] }) };
-      const session = await connection.call('task.exec', repeated).catch(() => undefined);
+      const session = await connection.call('task.exec', repeated).catch((error: MesozooError) => {
+        if (!isTransient(error) && !PASSING_CODES.includes(error.code)) throw error;
+      });
       if (this.isClosed) return;
       if (session?.attemptId === attemptId) return this.attach(session as ExecTarget);
       await new Promise<void>((done) => connection.ports.clock.after(ATTACH_HEARTBEAT_MS, done));

@@ -73,6 +73,8 @@ export class Prober {
 
   /** `line` is what probe.pl has answered, if anything. */
   toObstacle({ kind, path }: Prerequisite, line = ''): Obstacle {
+    const failure = /^failed (\P{Cc}{1,160})/u.exec(line)?.[1];
+    if (failure) return { kind, path, message: `the agent cannot run a probe: ${failure}` };
     const [, verdict, errno] = /^(missing|broken) ([1-9]\d*)/.exec(line) ?? [];
     if (kind === 'sandbox' && verdict === 'missing') {
       const message = `other accounts cannot reach the sandboxes in ${this.sandboxes}: use a --data that all accounts may pass, not in /root`;
@@ -97,7 +99,7 @@ export class Prober {
       const timer = setTimeout(resolve, ANSWER_TIMEOUT_MS, undefined);
       void forkAs(['probe', owner, action, path, markerFile])
         .then(text)
-        .catch(() => undefined)
+        .catch(({ message }: Error) => `failed ${message}`)
         .then((line) => {
           clearTimeout(timer);
           this.calls.delete(key);
