@@ -138,6 +138,33 @@ describe('a gang', () => {
   });
 
   test.each([
+    [3, true, { state: 'TASK_STAGING', attempts: 2 }],
+    [3, false, { state: 'TASK_FAILED', exitCode: 3 }],
+    [0, true, { state: 'TASK_FINISHED', attempts: 1 }],
+  ])(
+    "exits with %i and requeue %s, beside a fault of another rank's host",
+    (exitCode, requeue, end) => {
+      const { cluster, start } = withAgents();
+      const { id, ranks } = start({
+        ...threeRanks,
+        requeue,
+        gang: { ranks: 3, endsWithFirst: true },
+      });
+      const state = exitCode === 0 ? 'TASK_FINISHED' : 'TASK_FAILED';
+      ranks[0]!.agent.status(ranks[0]!.attemptId, state, {
+        reason: 'REASON_COMMAND_EXITED',
+        exitCode,
+      });
+      ranks[1]!.agent.status(ranks[1]!.attemptId, 'TASK_KILLED', {
+        reason: 'REASON_TASK_KILLED',
+        failedWithHost: true,
+      });
+      cluster.run(12_000);
+      expect(cluster.get(id)).toMatchObject(end);
+    },
+  );
+
+  test.each([
     ['1.2.0', true, 1],
     ['1.2.0', false, 0],
     ['1.3.0', true, 0],

@@ -26,3 +26,19 @@ test.each<[string, { exitCode?: number; diskError?: string; obstacle?: Obstacle 
   const end = world.updates('t1.1').at(-1)!;
   expect([end.exitCode, end.failedWithHost ?? false]).toEqual([exitCode, failedWithHost]);
 });
+
+test.each([
+  ['MESOZOO_RANK', true],
+  ['OTHER', undefined],
+])('a killed command with the variable %s reports a broken mount: %s', (name, failedWithHost) => {
+  const world = AgentWorld.registered();
+  const command = { value: 'serve', environment: { variables: [{ name, value: '1' }] } };
+  const launch = launchMessage('t1.1', { info: { command } });
+  world.sendFromMaster({ ...launch, prerequisites: [directory] });
+  world.run(100);
+  world.processes.obstacle = broken;
+  world.sendFromMaster({ type: 'kill', attemptId: launch.attemptId, graceMs: 0 });
+  world.run(5_000);
+  const end = world.updates('t1.1').at(-1)!;
+  expect([end.state, end.failedWithHost]).toEqual(['TASK_KILLED', failedWithHost]);
+});

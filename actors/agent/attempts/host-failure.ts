@@ -40,7 +40,11 @@ export function checkHostAfterFailure(
   };
   // Frameworks and services have their own rules for a restart.
   const mayBeRequeued = task.prerequisites !== undefined && getInstance(attempt) === undefined;
-  if (!mayBeRequeued || !COMMAND_FAILURES.includes(status.reason)) {
+  // A rank is killed when another has failed, perhaps through a step or a peer on this host.
+  const isKilledRank =
+    attempt.stopping?.cause === 'requested' &&
+    task.info.command!.environment?.variables?.some(({ name }) => name === 'MESOZOO_RANK');
+  if (!mayBeRequeued || !(isKilledRank || COMMAND_FAILURES.includes(status.reason))) {
     report();
     return;
   }

@@ -40,6 +40,7 @@ export class GangController {
     const isCause = gang.firstFailure === undefined || explainsFailure(task, gang, status);
     if (!isLive(rank) && endsAll) {
       if (isCause) this.recordFirstFailure(task, gang, rank, status);
+      else if (status.failed_with_host) this.recordHostFault(task, gang, rank, status);
       // A kill would take from an evicted rank the time that it has after its warning.
       const isDue = (other: Rank) => isLive(other) && (isMain || other.state !== 'TASK_KILLING');
       if (isCause || isMain) killLaunches(this.deps.launches, task, gang.ranks.filter(isDue));
@@ -73,6 +74,16 @@ export class GangController {
     };
     gang.exitCode = rank.exitCode;
     gang.signal = rank.signal;
+  }
+
+  /** A failed command is not counted if a rank that was killed for it has found its host at fault. */
+  private recordHostFault(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
+    const { event: before, details } = gang.firstFailure!;
+    if (!before.startsWith('ATTEMPT_FAILED') || !details.reason?.startsWith('REASON_COMMAND_'))
+      return;
+    const event = toTaskEvent(task, { ...status, state: 'TASK_FAILED' });
+    const message = `rank ${gang.ranks.indexOf(rank)} on ${rank.hostname}: ${status.message}`;
+    if (event === 'AGENT_LOST') gang.firstFailure = { event, details: { ...details, message } };
   }
 
   /** Derives the task's state from the states of its ranks. */

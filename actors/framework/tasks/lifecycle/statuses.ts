@@ -40,7 +40,7 @@ export function toTaskEvent(
 ): TaskEventType {
   const mayRequeue = request.requeue !== false;
   // Its host has failed the task, so its exit code says nothing about it.
-  const isVictim = failedWithHost && losses < limits.lossesPerTask;
+  const isVictim = failedWithHost && state !== 'TASK_KILLED' && losses < limits.lossesPerTask;
   if (isVictim && mayRequeue && !chart.context.killRequested) return 'AGENT_LOST';
   if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))
     return 'ATTEMPT_FAILED_PERMANENTLY';
