@@ -291,3 +291,27 @@ test('the payload is not readable anywhere, and does not affect the idempotency 
   for (const text of [...tree, JSON.stringify([launched, view, cluster.events])])
     expect(text).not.toMatch(/hunter/);
 });
+
+test('the directory of a held task is proved when an agent comes, also by a new leader', () => {
+  cluster.run(4_000);
+  const taskId = cluster.submit({ ...request, held: true });
+  master = cluster.failOver(master);
+  const late = agent('a1', '1:2:3');
+  cluster.run(12_000);
+  late.directories.delete(`${cwd}/${cwdMarker}`);
+  cluster.failOver(master);
+  cluster.ask('task.release', { taskId });
+  cluster.run(12_000);
+  expect(cluster.get(taskId).attempt?.agentId).toBe('a1');
+});
+
+test('a task whose marker file was deleted too early says how to restore it', () => {
+  cluster.run(4_000);
+  const taskId = cluster.submit(request);
+  const late = agent('a1', '1:2:3', false);
+  cluster.run(12_000);
+  expect(cluster.ask('task.explain', { taskId }).summary).toContain(`"touch ${cwdMarker}"`);
+  late.directories.set(`${cwd}/${cwdMarker}`, '1:2:3');
+  cluster.run(12_000);
+  expect(cluster.get(taskId).attempt?.agentId).toBe('a1');
+});

@@ -120,8 +120,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
         if (submitted.directoryMarker && !task.chart.isFinal) taskStore.markDirty(submitted);
         // The task may have been launched or held in the meantime.
         if (hasRequest(task)) this.requests.enqueue(task);
+        // Or it is an array, and was released.
+        for (const other of task.array ? this.requests.tasksWithDirectory : [])
+          if (other.element?.array === task) this.requests.enqueue(other);
       },
     });
+    taskStore.changeListeners.push((task) => this.directories.onTaskChanged(task));
     const lifecycleDeps = {
       clock,
       client: deps.client,

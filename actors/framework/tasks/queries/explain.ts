@@ -4,6 +4,7 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { Requirement } from '#protocol/resources/constraints.ts';
 import { containerConstraints } from '#protocol/tasks/spec/container-request.ts';
+import { markerFilePattern } from '#protocol/tasks/spec/task-info.ts';
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import { listPrerequisites } from '../lifecycle/prerequisites.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
@@ -30,7 +31,7 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
     return explainArray(deps, task);
   const known = { ...explainState(deps, task), ...explainBorrowing(task) };
   const { chart } = task;
-  const { directoryAgents } = getSubmittedTask(task);
+  const { directoryAgents, directoryMarker = '' } = getSubmittedTask(task);
   const path = task.request.cwd ?? '';
   const isWaiting = directoryAgents !== undefined && !chart.isFinal && !chart.isActive;
   const directory = isWaiting ? { path, agents: directoryAgents } : undefined;
@@ -48,13 +49,17 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
         ? deps.launches.explainLaunch((unreachableRank ?? task.attempt!).attemptId)
         : undefined;
   if (reply === undefined) return { ...common, ...known };
+  const remedy =
+    mayControl && directoryAgents?.length === 0 && markerFilePattern.test(directoryMarker)
+      ? `; if its marker file was deleted, run "touch ${directoryMarker}" there`
+      : '';
   return {
     ...common,
     ...known,
     ...(mayControl ? reply : redactPath(reply, path)),
     ...(directory &&
       excludesAllAgents('directory', reply) && {
-        summary: `no connected agent is known to share the directory ${mayControl ? `${path}, ` : ''}in which it was submitted`,
+        summary: `no connected agent is known to share the directory ${mayControl ? `${path}, ` : ''}in which it was submitted${remedy}`,
       }),
     ...explainMissingRuntime(task, reply),
     ...(!chart.isActive && explainObstacles(deps, task, reply)),

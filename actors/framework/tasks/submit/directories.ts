@@ -45,6 +45,8 @@ export class TaskDirectories {
   private readonly deps: DirectoriesDeps;
   private readonly known = new Map<string, CachedProbe>();
   private readonly probes = new Map<string, DirectoryFound[]>();
+  /** The tasks whose marker file no agent has seen. It may be gone before they are queued. */
+  private readonly unproved = new Set<Task>();
   private probedAtMs = 0;
   /** The position of the directory with which the next interval begins. */
   private nextDirectory = 0;
@@ -97,21 +99,26 @@ export class TaskDirectories {
     });
   }
 
-  /** Probes new agents for the directories of the queued tasks. */
+  onTaskChanged(task: Task): void {
+    if (task.directoryAgents?.length === 0 && !task.chart.isFinal) this.unproved.add(task);
+    else this.unproved.delete(task);
+  }
+
+  /** Probes new agents for the directories of the queued and the unproved tasks. */
   tick(queued: Iterable<Task>): void {
     const nowMs = this.deps.clock.monotonicMs();
     if (nowMs - this.probedAtMs < PROBE_INTERVAL_MS) return;
     this.probedAtMs = nowMs;
     for (const [key, { usedMs }] of this.known)
       if (nowMs - usedMs > CACHE_TTL_MS) this.known.delete(key);
-    this.deps.slicer.runIfIdle(this, this.probeFor(queued));
+    this.deps.slicer.runIfIdle(this, this.probeFor(concat(queued, this.unproved)));
   }
 
-  private *probeFor(queued: Iterable<Task>): WeightedSteps {
+  private *probeFor(waiting: Iterable<Task>): WeightedSteps {
     const directories = new Map<string, Task[]>();
     // Tasks share their list of agents, which may be long, so each list is serialized once.
     const [numbersByList, numbersByText] = [new Map<object, number>(), new Map<string, number>()];
-    for (const task of queued) {
+    for (const task of waiting) {
       const { directoryAgents, directoryMarker } = getSubmittedTask(task);
       if (directoryAgents === undefined) continue;
       if (!numbersByList.has(directoryAgents)) {
@@ -144,10 +151,15 @@ export class TaskDirectories {
   private *setAgents(tasks: readonly Task[], agents: readonly AgentId[]): WeightedSteps {
     for (const task of tasks) {
       getSubmittedTask(task).directoryAgents = agents;
+      this.unproved.delete(task);
       this.deps.onMoreAgents(task);
       yield;
     }
   }
+}
+
+function* concat(...lists: Iterable<Task>[]): Iterable<Task> {
+  for (const list of lists) yield* list;
 }
 
 /** Throws NO_DIRECTORY if every host has answered that it lacks the directory. */
