@@ -8,6 +8,7 @@ import { requestResumableExec } from './resumable-exec.ts';
 const RELAY = `
 $0 = 'mesozoo-relay';
 $SIG{$_} = 'IGNORE' for keys %SIG;
+$SIG{IO} = 'DEFAULT';
 my ($AF_INET, $SOCK_STREAM, $IPPROTO_TCP, $TCP_NODELAY) = (2, 1, 6, 1);
 my ($port, @others) = @ARGV;
 sub open_port {

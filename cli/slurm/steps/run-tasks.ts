@@ -52,6 +52,8 @@ export async function runTasks(
     startTimer(KILL_WAIT_SECONDS, () => signalAll('SIGKILL'));
   };
   for (const signal of PASSED_SIGNALS) process.on(signal, () => signalAll(signal));
+  // The srun outside the job has gone, and this one is about to be killed (exec.pl).
+  process.on('SIGIO', () => signalAll('SIGKILL'));
   process.title = `${SRUN_TITLE}step ${label}`;
   const limit = startTimer(options.read('time', limitSeconds), () => {
     timedOut = true;

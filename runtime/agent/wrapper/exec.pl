@@ -18,6 +18,7 @@ my ($CHUNK_BYTES, $FINAL_CHUNKS_MAX) = (65536, 64);
 # SIGCHLD interrupts select, unless it arrives just before the call; this timeout covers that race.
 my $POLL_SECONDS = 0.2;
 my $START_SECONDS = 5;
+my ($NOTICE_PAUSES_MAX, $NOTICE_PAUSE_SECONDS) = (300, 0.01);
 my ($stdin, $pty_master, %outputs, $input, $replies);
 my ($AF_UNIX, $SOCK_STREAM, $BACKLOG, $LOCK_EX_NB) = (1, 1, 128, 6);
 # More than can be on its way to the client: a channel's window, and the buffers of the socket and the agent.
@@ -118,11 +119,20 @@ sub relay_until_exit {
     my $readable = fd_set($agent, length $replies ? () : values %outputs);
     my $writable = fd_set(length $replies ? $agent : (), length $input ? $stdin : ());
     select($readable, $writable, undef, $POLL_SECONDS) > 0 or next;
-    handle_message($command, $error_reader) or return 128 + 9 if vec $readable, fileno $agent, 1;
+    handle_message($command, $error_reader) or return announce_kill($command) if vec $readable, fileno $agent, 1;
     pass_input() if length $input;
     read_output($_) for length $replies ? () : keys %outputs;
     substr $replies, 0, send($agent, $replies, $MSG_DONTWAIT) // 0, '' if length $replies;
   }
+}
+
+# A command with an ID gets SIGIO first, at which srun records the end of its step. Other programs die of it.
+sub announce_kill {
+  my ($command) = @_;
+  if ($socket_path and kill 'IO', $command) {
+    waitpid($command, $WNOHANG) ? last : pause($NOTICE_PAUSE_SECONDS) for 1 .. $NOTICE_PAUSES_MAX;
+  }
+  return 128 + 9;
 }
 
 sub handle_message {

@@ -88,6 +88,9 @@ describe('ssh into a job', { timeout }, () => {
     );
     expect(page).toContain('gpu1');
     await expect.poll(async () => (await gpu1.run('pgrep -u ada -a python3')).out).toBe('');
+    await expect
+      .poll(() => runAsAda('sacct -nP -j 3 -o JobID,State'), { timeout: 60_000, interval: 1000 })
+      .not.toMatch(/\.\d+\|RUNNING/);
   });
 
   test('a host outside the cluster connects through one inside', async () => {
