@@ -100,7 +100,7 @@ function* checkProcesses(data: DataDirectory): Verdicts {
 }
 
 /** Any directory in the data directory may be a disk of its own. */
-function* checkDisks(data: DataDirectory): Verdicts {
+export function* checkDisks(data: DataDirectory): Verdicts {
   let root = data.path;
   while (!existsSync(root)) root = dirname(root);
   const names = globSync('{logs,coord-*,master-*,agent-*}', { cwd: data.path });

@@ -81,8 +81,23 @@ Examples:
     if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
     for (const reply of (await failingLogs) ?? [])
       context.report(`mesozoo: ${sanitize(formatLogFailure(reply))}`);
+    if (health.status === 'unavailable')
+      // The user need not have access to a data directory.
+      for (const text of await listFullDisks().catch(() => []))
+        context.report(`mesozoo: on this host, ${sanitize(text)}`);
     return healthExitCodes[health.status];
   });
+}
+
+/** A server whose disk is full cannot say so itself. */
+async function listFullDisks(): Promise<string[]> {
+  const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
+  const { checkDisks } = await import('#supervisor/diagnostics/host-checks.ts');
+  const { SYSTEM_DATA_DIRECTORY } = await import('#supervisor/core/default-data.ts');
+  const own = resolveDataDirectory({});
+  const data = own.exists() ? own : resolveDataDirectory({ data: SYSTEM_DATA_DIRECTORY });
+  const verdicts = await Array.fromAsync(data.exists() ? checkDisks(data) : []);
+  return verdicts.filter(({ level }) => level === 'error').map(({ text }) => text);
 }
 
 function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {

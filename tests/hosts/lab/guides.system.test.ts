@@ -108,3 +108,12 @@ describe('ssh into a job', { timeout }, () => {
     expect(steps).toEqual([]);
   });
 });
+
+test('status names the full disk of the only server', { timeout }, async () => {
+  await head.fillDisk();
+  const writeAndAsk = 'timeout 5 mesozoo submit --detach -- true; mesozoo status';
+  await expect
+    .poll(async () => (await head.run(writeAndAsk)).all, { timeout: 120_000 })
+    .toContain('on this host, the disk of /var/lib/mesozoo is full');
+  expect((await head.run('mesozoo status', 'ada')).all).toContain('is full');
+});
