@@ -1,5 +1,8 @@
 /** Limits for an ordinary account, however it starts the cluster. The cases run in order. */
+import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
+import { installOnce } from '../hosts/lab/packages.ts';
+import { packCheckout } from '../operations/upgrade/release.ts';
 import { type Account, useGuest } from './harness/guest.ts';
 
 const guest = useGuest();
@@ -104,4 +107,37 @@ test('a scope that the user has made keeps its servers and tasks, and bounds the
   expect(await guest.run('anna', `${scope} mesozoo up --detach ${SMALL}`)).toContain('0.6 GiB');
   expect(await guest.run('anna', `${SUBMIT} -- cat /proc/self/cgroup`)).toContain('/mine.scope/');
   await expectLimitEnforced();
+});
+
+test('as in "Set up a lab", the package of root starts after the mounts, and runs her job', async () => {
+  await guest.run('anna', 'mesozoo down; rm -rf .mesozoo .config/mesozoo .local/bin');
+  // The guest has no network, so npm runs outside it.
+  const prefix = await installOnce(await packCheckout());
+  const files = execFileSync('tar', ['-c', '-C', prefix, 'bin', 'lib'], { maxBuffer: 2 ** 30 });
+  const install =
+    'tar -x -C /usr/local; install /opt/mesozoo/.mesozoo/bin/nats-server /usr/local/bin';
+  await guest.run('root', install, files);
+  const slowMount = `[Unit]
+    Before=remote-fs.target
+    [Service]
+    Type=oneshot
+    RemainAfterExit=yes
+    ExecStart=/bin/sleep 15
+    [Install]
+    WantedBy=remote-fs.target`;
+  const enable = 'cat >/etc/systemd/system/homes.service; systemctl enable homes remote-fs.target';
+  await guest.run('root', enable, slowMount);
+  // On a busy host, `up` stops waiting before the cluster is ready.
+  await guest.run('root', `mesozoo up --at-boot ${SMALL} || systemctl is-active mesozoo`);
+  await guest.waitUntil('root', 'mesozoo status && ls /var/lib/mesozoo/cluster.json');
+
+  await guest.reboot();
+  await guest.waitUntil('root', 'cd /tmp; mesozoo status');
+  const readTime = async (unit: string, event: string) =>
+    Number(await guest.run('root', `systemctl show --value -p ${event}TimestampMonotonic ${unit}`));
+  const mountedAt = await readTime('homes', 'ActiveEnter');
+  expect(mountedAt).toBeGreaterThan(0);
+  expect(await readTime('mesozoo', 'InactiveExit')).toBeGreaterThan(mountedAt);
+  const job = "sbatch --wait --wrap 'id -un'; cat slurm-1.out";
+  expect(await guest.run('anna', job)).toBe('Submitted batch job 1\nanna');
 });
