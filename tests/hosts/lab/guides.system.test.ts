@@ -109,6 +109,21 @@ describe('ssh into a job', { timeout }, () => {
   });
 });
 
+test('a job whose step loses its home on another node runs again', { timeout }, async () => {
+  const script =
+    'srun sh -c "echo >begun\\$SLURM_PROCID; until [ -e go ]; do sleep 1; done; cat ~/go"';
+  const job = await head.runOk(`sbatch --parsable -N2 --wrap 'hostname >first; ${script}'`, 'bob');
+  const first = await head.runOk('until [ -e begun1 ]; do sleep 1; done; cat first', 'bob');
+  const [sound, broken] = first === 'head' ? [head, gpu1] : [gpu1, head];
+  await broken.runOk('umount --lazy /home');
+  await sound.runOk('touch go', 'bob');
+  await expect
+    .poll(() => head.runOk(`squeue -h -j ${job} -o %T`), { timeout: 120_000, interval: 1000 })
+    .toBe('PENDING');
+  await broken.mount();
+  await head.runOk(`mesozoo wait ${job}`);
+});
+
 test('status names the full disk of the only server', { timeout }, async () => {
   await head.fillDisk();
   const writeAndAsk = 'timeout 5 mesozoo submit --detach -- true; mesozoo status';
