@@ -90,6 +90,9 @@ describe('ssh into a job', { timeout }, () => {
     );
     expect(page).toContain('gpu1');
     await expect.poll(async () => (await gpu1.run('pgrep -u ada -a python3')).out).toBe('');
+    await expect
+      .poll(() => runAsAda('sacct -nP -j 3 -o JobID,State'), { timeout: 60_000, interval: 1000 })
+      .not.toMatch(/\.\d+\|RUNNING/);
   });
 
   test('a host outside the cluster connects through one inside', async () => {
@@ -200,4 +203,28 @@ describe('Images on a shared cluster', { timeout }, () => {
     await expectNothingLeft(job);
     expect(await runAsAda('cat log')).toBe(log);
   });
+});
+
+test('a job whose step loses its home on another node runs again', { timeout }, async () => {
+  const script =
+    'srun sh -c "echo >begun\\$SLURM_PROCID; until [ -e go ]; do sleep 1; done; cat ~/go"';
+  const job = await head.runOk(`sbatch --parsable -N2 --wrap 'hostname >first; ${script}'`, 'bob');
+  const first = await head.runOk('until [ -e begun1 ]; do sleep 1; done; cat first', 'bob');
+  const [sound, broken] = first === 'head' ? [head, gpu1] : [gpu1, head];
+  await broken.runOk('umount --lazy /home');
+  await sound.runOk('touch go', 'bob');
+  await expect
+    .poll(() => head.runOk(`squeue -h -j ${job} -o %T`), { timeout: 120_000, interval: 1000 })
+    .toBe('PENDING');
+  await broken.mount();
+  await head.runOk(`mesozoo wait ${job}`);
+});
+
+test('status names the full disk of the only server', { timeout }, async () => {
+  await head.fillDisk();
+  const writeAndAsk = 'timeout 5 mesozoo submit --detach -- true; mesozoo status';
+  await expect
+    .poll(async () => (await head.run(writeAndAsk)).all, { timeout: 120_000 })
+    .toContain('on this host, the disk of /var/lib/mesozoo is full');
+  expect((await head.run('mesozoo status', 'ada')).all).toContain('is full');
 });
