@@ -16,7 +16,10 @@ import { DAY_MS } from '#protocol/tasks/history-api.ts';
 import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
 import { writeMissingLimits } from '#runtime/agent/cgroups/missing-limits.ts';
 import { placeTasks } from '#runtime/agent/cgroups/task-scope.ts';
+import { probeSandbox } from '#runtime/agent/containers/bubblewrap.ts';
 import { ContainerProcesses } from '#runtime/agent/containers/container-processes.ts';
+import { findContainerAddresses } from '#runtime/agent/containers/docker/bridge.ts';
+import { chooseEngineSocket } from '#runtime/agent/containers/docker/socket.ts';
 import { EngineMonitor } from '#runtime/agent/containers/engine-monitor.ts';
 import { detectHostResources } from '#runtime/agent/host/host-resources.ts';
 import { LocalHostShutdown } from '#runtime/agent/host/host-shutdown.ts';
@@ -96,9 +99,10 @@ void runProcess({
     const isPlaced = isolation === 'none' || config.cgroupRoot !== undefined;
     const placement = isPlaced ? undefined : await placeTasks(config, log);
     const cgroups = new CgroupManager({ ...config, isolation, placement });
-    const processes = new ContainerProcesses(sandboxes, log, cgroups, config);
-    const containerCapabilities = await processes.probeContainerCapabilities();
-    const lending = await processes.probeLending(
+    const dockerSocket = chooseEngineSocket(config.data, config.dockerSocket, process.env);
+    const processes = new ContainerProcesses(sandboxes, log, cgroups, { ...config, dockerSocket });
+    const [ofEngine, noSandbox] = await Promise.all([processes.probeEngine(), probeSandbox()]);
+    const lending = processes.probeLending(
       config.lendableCpus === 0 ? '--lendable-cpus 0' : undefined,
     );
     const closesNodes = toAttributes(cgroups.getCapabilities())['limits.devices'] === 'yes';
@@ -110,11 +114,11 @@ void runProcess({
     const { gpus, capability } = detection.current;
     const capabilities = [
       ...cgroups.getCapabilities().map((each) => requireDeviceNodes(each, gpus)),
-      ...containerCapabilities,
+      { name: 'sandbox', missing: noSandbox },
       capability,
       ...lending,
     ];
-    log.info('isolation', { capabilities: formatCapabilities(capabilities) });
+    log.info('isolation', { capabilities: formatCapabilities([...capabilities, ...ofEngine]) });
     const stop = new ShutdownTrigger(config);
     if (!stop.onlyCleansUp) {
       writeMissingLimits(config.data, formatMissingLimits(capabilities));
@@ -123,20 +127,27 @@ void runProcess({
     if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);
     const proxyDirectory = config.proxyDirectory ?? join(config.data, 'proxy');
     const { proxyHost, dnsPort } = config;
-    let bridgeAddress = isLoopback(proxyHost) ? await processes.findBridgeAddress() : undefined;
+    let addresses = await findContainerAddresses(processes, proxyHost);
     // The proxy starts first, because it can serve its stored catalog without NATS.
     const proxy = stop.onlyCleansUp
       ? undefined
-      : new ProxyClient(proxyDirectory, { host: proxyHost, dnsPort, bridgeAddress }, log);
-    const engine = new EngineMonitor({
-      processes,
-      log,
-      async onStarted() {
-        if (!isLoopback(proxyHost)) return;
-        bridgeAddress = await processes.findBridgeAddress();
-        proxy?.setBridgeAddress(bridgeAddress);
+      : new ProxyClient(
+          proxyDirectory,
+          { host: proxyHost, dnsPort, ...(isLoopback(proxyHost) && addresses) },
+          log,
+        );
+    const engine = new EngineMonitor(
+      {
+        processes,
+        log,
+        data: config.data,
+        async onStarted() {
+          addresses = await findContainerAddresses(processes, proxyHost);
+          if (isLoopback(proxyHost)) proxy?.setContainerAddresses(addresses);
+        },
       },
-    });
+      ofEngine,
+    );
     const hostShutdown = new LocalHostShutdown(proxyDirectory, config);
     let actor: AgentActor | undefined;
     const connected = await stop.connect(log, () => actor?.pingIntervalMs);
@@ -203,9 +214,10 @@ void runProcess({
         cgroups.limitAllTasks(total.mem, config.agentsPerHost);
         const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
         const listOwnGpus = () => detection.current.gpus?.own ?? [];
+        const getBridgeAddress = () => addresses.bridgeAddress ?? addresses.hostAddress;
         const describeHost = () => ({
           gpus: detection.current.gpus,
-          bridgeAddress,
+          bridgeAddress: getBridgeAddress(),
           total: addResources({ ...total, gpus: 0 }, toGpuResources(listOwnGpus(), listOwnGpus())),
           attributes: {
             ...toAttributes([
@@ -215,7 +227,7 @@ void runProcess({
             ]),
             ...toGpuAttributes(listOwnGpus(), config.attributes),
             ...(nodeName && { nodeName }),
-            ...((bridgeAddress || !isLoopback(proxyHost)) && { [PROXY_ATTRIBUTE]: 'yes' }),
+            ...((getBridgeAddress() || !isLoopback(proxyHost)) && { [PROXY_ATTRIBUTE]: 'yes' }),
             ...(proxyHost !== DEFAULT_PROXY_HOST && { [PROXY_HOST_ATTRIBUTE]: proxyHost }),
             ...config.attributes,
           },
@@ -261,7 +273,7 @@ void runProcess({
         // The actor starts synchronously after this, and claims its containers before orphans are
         // removed.
         void processes.removeOrphans();
-        if (config.dockerSocket !== 'off') engine.start();
+        engine.start();
         return actor;
       },
       isReady: () => connected.transport.isConnected() && actor?.state() === 'registered',

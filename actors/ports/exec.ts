@@ -85,6 +85,8 @@ export function wrapExecHandlers(
 export interface ProbeTarget {
   readonly host: string;
   readonly port: number;
+  /** Set if `host` is the address of this sandbox's container, to which the host may have no route. */
+  readonly sandbox?: string;
   readonly http?: {
     readonly path: string;
     readonly isSecure: boolean;

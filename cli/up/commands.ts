@@ -115,7 +115,7 @@ export function addHostOptions(command: Command): Command {
     )
     .option(
       '--docker-socket <path>',
-      'socket of the Docker engine, or "off" (default: /var/run/docker.sock)',
+      'socket of the Docker engine, or "off" (default: as for the docker command)',
     )
     .addOption(new Option('--container-mounts <directories>', 'has no effect').hideHelp())
     .option(

@@ -74,6 +74,8 @@ export const catalogEntry = record({
   portNames: optional(table(list(text(64)))),
   /** The services that this one refers to from a container with a network of its own. */
   bridgedLinks: optional(list(text(64))),
+  /** The same from an image on the network `host`, which under rootless Docker is not the host's. */
+  hostNetworkLinks: optional(list(text(64))),
   /** The keys of its private networks. Agents remove the networks that no entry has. */
   networks: optional(list(anyText)),
   /** The ids of the local images that its restarts and its next rollback need. Agents keep them. */

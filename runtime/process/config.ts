@@ -335,13 +335,11 @@ const schemas = {
       /** This agent's position among them, which selects its share of the GPUs. */
       agentNumber: integer.min(1).max(1000).optional(),
       attributes: attributes.default({}),
-      /** The socket of the Docker engine. */
+      /** The socket of the Docker engine. `chooseEngineSocket` has the default. */
       dockerSocket: z
         .string()
         .regex(/^(\/.+|off)$/, 'the path of a socket, or off')
-        .default(
-          /^unix:\/\/(.+)/.exec(process.env.DOCKER_HOST ?? '')?.[1] ?? '/var/run/docker.sock',
-        ),
+        .optional(),
       /** Has no effect. Accepted so that a command line of release 1.2 still works. */
       containerMounts: z.string().optional(),
       /**

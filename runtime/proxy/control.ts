@@ -36,13 +36,19 @@ export const proxyFiles = {
 export const HEARTBEAT_MS = 1000;
 const STOP_TIMEOUT_MS = 5000;
 
-export interface ProxySettings {
+export interface ProxySettings extends ContainerAddresses {
   /** The IP address of all listeners. */
   readonly host: string;
   /** 0 disables DNS. */
   readonly dnsPort: number;
-  /** A second address, for the services that containers on a bridge refer to. */
+}
+
+/** A proxy on loopback also listens at one of these, for the services that containers refer to. */
+export interface ContainerAddresses {
+  /** That of Docker's default bridge. */
   readonly bridgeAddress?: string | undefined;
+  /** The host's own, for rootless Docker. Its containers connect as a process of the host does. */
+  readonly hostAddress?: string | undefined;
 }
 
 /** Overrides the catalog while its connection lasts, for an agent that stops without a master. */
@@ -71,7 +77,12 @@ const isCatalog = record({
 export const isControlRequest = union<ControlRequest>('type', {
   apply: {
     catalog: isCatalog,
-    settings: record({ host: anyText, dnsPort: integer(), bridgeAddress: optional(anyText) }),
+    settings: record({
+      host: anyText,
+      dnsPort: integer(),
+      bridgeAddress: optional(anyText),
+      hostAddress: optional(anyText),
+    }),
   },
   withdraw: { endpointId: anyText, state: oneOf(['draining', 'stopping']) },
   status: {},

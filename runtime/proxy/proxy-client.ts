@@ -21,6 +21,7 @@ import { raisePriority } from '../basics/cpu-priority.ts';
 import { spawnWithLog } from '../basics/log-file.ts';
 import { getProgramArgs } from '../process/programs.ts';
 import {
+  type ContainerAddresses,
   type ControlRequest,
   connectToProxy,
   HEARTBEAT_MS,
@@ -76,8 +77,8 @@ export class ProxyClient implements ServiceProxy {
     this.send({ type: 'apply', catalog, settings: this.settings, wantsMetrics: true });
   }
 
-  setBridgeAddress(bridgeAddress: string | undefined): void {
-    this.settings = { ...this.settings, bridgeAddress };
+  setContainerAddresses({ bridgeAddress, hostAddress }: ContainerAddresses): void {
+    this.settings = { ...this.settings, bridgeAddress, hostAddress };
     this.apply(this.catalog);
   }
 

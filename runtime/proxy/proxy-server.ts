@@ -60,7 +60,8 @@ export class ProxyServer {
 
   /** Resolves when each port is bound or has an error in the report. Connections stay open. */
   async apply(entries: readonly CatalogEntry[], settings: ProxySettings): Promise<void> {
-    const { host, dnsPort, bridgeAddress } = settings;
+    const { host, dnsPort, bridgeAddress, hostAddress } = settings;
+    const secondHost = bridgeAddress ?? hostAddress;
     const { wanted, zone } = this;
     zone.update(entries);
     this.updateBalancers(new Map(entries.map((entry) => [entry.name, entry])));
@@ -72,14 +73,17 @@ export class ProxyServer {
       want('dns/tcp', dnsPort, () => bindTcpDns(zone, dnsPort, host));
     }
     const bridged = new Set(entries.flatMap(({ bridgedLinks = [] }) => bridgedLinks));
+    if (hostAddress !== undefined)
+      for (const name of entries.flatMap(({ hostNetworkLinks = [] }) => hostNetworkLinks))
+        bridged.add(name);
     for (const { name, listeners } of entries)
       for (const { port, protocol } of listeners) {
         const balancer = this.balancers.get(getBalancerKey(name, port))!;
         const create = () => createListener(protocol, balancer);
         want(`${name} ${protocol}`, port, () => create().listen(port, host, BACKLOG));
-        if (bridgeAddress !== undefined && bridged.has(name))
-          want(`${name} ${protocol} ${bridgeAddress}`, port, () =>
-            admitContainers(create(), bridgeAddress, balancer).listen(port, bridgeAddress, BACKLOG),
+        if (secondHost !== undefined && bridged.has(name))
+          want(`${name} ${protocol} ${secondHost}`, port, () =>
+            admitContainers(create(), settings, balancer).listen(port, secondHost, BACKLOG),
           );
       }
     for (const [key, listener] of this.bound) {
@@ -162,8 +166,12 @@ function createListener(protocol: CatalogListener['protocol'], balancer: Balance
   });
 }
 
-function admitContainers(server: Server, bridgeAddress: string, { traffic }: Balancer): Server {
-  const containers = new BridgeClients(bridgeAddress);
+function admitContainers(
+  server: Server,
+  { bridgeAddress, hostAddress }: ProxySettings,
+  { traffic }: Balancer,
+): Server {
+  const containers = bridgeAddress ? new BridgeClients(bridgeAddress) : new Set([hostAddress]);
   return server.prependListener('connection', (socket) => {
     const { remoteAddress: client = '' } = socket;
     if (containers.has(client)) return;

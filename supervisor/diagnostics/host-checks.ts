@@ -42,6 +42,7 @@ export function checkHost(
     disk: checkDisks(data),
     limits: checkLimits(data),
     cgroups: checkCgroups(data),
+    engine: checkEngine(data),
     clock: checkClock(data),
   });
 }
@@ -155,6 +156,11 @@ function* checkCgroups(data: DataDirectory): Verdicts {
     yield warning(
       `${unit} has no slice of its own, so its tasks yield to other services: repeat "mesozoo up --at-boot"`,
     );
+}
+
+function* checkEngine(data: DataDirectory): Verdicts {
+  const [engine, ...gaps] = readMissingLimits(data.resolve('agent-1'), 'engine')?.split('\n') ?? [];
+  if (engine) yield* [ok(engine), ...gaps.map(warning)];
 }
 
 function* checkClock(data: DataDirectory): Verdicts {

@@ -119,7 +119,7 @@ export class TestAgent {
   }
 
   async removeOrphans(): Promise<void> {
-    await this.processes.probeContainerCapabilities();
+    await this.processes.probeEngine();
     await this.processes.removeOrphans();
   }
 }

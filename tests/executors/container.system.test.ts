@@ -210,7 +210,7 @@ describe('the container executor', () => {
       const [killed, left] = await Promise.all([at.start(WAIT), at.start(POLITE)]);
       await engine.stop('SIGKILL');
       await fails({}, 'is not responding');
-      expect(await at.agent.processes.probeContainerCapabilities()).toContainEqual({
+      expect(await at.agent.processes.probeEngine()).toContainEqual({
         name: 'docker',
         missing: expect.stringContaining('start it'),
       });

@@ -8,8 +8,8 @@ import { type ExecutorFixture, eventually, findTaskProcesses, WAIT } from './fix
 export function testRevocableContainers(at: ExecutorFixture): void {
   it('puts a revocable container below an idle cgroup at the top of cgroup v1, or refuses it', async () => {
     const { processes } = at.agent;
-    await processes.probeContainerCapabilities();
-    const [, images] = await processes.probeLending();
+    await processes.probeEngine();
+    const [, images] = processes.probeLending();
     const task = { ...at.task(WAIT), revocable: true };
     const launched = at.agent.launch(task);
     if (!existsSync('/sys/fs/cgroup/cpu/cpu.idle')) {
@@ -38,7 +38,7 @@ export function testRevocableContainers(at: ExecutorFixture): void {
     at.agent.open();
     const adopted = at.agent.adopt(running);
     expect(read(`${parent}/cpu.idle`)).toBe('1\n');
-    await at.agent.processes.probeLending();
+    at.agent.processes.probeLending();
     at.agent.processes.lending!.raisePriority(task.attemptId, 2);
 
     at.release(adopted);

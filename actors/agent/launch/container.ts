@@ -126,7 +126,7 @@ export function resolveAddress(
   // Prefer the container's address: Docker's proxy accepts connections even if nothing listens
   // behind it.
   if (container.address !== undefined)
-    return { host: container.address, port: published?.port ?? port };
+    return { host: container.address, port: published?.port ?? port, sandbox: container.sandbox };
   if (published === undefined || published.isUnbound) return undefined;
   return { host: published.hostAddress ?? '127.0.0.1', port: published.hostPort };
 }

@@ -23,12 +23,15 @@ import { isLoopback } from '../../shared/http/server.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { buildLaunchSpec, withVariables } from './launch-spec.ts';
-import { withServiceNetwork } from './service-network.ts';
+import {
+  type HostAttributes,
+  hasRootlessDocker,
+  withReachablePorts,
+  withServiceNetwork,
+} from './service-network.ts';
 
-export type HostAddresses = Pick<
-  AgentOptions,
-  'hostname' | 'ip' | 'proxyHost' | 'bridgeAddress' | 'bindAddress'
->;
+export type HostAddresses = HostAttributes &
+  Pick<AgentOptions, 'hostname' | 'ip' | 'proxyHost' | 'bridgeAddress' | 'bindAddress'>;
 
 /** Docker resolves this name to the host's address on the container's network. */
 const GATEWAY_NAME = 'host.mesozoo.internal';
@@ -43,7 +46,11 @@ export function buildInterpolatedSpec(
   const { sealed, secrets } = task.info.command!;
   const { references, attachment } = (sealed === undefined ? undefined : seal.unseal(sealed)) ?? {};
   const build = (filled: AssignedTask) =>
-    withServiceNetwork(buildLaunchSpec(filled, host.hostname, seal), host, attachment);
+    withServiceNetwork(
+      withReachablePorts(buildLaunchSpec(filled, host.hostname, seal), host),
+      host,
+      attachment,
+    );
   if (references === undefined) return { spec: build(task), exec };
   const secretValues = secrets === undefined ? {} : seal.unseal(secrets)!.variables;
   const interpolator = new Interpolator(task.info, host, references, secretValues);
@@ -168,8 +175,9 @@ class Interpolator {
 
   private getProxyHost(): string {
     const { proxyHost = '127.0.0.1', ip = '127.0.0.1', bridgeAddress } = this.host;
-    const { network = 'HOST' } = this.info.container?.docker ?? {};
-    if (network !== 'HOST' && bridgeAddress !== undefined) return bridgeAddress;
+    const { network = 'HOST', image } = this.info.container?.docker ?? {};
+    const isSeparate = network !== 'HOST' || (image !== undefined && hasRootlessDocker(this.host));
+    if (isSeparate && bridgeAddress !== undefined) return bridgeAddress;
     if (proxyHost !== '0.0.0.0' && proxyHost !== '::') return proxyHost;
     if (network === 'HOST') return '127.0.0.1';
     return isLoopback(ip) ? GATEWAY_NAME : ip;

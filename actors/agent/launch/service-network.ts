@@ -1,9 +1,29 @@
 /** Decides which networks a service's container joins, and where on the host its ports are bound. */
 
+import { ENGINE_ATTRIBUTE, ROOTLESS_DOCKER } from '#protocol/agents/engines.ts';
 import { DEFAULT_PROXY_HOST } from '#protocol/services/catalog.ts';
 import type { NetworkAttachment } from '#protocol/services/spec/networks.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { AgentOptions } from '../model/options.ts';
+
+export type HostAttributes = Partial<Pick<AgentOptions, 'attributes'>>;
+
+/** The network `host` of rootless Docker is the engine's own, which nothing outside it can reach. */
+export function hasRootlessDocker({ attributes }: HostAttributes): boolean {
+  return attributes?.[ENGINE_ATTRIBUTE] === ROOTLESS_DOCKER;
+}
+
+/** Where a container cannot have the host's network, publishes its allocated ports instead. */
+export function withReachablePorts(spec: LaunchSpec, host: HostAttributes): LaunchSpec {
+  const { container, env } = spec;
+  if (container?.kind !== 'image' || container.network !== 'host') return spec;
+  if (!hasRootlessDocker(host) || !env.MESOZOO_PORTS) return spec;
+  const ports = env.MESOZOO_PORTS.split(',').map(Number);
+  const published = (['tcp', 'udp'] as const).flatMap((protocol) =>
+    ports.map((port) => ({ hostPort: port, port, protocol })),
+  );
+  return { ...spec, container: { ...container, network: 'bridge', published } };
+}
 
 /** Returns the spec of any other task unchanged: its ports are bound on all addresses. */
 export function withServiceNetwork(

@@ -1,4 +1,10 @@
 /** Warns a user who asks for a limit, or for idle priority, that agents cannot enforce. */
+import {
+  formatLimitNames,
+  getEngineLimitAttribute,
+  type LimitName,
+  listAskedLimits,
+} from '#protocol/agents/engines.ts';
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -7,8 +13,6 @@ import type { Context } from '../../core/context.ts';
 
 type Request = Pick<SubmitInput, 'resources' | 'limits' | 'constraints' | 'image' | 'revocable'>;
 
-const LABELS = { mem: 'memory', cpus: 'cpu', processes: 'process' } as const;
-type LimitName = keyof typeof LABELS;
 const HOSTS_SHOWN = 3;
 
 /** Reads only the first page of agents, so that a large cluster does not slow down `submit`. */
@@ -16,9 +20,9 @@ export async function warnOfUnenforcedLimits(
   context: Context,
   requests: readonly Request[],
 ): Promise<void> {
-  const asked = [...new Set(requests.flatMap(listAskedLimits))];
+  const asked = new Map(requests.flatMap(listLimitAttributes));
   const borrowers = requests.filter(({ revocable }) => revocable === true);
-  if (asked.length === 0 && borrowers.length === 0) return;
+  if (asked.size === 0 && borrowers.length === 0) return;
   try {
     const page = await context.connection.call('cluster.agents', {});
     const agents = page.agents.filter(({ state }) => state !== 'gone');
@@ -31,26 +35,28 @@ export async function warnOfUnenforcedLimits(
   }
 }
 
-function listAskedLimits({ resources, limits, constraints, image }: Request): LimitName[] {
-  // The engine enforces the limits of an image's container.
-  if (image !== undefined) return [];
-  const amounts = { ...limits, mem: limits?.mem ?? resources?.mem };
-  const constraintText = JSON.stringify(constraints ?? []);
-  return (Object.keys(LABELS) as LimitName[]).filter(
-    (name) =>
-      amounts[name] && amounts[name] !== 'Infinity' && !constraintText.includes(`limits.${name}`),
-  );
+/** Omits the limits for which the request has a constraint. */
+function listLimitAttributes(request: Request): [attribute: string, LimitName][] {
+  const constraintText = JSON.stringify(request.constraints ?? []);
+  return listAskedLimits(request)
+    .filter((name) => !constraintText.includes(`limits.${name}`))
+    .map((name) => [request.image ? getEngineLimitAttribute(name) : `limits.${name}`, name]);
 }
 
-function formatWarning(asked: LimitName[], present: readonly AgentEntry[]): string | undefined {
-  const lacks = ({ attributes }: AgentEntry, name: string) => attributes[`limits.${name}`] === 'no';
-  const names = asked.filter((name) => present.some((agent) => lacks(agent, name)));
+function formatWarning(
+  asked: ReadonlyMap<string, LimitName>,
+  present: readonly AgentEntry[],
+): string | undefined {
+  const lacks = ({ attributes }: AgentEntry, name: string) => attributes[name] === 'no';
+  const names = [...asked.keys()].filter((name) => present.some((agent) => lacks(agent, name)));
   if (names.length === 0) return undefined;
   const lacking = present.filter((agent) => names.some((name) => lacks(agent, name)));
+  const limits = [...new Set(names.map((name) => asked.get(name)!))];
+  const condition = names[0]!.startsWith('limits.') ? `${names[0]}=yes` : `'${names[0]}!=no'`;
   const hosts = [...new Set(lacking.map(({ hostname }) => hostname))];
   const where = hosts.slice(0, HOSTS_SHOWN).join(', ') + (hosts.length > HOSTS_SHOWN ? ', …' : '');
-  const avoid = lacking.length < present.length ? `, or add --where limits.${names[0]}=yes` : '';
-  return `mesozoo: warning: no ${names.map((name) => LABELS[name]).join(' or ')} limit is enforced on ${where}; run "mesozoo doctor" there for the remedy${avoid}`;
+  const avoid = lacking.length < present.length ? `, or add --where ${condition}` : '';
+  return `mesozoo: warning: no ${formatLimitNames(limits)} limit is enforced on ${where}; run "mesozoo doctor" there for the remedy${avoid}`;
 }
 
 /** Warns only if no agent at all could lend to a request. */

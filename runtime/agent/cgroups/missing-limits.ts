@@ -3,7 +3,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tryReadText } from '../../basics/try-read.ts';
 
-const FILES = { limits: 'missing-limits.txt', lending: 'missing-lending.txt' };
+const FILES = {
+  limits: 'missing-limits.txt',
+  lending: 'missing-lending.txt',
+  engine: 'engine.txt',
+};
 type Subject = keyof typeof FILES;
 
 /** `data` is the agent's directory. `text` is empty if the agent enforces all limits. */

@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
 import type { Logger } from '#actors/ports/actor.ts';
 import type { ContainerSpec } from '#actors/ports/containers.ts';
-import type { ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
+import type { ExecHandlers, ExecProcess, ProbeResult, ProbeTarget } from '#actors/ports/exec.ts';
 import type {
   FileReplacement,
   LaunchFailure,
@@ -42,32 +42,34 @@ import { LinuxProcesses } from '../processes/processes.ts';
 import { getFullWork, getRecordPath, getWorkDirectory } from '../sandbox/layout.ts';
 import { replaceFile } from '../sandbox/replace-file.ts';
 import { findStarted, hasGrace, setGrace } from '../sandbox/runs.ts';
-import { buildExecSpec, findSandboxCommand, prepareSandbox, probeSandbox } from './bubblewrap.ts';
-import { findBridgeAddress } from './docker/bridge.ts';
+import { buildExecSpec, findSandboxCommand, prepareSandbox } from './bubblewrap.ts';
 import { ContainerCheckpoint } from './docker/checkpoint.ts';
 import { Container, maySignal } from './docker/container.ts';
+import type { Engine } from './docker/engine.ts';
 import {
   type ContainerOptions,
   createDockerDeps,
-  findDriverObstacle,
-  PING_MS,
+  findIdleObstacle,
 } from './docker/engine-setup.ts';
 import { DockerExec } from './docker/exec.ts';
 import { fetchImage } from './docker/image-inspection.ts';
 import { KeptImages } from './docker/kept-images.ts';
 import { type PreparationDeps, prepareContainer } from './docker/prepare-image.ts';
 import type { PrivateNetworks } from './docker/private-networks.ts';
+import { type EngineProfile, listEngineCapabilities } from './docker/profile.ts';
 import { createRunAsRoot } from './docker/root-programs.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
 import type { PreparedLaunch } from './launch/prepared.ts';
 
+const PING_MS = 5_000;
 /** A busy engine is slow, and a launch that is given up loses its pull. */
 const ENGINE_ANSWER_MS = 30_000;
 
 type Launched = ProcessIdentity | LaunchFailure;
 
 export class ContainerProcesses extends LinuxProcesses {
+  readonly engine: Engine;
   readonly networks: PrivateNetworks;
   readonly images: KeptImages;
   readonly runAsRoot: RunAsRoot;
@@ -78,8 +80,8 @@ export class ContainerProcesses extends LinuxProcesses {
   private readonly preparing = new Map<string, AbortController>();
   private readonly containers = new Map<string, Container>();
   private readonly terminating = new WeakSet<ProcessIdentity>();
-  /** As of the last probe. */
-  hasEngine = false;
+  /** As of the last probe. Undefined if no engine has answered. */
+  profile: EngineProfile | undefined;
 
   constructor(
     root: string,
@@ -91,24 +93,18 @@ export class ContainerProcesses extends LinuxProcesses {
     this.sandboxesRoot = resolve(root);
     const agent = `${hostname()}:${this.sandboxesRoot}`;
     this.docker = createDockerDeps(options, agent, log, this.closing.signal);
+    this.engine = this.docker.engine;
     this.networks = this.docker.networks;
     this.images = new KeptImages(this.docker.engine, agent, log);
     this.runAsRoot = this.trash.runAsRoot = createRunAsRoot(this.docker);
   }
 
-  /** Probes Docker and bubblewrap. */
-  async probeContainerCapabilities(): Promise<Capability[]> {
-    const [docker, noSandbox] = await Promise.all([this.probeEngine(), probeSandbox()]);
-    return [docker, { name: 'sandbox', missing: noSandbox }];
-  }
-
-  async probeEngine(): Promise<Capability> {
-    const { engine } = this.docker;
+  async probeEngine(): Promise<Capability[]> {
     // An engine that has worked and is only busy gets the time of any other request.
-    const idleTimeoutMs = this.hasEngine ? undefined : PING_MS;
-    const missing = engine.socket === 'off' ? OFF : await engine.ping(idleTimeoutMs);
-    this.hasEngine = missing === undefined;
-    return { name: 'docker', missing };
+    const timeoutMs = this.profile ? undefined : PING_MS;
+    const found = this.engine.socket === 'off' ? OFF : await this.docker.profiler.probe(timeoutMs);
+    this.profile = typeof found === 'string' ? undefined : found;
+    return listEngineCapabilities(found);
   }
 
   fetchImage(request: ImageRequest, done: (result: ImageResult) => void): void {
@@ -118,40 +114,29 @@ export class ContainerProcesses extends LinuxProcesses {
 
   /**
    * Enables `lending` as far as the host can enforce idle priority, unless `refusal` gives a reason
-   * not to. Call after `probeContainerCapabilities`.
+   * not to. Call after `probeEngine`.
    */
-  async probeLending(refusal?: string): Promise<[revocable: Capability, ...images: Capability[]]> {
+  probeLending(refusal?: string): [revocable: Capability, ...images: Capability[]] {
     const missing = refusal ?? this.hostContext.cgroups!.findIdleObstacle(listAllowedCpus().length);
     const revocable = { name: REVOCABLE_ATTRIBUTE, missing };
     if (missing !== undefined) return [revocable];
     this.enableLending();
-    return [revocable, ...(await this.probeImageLending())];
+    return [revocable, ...this.probeImageLending()];
   }
 
-  async probeImageLending(): Promise<Capability[]> {
-    if (!this.hasEngine || this.lending === undefined) return [];
-    const forImages = await this.findImageObstacle();
+  probeImageLending(): Capability[] {
+    if (this.profile === undefined || this.lending === undefined) return [];
+    const forImages = findIdleObstacle(this.profile, this.lending.yieldsToImages);
     this.lending.runsImages = forImages === undefined;
     return [{ name: REVOCABLE_IMAGES_ATTRIBUTE, missing: forImages }];
   }
 
-  private async findImageObstacle(): Promise<string | undefined> {
-    if (!this.lending!.yieldsToImages)
-      return "idle priority reaches Docker's cgroups only from the top of cgroup v1: no cpus are lent to a container, or while one runs";
-    return findDriverObstacle(this.docker.engine);
-  }
-
-  /** See `findBridgeAddress`. Call after `probeContainerCapabilities`. */
-  async findBridgeAddress(): Promise<string | undefined> {
-    return this.hasEngine ? findBridgeAddress(this.docker.engine) : undefined;
-  }
-
   /**
    * Removes this agent's containers that are not watched by the time the engine lists them. Call
-   * after `probeContainerCapabilities`.
+   * after `probeEngine`.
    */
   async removeOrphans(): Promise<void> {
-    if (!this.hasEngine) return;
+    if (this.profile === undefined) return;
     await this.docker.inventory.sweep();
     // The engine may still be creating a container for an agent process that was killed.
     this.docker.inventory.sweepLater();
@@ -183,6 +168,10 @@ export class ContainerProcesses extends LinuxProcesses {
       void this.docker.engine
         .ping(ENGINE_ANSWER_MS)
         .then((message) => done(message === undefined ? {} : { obstacle: { kind, message } }));
+  }
+
+  override probe(target: ProbeTarget, done: (result: ProbeResult) => void) {
+    return super.probe(target, done, this.containers.get(target.sandbox ?? '')?.findRootlessPid());
   }
 
   override find(sandbox: string): ProcessIdentity | undefined {

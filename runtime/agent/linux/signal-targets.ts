@@ -15,7 +15,7 @@ const SHELL_NAME = /^-?(a|ba|da|k|z)?sh$/;
  */
 const LAUNCHER_NAME = /^Name:\t(bwrap|npm( .*)?|su|runuser|sudo|timeout)$/m;
 /** An init process would forward a reload signal to a shell, which dies of it. */
-const INIT_NAME = /^Name:\t(docker-init|dumb-init|tini(-static)?)$/m;
+const INIT_NAME = /^Name:\t(docker-init|podman-init|catatonit|dumb-init|tini(-static)?)$/m;
 
 export interface Disposition {
   readonly kind: 'shell' | 'launcher' | 'init' | 'program';

@@ -4,15 +4,17 @@
  */
 import { connect } from 'node:net';
 import type { ProbeResult, ProbeTarget } from '#actors/ports/exec.ts';
+import { connectInside, NOT_ENTERED } from '../linux/namespaces.ts';
 
 const REDIRECTS_MAX = 10;
-/** Errors that mean the agent is short of resources; they say nothing about the task's health. */
-const LOCAL_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS'];
+/** Errors that mean the agent cannot probe; they say nothing about the task's health. */
+const LOCAL_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', NOT_ENTERED];
 
-/** See `Processes.probe`. */
+/** See `Processes.probe`. With `insidePid`, connects from the network of that process. */
 export function probe(
   target: ProbeTarget,
   done: (result: ProbeResult) => void,
+  insidePid?: number,
 ): { cancel(): void } {
   const { host, port, http } = target;
   let open: { destroy(): void } | undefined;
@@ -28,9 +30,19 @@ export function probe(
   };
   const failed = ({ code = 'no answer' }: NodeJS.ErrnoException) =>
     end(LOCAL_ERRORS.includes(code) ? { failure: code } : { refused: code });
+  const connectTcp = () =>
+    insidePid === undefined ? connect({ host, port }) : connectInside(insidePid, host, port);
   const get = (url: URL, redirects: number) => {
     const client = process.getBuiltinModule(http?.isSecure ? 'node:https' : 'node:http');
-    const options = { agent: false, rejectUnauthorized: false, headers: http?.headers };
+    // The agent of `https` runs TLS over the option `socket`, with the name of the Host header.
+    const socket = insidePid === undefined ? undefined : connectTcp();
+    const transport =
+      socket && !http?.isSecure
+        ? { createConnection: () => socket, defaultPort: 80 }
+        : { agent: false, socket };
+    const options = { ...transport, rejectUnauthorized: false, headers: http?.headers };
+    // For `cancel`, if the request is refused.
+    open = socket?.on('error', () => undefined);
     open = client
       .get(url, options, (response) => {
         const { statusCode = 0, headers } = response;
@@ -42,15 +54,16 @@ export function probe(
       })
       .on('error', failed);
   };
-  if (http === undefined) open = connect({ host, port }, () => end({})).on('error', failed);
-  else {
-    const name = host.includes(':') ? `[${host}]` : host;
-    try {
-      get(new URL(`${http.isSecure ? 'https' : 'http'}://${name}:${port}${http.path}`), 0);
-    } catch (error) {
-      // Node refuses some headers that are valid by their syntax.
-      queueMicrotask(() => failed(error as NodeJS.ErrnoException));
-    }
+  const name = host.includes(':') ? `[${host}]` : host;
+  try {
+    if (http === undefined)
+      open = connectTcp()
+        .on('connect', () => end({}))
+        .on('error', failed);
+    else get(new URL(`${http.isSecure ? 'https' : 'http'}://${name}:${port}${http.path}`), 0);
+  } catch (error) {
+    // Node refuses some headers that are valid by their syntax.
+    queueMicrotask(() => failed(error as NodeJS.ErrnoException));
   }
   return { cancel };
 }

@@ -270,7 +270,9 @@ export class LinuxProcesses implements Processes {
     return command;
   }
 
-  readonly probe = probe;
+  probe(...args: Parameters<typeof probe>) {
+    return probe(...args);
+  }
 
   readonly connect = connectTo;
 

@@ -29,7 +29,12 @@ import { lookUpIn } from '../needs/links.ts';
 import { checkMembership, listMembers } from '../needs/membership.ts';
 import { checkRelativeMounts } from '../needs/mounts.ts';
 import { assignAgentIndexes } from '../placement/per-agent.ts';
-import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
+import {
+  BINDING_RULES,
+  explainDownHosts,
+  explainRejection,
+  findRejection,
+} from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 import { checkReplacements, type ProposedVersion } from './capacity.ts';
 import { listHostPorts, type UsedPort, usesPort } from './host-ports.ts';
@@ -86,6 +91,7 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
     settings,
     pins: deps.store.config.pin(settings.config),
     restartedBy: current?.restartedBy,
+    ...(spec.image && (!current?.request.image || current.avoidsPodman) && { avoidsPodman: true }),
     ...(spec.image && !spec.healthCheck && !spec.readinessCheck && { writesNoCheck: true }),
   };
   const containerUser = chooseContainerUser(deps, written, owner, service);
@@ -143,6 +149,7 @@ export function listObstacles(
     () => checkName(deps, name),
     () => checkSize(definition, deps.getRecordBytesMax()),
     () => checkRelations(deps, proposal, lookUp),
+    () => checkEngine(deps, definition, owner),
     () => checkConfigSize(deps, definition),
     ...listHostPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
     () => count === PER_AGENT && checkAgents(deps, definition),
@@ -192,6 +199,16 @@ export function checkName({ store: { services } }: Deps, name: string): void {
 export function checkCount(definition: Definition, count: InstanceCount): void {
   const [issue] = findOverlaps(definition, count);
   if (issue) throw new MesozooError('BAD_REQUEST', `${issue.path.join('.')}: ${issue.message}`);
+}
+
+/** Unlike an engine that has stopped, Podman is nothing that a new service could wait for. */
+function checkEngine(deps: Deps, definition: Definition, owner: string): void {
+  if (!definition.avoidsPodman || deps.store.services.has(definition.settings.name)) return;
+  const task = { owner, definition };
+  const found = findRejection(deps, task, BINDING_RULES);
+  if (found?.rule !== 'podman' || !deps.serviceHost.areAllAgentsOpen()) return;
+  if (explainDownHosts(deps, task, BINDING_RULES) === undefined)
+    throw new MesozooError('BAD_REQUEST', `image: the agent ${found.agentId} is ${found.reason}`);
 }
 
 /** With `per-agent`, a misspelled constraint would stop every instance, and that would be a success. */

@@ -39,7 +39,10 @@ export function checkRelations(deps: Deps, task: NextTask, lookUpOther: Settings
       `service.${interpolation.links[0]}: the network none reaches no service: choose another network`,
     );
   if (listBridgedLinks(definition).length === 0) return;
-  if (findRejection(deps, task, [...BINDING_RULES, 'written', 'engine', 'image'])?.rule === 'proxy')
+  if (
+    findRejection(deps, task, [...BINDING_RULES, 'written', 'engine', 'podman', 'image'])?.rule ===
+    'proxy'
+  )
     throw new MesozooError(
       'BAD_REQUEST',
       `service.${interpolation!.links[0]}: a container with a network of its own cannot reach a proxy on loopback, and no agent has a Docker bridge on its host: use the network host, without containerPort and publish, or start the cluster with --proxy-host 0.0.0.0`,

@@ -25,7 +25,7 @@ import {
   type Service,
   type Version,
 } from '../model/records.ts';
-import { listBridgedLinks } from '../needs/links.ts';
+import { listBridgedLinks, listImageLinks } from '../needs/links.ts';
 import { listNetworks } from '../needs/networks.ts';
 
 export function buildCatalogEntry(service: Service): CatalogEntry {
@@ -47,6 +47,9 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     ports ? [[number, ports.map(({ name }) => name!)] as const] : [],
   );
   const bridgedLinks = [...new Set(versions.flatMap(listBridgedLinks))];
+  const hostNetworkLinks = [...new Set(versions.flatMap(listImageLinks))].filter(
+    (name) => !bridgedLinks.includes(name),
+  );
   const networks = versions.flatMap((one) => listNetworks(service, one)).map(({ key }) => key);
   const localImages = listLocalImages(service);
   return {
@@ -56,6 +59,7 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
     ...(unready.length > 0 && { unreadyPeers: unready }),
     ...(portNames.length > 0 && { portNames: Object.fromEntries(portNames) }),
     ...(bridgedLinks.length > 0 && { bridgedLinks }),
+    ...(hostNetworkLinks.length > 0 && { hostNetworkLinks }),
     ...(networks.length > 0 && { networks: [...new Set(networks)] }),
     ...(localImages.length > 0 && { localImages }),
     unlisted: instances.flatMap(toUnlisted),

@@ -88,7 +88,12 @@ export function findLinkedVersion(store: ServiceStore, service: Service): Versio
 }
 
 /** Returns the services that a container with a network of its own refers to. */
-export function listBridgedLinks({ request, settings }: Definition): string[] {
+export function listBridgedLinks(definition: Definition): string[] {
+  return getNetwork(definition.request) === 'host' ? [] : listImageLinks(definition);
+}
+
+/** Returns the services that an image's container refers to. */
+export function listImageLinks({ request, settings }: Definition): string[] {
   const { links = [] } = settings.interpolation ?? {};
-  return getNetwork(request) === 'host' ? [] : links.map((link) => link.split('.')[0]!);
+  return request.image === undefined ? [] : links.map((link) => link.split('.')[0]!);
 }

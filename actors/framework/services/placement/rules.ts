@@ -4,6 +4,7 @@
  */
 
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
+import { ENGINE_SERVICES_ATTRIBUTE, PODMAN_GAPS } from '#protocol/agents/engines.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { PROXY_ATTRIBUTE } from '#protocol/services/catalog.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
@@ -29,7 +30,7 @@ export interface NextTask {
 /** Each of these allows at most one agent. */
 export const BINDING_RULES = ['network', 'index', 'volume'] as const;
 /** `engine` includes the owner's permission to use it. Of two broken rules, the earlier is reported. */
-const RULES = [...BINDING_RULES, 'written', 'engine', 'image', 'proxy'] as const;
+const RULES = [...BINDING_RULES, 'written', 'engine', 'podman', 'image', 'proxy'] as const;
 export type Rule = (typeof RULES)[number];
 export const IMPLIED_RULES = RULES.filter((rule) => rule !== 'written');
 
@@ -43,7 +44,8 @@ export interface Rejection {
 
 const remedies: Partial<Record<Rejection['rule'], string>> = {
   account: 'start an agent that does',
-  engine: 'start or install that first',
+  engine: 'start or install that first, and see "mesozoo doctor" there',
+  podman: 'use Docker there, which can be rootless',
   image: 'load the image there, or use a registry',
   proxy: 'use the network host, or start the host with --proxy-host 0.0.0.0',
 };
@@ -84,6 +86,10 @@ function* listConstraints(
 ): Generator<[Rule, Constraint]> {
   const { request, settings } = definition;
   for (const constraint of request.constraints) yield ['written', constraint];
+  if (definition.avoidsPodman) {
+    const because = `it runs images only as tasks, since ${PODMAN_GAPS}`;
+    yield ['podman', { attribute: ENGINE_SERVICES_ATTRIBUTE, not: 'no', because }];
+  }
   const holders = getImageHolders(definition);
   if (holders !== undefined) {
     const because = `it does not have this version's local image ${request.image}`;

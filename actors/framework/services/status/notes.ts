@@ -1,5 +1,14 @@
 /** What a user should know about a version, although nothing is wrong. `apply` and `status` print it. */
 
+import {
+  ENGINE_ATTRIBUTE,
+  ENGINE_SERVICES_ATTRIBUTE,
+  formatLimitNames,
+  getEngineLimitAttribute,
+  listAskedLimits,
+  PODMAN_GAPS,
+  ROOTLESS_DOCKER,
+} from '#protocol/agents/engines.ts';
 import { findImageHealthCheck } from '#protocol/services/spec/image-health-check.ts';
 import {
   findOverlapField,
@@ -23,6 +32,7 @@ type NoteSource = (version: Version, service: Service, deps: Deps) => readonly s
 const sources: readonly NoteSource[] = [
   listHealthCheckNotes,
   listImageSourceNotes,
+  listEngineNotes,
   listDeclarationNotes,
   listSubmountNotes,
   (_, service, deps) => [...listPortNotes(deps, service)],
@@ -38,6 +48,30 @@ function listImageSourceNotes({ image, request, isUnresolved }: Version): string
     return [`each start looks up ${request.image} again, until you apply the file once more`];
   if (image.digest !== undefined) return [];
   return [`the image ${request.image} is from no registry, so it runs only on agents that have it`];
+}
+
+/** Says what the engines of the instances do differently from root's Docker. */
+function listEngineNotes({ request }: Version, service: Service, { serviceHost }: Deps): string[] {
+  if (request.image === undefined) return [];
+  const used = new Set(listInstances(service).map(({ location }) => location?.agentId));
+  const agents = serviceHost.listAgents([]).filter(({ agentId }) => used.has(agentId));
+  const someHave = (name: string, value: string) =>
+    agents.some((agent) => agent.getAttribute(name) === value);
+  const limits = listAskedLimits(request).filter((name) =>
+    someHave(getEngineLimitAttribute(name), 'no'),
+  );
+  const notes: string[] = [];
+  if (limits.length > 0)
+    notes.push(
+      `its engine enforces no ${formatLimitNames(limits)} limit: "mesozoo doctor" on its host has the remedy`,
+    );
+  if (someHave(ENGINE_SERVICES_ATTRIBUTE, 'no'))
+    notes.push(`it runs on Podman, but ${PODMAN_GAPS}: move it to Docker`);
+  if (getNetwork(request) === 'host' && someHave(ENGINE_ATTRIBUTE, ROOTLESS_DOCKER))
+    notes.push(
+      "rootless Docker does not share the host's network, so only allocated ports such as $PORT0 are reachable, if the server listens on 0.0.0.0",
+    );
+  return notes;
 }
 
 function listHealthCheckNotes(version: Version): string[] {

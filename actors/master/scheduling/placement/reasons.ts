@@ -1,5 +1,6 @@
 /** Explains why a request does not fit on an agent, and by how much. */
 
+import { ENGINE_SERVICES_ATTRIBUTE } from '#protocol/agents/engines.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { EVERYWHERE, type Requirement } from '#protocol/resources/constraints.ts';
@@ -133,14 +134,16 @@ export function explainMissingRuntime(
   evaluated: readonly { readonly pool: ResourcePool }[],
 ): string | undefined {
   for (const runtime of constraints) {
-    if (runtime.requirement !== 'runtime' && runtime.requirement !== 'permission') continue;
+    const { requirement, attribute, because } = runtime;
+    const avoidsPodman = attribute === ENGINE_SERVICES_ATTRIBUTE && because !== undefined;
+    if (requirement !== 'runtime' && requirement !== 'permission' && !avoidsPodman) continue;
     const [needed, others] = [[runtime], constraints.filter((one) => one !== runtime)].map(
       (rules) => new Constraints(rules),
     );
     const found = evaluated.find(
       ({ pool }) => others!.allow(pool.agent!) && !needed!.allow(pool.agent!),
     );
-    if (found) return `the agent ${found.pool.agentId} would run it, but ${runtime.because}`;
+    if (found) return `the agent ${found.pool.agentId} would run it, but ${because}`;
   }
   return undefined;
 }

@@ -12,6 +12,7 @@ import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { flag, optional, record } from '#protocol/core/checks.ts';
 import { type TaskSignal, taskSignals } from '#protocol/tasks/spec/signals.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
+import { isInOwnedNamespace } from '../../linux/namespaces.ts';
 import { type ProcessStat, readKernelUnits, sumUsage } from '../../linux/proc.ts';
 import { selectRecipients } from '../../linux/recipients.ts';
 import { getSignalName, sendSignal } from '../../linux/signals.ts';
@@ -22,7 +23,7 @@ import type { CreatedContainer } from '../launch/prepared.ts';
 import type { ContainerCheckpoint } from './checkpoint.ts';
 import { type Engine, encodeFilters, type Inspected, inspected } from './engine.ts';
 import type { ContainerInventory } from './inventory.ts';
-import { findProcsFile, readMembers } from './members.ts';
+import { findMemberList, type MemberList } from './members.ts';
 import { releaseStagedMounts } from './staged-mounts-v1-2.ts';
 
 const START_POLL_MS = 10;
@@ -66,11 +67,8 @@ export class Container {
   private readonly checkpoint: ContainerCheckpoint;
   private readonly created: CreatedContainer | undefined;
   private firstPid = 0;
-  /**
-   * The container's `cgroup.procs` file. Undefined if its processes are not visible, as when the
-   * agent itself runs in a container.
-   */
-  private procsFile: string | undefined;
+  /** Undefined if the processes are not visible, as when the agent itself runs in a container. */
+  private listMembers: MemberList | undefined;
   private hasRelay = true;
   private hasEnded = false;
   private endingSignal: TaskSignal | undefined;
@@ -110,7 +108,7 @@ export class Container {
     await this.started;
     while (!this.hasEnded) {
       const members = this.members();
-      if (signal === undefined || this.procsFile === undefined || !members.every(maySignal)) {
+      if (signal === undefined || this.listMembers === undefined || !members.every(maySignal)) {
         if (!record.isEmpty) return;
         if (await this.signalByEngine(name)) return record.add(['task']);
       } else if (this.excludeInit(members).length > 0)
@@ -142,12 +140,17 @@ export class Container {
   }
 
   members(): readonly ProcessStat[] {
-    return readMembers(this.procsFile);
+    return this.listMembers?.() ?? [];
+  }
+
+  /** Returns the first process if the engine is rootless, and so has its networks in a namespace. */
+  findRootlessPid(): number | undefined {
+    return this.listMembers && isInOwnedNamespace(this.firstPid) ? this.firstPid : undefined;
   }
 
   usage(): ProcessUsage | undefined {
-    const members = readMembers(this.procsFile);
-    if (this.hasEnded || (this.procsFile !== undefined && members.length === 0)) return undefined;
+    const members = this.members();
+    if (this.hasEnded || (this.listMembers !== undefined && members.length === 0)) return undefined;
     const usage = sumUsage(members, units);
     this.used.cpuSeconds = Math.max(this.used.cpuSeconds, usage.cpuSeconds);
     this.used.memBytesMax = Math.max(this.used.memBytesMax, usage.memBytes);
@@ -157,7 +160,7 @@ export class Container {
   private async awaitStart(): Promise<void> {
     while (this.hasRelay && !this.checkpoint.has('started')) await this.wait(START_POLL_MS);
     this.firstPid = this.checkpoint.read('started')?.pid ?? 0;
-    this.procsFile = findProcsFile(this.id, this.firstPid);
+    this.listMembers = findMemberList(this.id, this.firstPid);
     const directory = this.created?.stagedMounts;
     const reason = directory && (await releaseStagedMounts(directory).catch(String));
     if (reason)
@@ -174,8 +177,8 @@ export class Container {
    * main process, and may be unavailable.
    */
   private async deliver(signal: TaskSignal, to: Recipients | undefined): Promise<boolean> {
-    const members = readMembers(this.procsFile);
-    if (this.procsFile === undefined || !members.every(maySignal))
+    const members = this.members();
+    if (this.listMembers === undefined || !members.every(maySignal))
       return this.signalByEngine(signal);
     const processes = this.excludeInit(members);
     if (processes.length === 0) {
@@ -221,8 +224,8 @@ export class Container {
    */
   private async pauseInit(): Promise<void> {
     sendSignal(this.firstPid, 'SIGSTOP');
-    while (this.excludeInit(readMembers(this.procsFile)).length > 0) await this.wait(GRACE_POLL_MS);
-    for (const { pid } of readMembers(this.procsFile)) sendSignal(pid, 'SIGCONT');
+    while (this.excludeInit(this.members()).length > 0) await this.wait(GRACE_POLL_MS);
+    for (const { pid } of this.members()) sendSignal(pid, 'SIGCONT');
   }
 
   private excludeInit(members: readonly ProcessStat[]): readonly ProcessStat[] {
@@ -272,8 +275,8 @@ export class Container {
     for (let seenAtMs = performance.now(); ; await this.wait(ENGINE_POLL_MS)) {
       const end = await this.queryEnd(relayEnd).catch(failed);
       if (end !== undefined) return end;
-      if (readMembers(this.procsFile).length > 0) seenAtMs = performance.now();
-      else if (this.endingSignal !== undefined && this.procsFile !== undefined)
+      if (this.members().length > 0) seenAtMs = performance.now();
+      else if (this.endingSignal !== undefined && this.listMembers !== undefined)
         return { kind: 'signalled', signal: this.endingSignal, ...this.used };
       else if (performance.now() - seenAtMs > this.deps.engineOutageMs)
         return lost(

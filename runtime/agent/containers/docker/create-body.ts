@@ -4,12 +4,14 @@ import { existsSync } from 'node:fs';
 import { basename, isAbsolute, resolve } from 'node:path';
 import type { EngineVolume, ImageSpec, Mount } from '#actors/ports/containers.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
+import type { LimitName } from '#protocol/agents/engines.ts';
 import { computeOomAdjustment } from '../../cgroups/oom-score.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import type { User } from '../../host/users.ts';
 import type { UserMode } from './image-user.ts';
 import type { Image } from './images.ts';
 import { parsePairs, RunParameters } from './parameters.ts';
+import type { EngineProfile } from './profile.ts';
 
 /** The same path as in Mesos. */
 const SANDBOX = '/mnt/mesos/sandbox';
@@ -22,6 +24,7 @@ const CPU_PERIOD_US = 100_000;
 const NVIDIA_HOOK = '/usr/bin/nvidia-container-runtime-hook';
 
 export interface ResolvedLaunch {
+  readonly profile: EngineProfile;
   readonly image: Image;
   readonly account: User;
   readonly userMode: UserMode;
@@ -34,10 +37,10 @@ export interface ResolvedLaunch {
 }
 
 export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: ResolvedLaunch) {
-  const { image, account, userMode } = resolved;
+  const { image, account, userMode, profile } = resolved;
   const parameters = new RunParameters(container.parameters);
   const isImageUser = userMode === 'image' || (container.prefersImageUser && account.uid === 0);
-  const user = isImageUser ? undefined : account;
+  const user = isImageUser ? undefined : toContainerUser(account, profile);
   const { entrypoint, privileged, declared } = container;
   const init = parameters.last('init');
   const hasInput = spec.input !== undefined;
@@ -79,9 +82,14 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
       ],
       ...buildMounts(resolved, container, parameters),
       ...buildDevices(spec, parameters),
-      ...buildLimits(spec, parameters),
+      ...buildLimits(spec, parameters, profile),
     },
   };
+}
+
+/** A rootless engine maps its account to 0, and every other id to a subordinate one. */
+function toContainerUser(account: User, { isRootless, rootUid }: EngineProfile): User {
+  return isRootless && account.uid === rootUid ? { uid: 0, gid: 0, groups: [] } : account;
 }
 
 function chooseDirectory({ startsInSandbox, declared }: ImageSpec, image: Image): string {
@@ -186,11 +194,15 @@ export function toDevicePath(path: string): string {
 function buildLimits(
   { cgroupLimits, isRevocable, limits = {} }: LaunchSpec,
   parameters: RunParameters,
+  { isRootless, unenforced }: EngineProfile,
 ) {
+  // Without a controller, a rootless engine may refuse the container instead of ignoring the limit.
+  const ifEnforced = (name: LimitName, amount: number | undefined) =>
+    isRootless && unenforced.includes(name) ? undefined : amount;
   const named = parameters.ulimits();
-  const cpusMax = cgroupLimits?.cpusMax ?? Number(parameters.last('cpus') ?? 0);
+  const cpusMax = ifEnforced('cpus', cgroupLimits?.cpusMax ?? Number(parameters.last('cpus') ?? 0));
   const { cpus, memMiBMax, processesMax } = cgroupLimits ?? {};
-  const memBytes = memMiBMax && Math.ceil(memMiBMax * MIB);
+  const memBytes = ifEnforced('mem', memMiBMax && Math.ceil(memMiBMax * MIB));
   const ulimits = {
     nofile: limits.openFiles,
     fsize: limits.fileSizeMiB && limits.fileSizeMiB * MIB,
@@ -199,10 +211,10 @@ function buildLimits(
   return {
     Memory: memBytes,
     OomScoreAdj: computeOomAdjustment({ cgroupLimits, isRevocable }),
-    PidsLimit: processesMax,
+    PidsLimit: ifEnforced('processes', processesMax),
     MemorySwap: memBytes && (parameters.bytes('memory-swap') ?? memBytes),
     // The kernel has a minimum for shares and quota, and a maximum for shares.
-    CpuShares: cpus && toCpuShares(cpus),
+    CpuShares: ifEnforced('cpus', cpus && toCpuShares(cpus)),
     CpuQuota: cpusMax && Math.max(1000, Math.round(cpusMax * CPU_PERIOD_US)),
     CpuPeriod: cpusMax && CPU_PERIOD_US,
     Ulimits: named.concat(

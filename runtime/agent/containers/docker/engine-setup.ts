@@ -1,18 +1,18 @@
 /** Sets up an agent's use of the Docker engine. */
 import type { Logger } from '#actors/ports/actor.ts';
-import { anyText, optional, record } from '#protocol/core/checks.ts';
 import { Engine } from './engine.ts';
 import { ContainerInventory } from './inventory.ts';
 import type { PreparationDeps } from './prepare-image.ts';
 import { PrivateNetworks } from './private-networks.ts';
+import { type EngineProfile, EngineProfiler } from './profile.ts';
 
-export const PING_MS = 5_000;
 const ENGINE_OUTAGE_MS = 120_000;
-const engineInfo = record({ CgroupDriver: optional(anyText) });
 
 export interface ContainerOptions {
   /** The path of the Docker engine's socket, or `off`. */
   readonly dockerSocket: string;
+  /** The agent's written attributes. With `docker:yes`, no engine is refused. */
+  readonly attributes?: Readonly<Record<string, string>>;
   /** See `ContainerDeps`. */
   readonly engineOutageMs?: number;
 }
@@ -28,17 +28,15 @@ export function createDockerDeps(
   const engine = new Engine(dockerSocket);
   const inventory = new ContainerInventory(engine, agent, log);
   const networks = new PrivateNetworks(engine, inventory, log);
-  return { engine, inventory, networks, log, engineOutageMs, closed };
+  const profiler = new EngineProfiler(engine, options.attributes?.docker === 'yes');
+  return { engine, profiler, inventory, networks, log, engineOutageMs, closed };
 }
 
-/** Resolves with the reason if the engine cannot put a container into a cgroup with idle priority. */
-export function findDriverObstacle(engine: Engine): Promise<string | undefined> {
-  return engine.request('GET /info', { reply: engineInfo, idleTimeoutMs: PING_MS }).then(
-    ({ CgroupDriver }) =>
-      CgroupDriver === 'cgroupfs'
-        ? undefined
-        : "a revocable container needs Docker's cgroup driver cgroupfs",
-    ({ message }: Error) =>
-      `Docker did not report its cgroup driver (${message}): restart the agent to lend to containers`,
-  );
+/** Returns the reason if the engine cannot put a container into a cgroup with idle priority. */
+export function findIdleObstacle(profile: EngineProfile, yieldsToImages: boolean) {
+  if (!yieldsToImages)
+    return "idle priority reaches Docker's cgroups only from the top of cgroup v1: no cpus are lent to a container, or while one runs";
+  return profile.kind === 'docker' && profile.cgroupDriver === 'cgroupfs'
+    ? undefined
+    : "a revocable container needs Docker's cgroup driver cgroupfs";
 }

@@ -144,7 +144,7 @@ export class Engine {
     const { code, message } = error as NodeJS.ErrnoException;
     const advice = code === 'EACCES' ? "add the agent's account to the group docker" : 'start it';
     return new EngineError(
-      `the Docker engine is not responding at ${this.socket} (${code ?? message}): ${advice}`,
+      `the Docker engine is not responding at ${this.socket} (${code ?? message}): ${advice}, or name another with --docker-socket`,
     );
   }
 }

@@ -6,11 +6,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { ExecExit, ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
-import { anyNumber, nullish, record } from '#protocol/core/checks.ts';
+import { anyNumber, flag, nullish, record } from '#protocol/core/checks.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { sendSignal } from '../../linux/signals.ts';
 import { type Engine, objectId } from './engine.ts';
-import { findProcsFile, readMembers } from './members.ts';
+import { findMemberList } from './members.ts';
 
 const HEADER_BYTES = 8;
 const POLL_MS = 20;
@@ -22,7 +22,7 @@ const POLLS_MAX = 500;
 /** The same keys as in relay.pl. */
 const DETACH_KEYS = 'ctrl-^,ctrl-@,ctrl-_,ctrl-@';
 const KILLED = 137;
-const execState = record({ Pid: anyNumber, ExitCode: nullish(anyNumber) });
+const execState = record({ Pid: anyNumber, Running: nullish(flag), ExitCode: nullish(anyNumber) });
 
 export class DockerExec implements ExecProcess {
   private readonly engine: Engine;
@@ -153,12 +153,14 @@ export class DockerExec implements ExecProcess {
     }
   }
 
-  private state() {
-    return this.engine.find(`GET /exec/${this.id}/json`, { reply: execState });
+  private async state() {
+    const state = await this.engine.find(`GET /exec/${this.id}/json`, { reply: execState });
+    // Podman reports the exit code 0 for a process that runs.
+    return state?.Running ? { ...state, ExitCode: null } : state;
   }
 
   private signalSession(leader: number, signal: TaskSignal): void {
-    for (const { pid, session } of readMembers(findProcsFile(this.container!, leader)))
+    for (const { pid, session } of findMemberList(this.container!, leader)?.() ?? [])
       if (session === leader || pid === leader) sendSignal(pid, signal);
   }
 

@@ -16,21 +16,25 @@ import { createBody } from './create-body.ts';
 import { chooseUserMode, shareSandbox } from './image-user.ts';
 import { ensureImage } from './images.ts';
 import type { PrivateNetworks } from './private-networks.ts';
+import type { EngineProfiler } from './profile.ts';
 import { explainWritableSubmounts } from './read-only-mounts.ts';
 import { prepareVolumes } from './volume-preparation.ts';
 
 export interface PreparationDeps extends ContainerDeps {
   readonly networks: PrivateNetworks;
+  readonly profiler: EngineProfiler;
 }
 
 /** Rejects with LAUNCH_FAILED. */
 export async function prepareContainer(
-  { engine, inventory, networks }: PreparationDeps,
+  { engine, inventory, networks, profiler }: PreparationDeps,
   spec: LaunchSpec,
   container: ImageSpec,
   context: LaunchContext & { readonly cgroupParent?: string },
 ): Promise<PreparedLaunch> {
   const { user, mounts, work, signal } = context;
+  const profile = await profiler.identify();
+  if (profile.refusal !== undefined) throw new MesozooError('LAUNCH_FAILED', profile.refusal);
   const account = user ?? {
     uid: process.getuid!(),
     gid: process.getgid!(),
@@ -55,6 +59,7 @@ export async function prepareContainer(
     await prepareVolumes({ engine, inventory }, container.image, userMode, context);
   const { labels } = inventory;
   const body = createBody(spec, container, {
+    profile,
     image,
     account,
     userMode,

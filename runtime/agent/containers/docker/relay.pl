@@ -102,9 +102,12 @@ sub reattach {
   return (request('GET', 'json'))[1] !~ /"Running":false/;
 }
 
+# Recognizes the container's first process as members.ts does.
 sub is_alive {
   open my $groups, '<', "/proc/$pid/cgroup" or return 0;
-  return scalar grep { index($_, $id) >= 0 } readline $groups;
+  return 1 if grep { index($_, $id) >= 0 } readline $groups;
+  open my $mounts, '<', "/proc/$pid/mountinfo" or return 0;
+  return scalar grep { m{/$id/\S+ /etc/} } readline $mounts;
 }
 
 # An engine that is shutting down stops accepting calls, and then stops its containers.

@@ -1,0 +1,45 @@
+import { beforeEach, expect, test } from 'vitest';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { ServiceCluster } from '../testing/service-cluster.ts';
+
+const app = { image: 'app', count: 1 };
+const podman = { docker: 'yes', 'docker.services': 'no' };
+let world: ServiceCluster;
+
+beforeEach(() => {
+  world = new ServiceCluster([]);
+  world.cluster.registry.push('app', {});
+});
+
+test('a new service from an image avoids Podman, and is refused if there is nothing else', () => {
+  world.addAgent(podman);
+  world.run(60_000);
+  expect(() => world.apply(app)).toThrow("Podman's Docker API");
+  const { agentId } = world.addAgent({ docker: 'yes' });
+  world.run(500);
+  world.deploy({ ...app, count: 2 });
+  expect(world.status.instances).toMatchObject([{ agentId }, { agentId }]);
+});
+
+test.each([true, false])('an instance on Podman keeps running; from release 1.2: %s', (isOld) => {
+  const agent = world.addAgent({ docker: 'yes' });
+  world.run(500);
+  world.deploy(app);
+  const { coord } = world.cluster;
+  const path = `${treePaths.serviceVersions}/web-1`;
+  const record = JSON.parse(Buffer.from(coord.nodes.get(path)!.data).toString());
+  if (isOld)
+    coord.write('set', { path, data: JSON.stringify({ ...record, avoidsPodman: undefined }) });
+  Object.assign(agent.attributes, podman);
+  world.failOver();
+  world.run(15_000);
+  expect(`${world.status.notes}`).toContain('it runs on Podman');
+  expect([world.started.length, world.running.length]).toEqual([1, 1]);
+  world.crash(world.running[0]!);
+  world.run(60_000);
+  expect(world.running).toHaveLength(isOld ? 1 : 0);
+  if (isOld) {
+    world.apply({ ...app, env: { CHANGED: 'yes' } });
+    expect(world.finish()).toMatchObject({ state: 'succeeded' });
+  } else expect(JSON.stringify(world.status)).toContain('only as tasks');
+});
