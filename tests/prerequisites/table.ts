@@ -148,6 +148,23 @@ const table = {
     unpacked: { 'docker-registry': 'docker-registry' },
     download: ["Docker's plug-ins", providePlugins],
   },
+  'other engines': {
+    suites: ['tests/services/images/engines/'],
+    packages: {
+      uidmap: 'newuidmap',
+      rootlesskit: 'rootlesskit',
+      slirp4netns: 'slirp4netns',
+      conmon: 'conmon',
+      catatonit: 'catatonit',
+      libgpgme11: library('libgpgme'),
+    },
+    unpacked: {
+      'docker.io': join(UNPACKED_ROOT, 'usr/share/docker.io/contrib/dockerd-rootless.sh'),
+      podman: join(UNPACKED_ROOT, 'usr/bin/podman'),
+    },
+    explainMissing: () => explainMissingProgram('podman'),
+    download: ['Podman 5 from conda-forge', () => ensureCondaProgram('podman')],
+  },
   'latest nats-server': {
     suites: [
       'tests/docs/tutorials.',

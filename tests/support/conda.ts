@@ -8,6 +8,7 @@ import { which } from '#supervisor/core/programs.ts';
 const CACHE = join(import.meta.dirname, '../../node_modules/.cache/conda');
 const versions = {
   nomad: '1.11.3',
+  podman: '5.8.2',
   traefik: '3.7.1',
   mpirun: '5.0.11',
   kubectl: '1.34.3',
