@@ -9,6 +9,7 @@ const CACHE = join(import.meta.dirname, '../../node_modules/.cache/conda');
 const versions = {
   apptainer: '1.4.5',
   nomad: '1.11.3',
+  podman: '5.8.2',
   traefik: '3.7.1',
   mpirun: '5.0.11',
   kubectl: '1.34.3',
