@@ -9,6 +9,7 @@ import type { LogOracle } from '../oracles/log-oracle.ts';
 import { type Fault, FaultContext, type FaultTargets } from './kinds/context.ts';
 import { createCopiedAgentFault } from './kinds/copied-agent.ts';
 import { createDiskFaults, keepDisksSlow, wipeIfLogDamaged } from './kinds/disks.ts';
+import { createHostFaults } from './kinds/hosts.ts';
 import { createMessageTypeFaults } from './kinds/message-types.ts';
 import { createNetworkFaults } from './kinds/network.ts';
 import { createProcessFaults } from './kinds/processes.ts';
@@ -21,7 +22,11 @@ import { Triggers } from './triggers.ts';
 /** Routes stay cut for long, so more frequent cuts would rarely leave a quorum. */
 const ROUTE_CUT_EVERY_MS = 10_000;
 const MASTER_STOP_EVERY_MS = 10_000;
-const MOUNT_FAULT_EVERY_MS = 3_000;
+const HOST_FAULTS_EVERY_MS: Profile['everyMs'] = {
+  breakMount: 3000,
+  breakNameService: 4000,
+  fillDisk: 10_000,
+};
 
 export interface InjectorOptions extends FaultTargets {
   readonly logOracle: LogOracle;
@@ -67,6 +72,7 @@ export class FaultInjector {
       ...createNetworkFaults(context, this.network, profile.locks?.timeoutsMs ?? []),
       ...createMessageTypeFaults(context),
       ...createDiskFaults(context, logOracle),
+      ...createHostFaults(context),
       copyAgent: createCopiedAgentFault(context),
       secondCluster: createSecondClusterFault(context),
     };
@@ -174,8 +180,8 @@ function deriveEveryMs({ everyMs, agents, masters }: Profile, kind: FaultKind): 
     return 2 * everyMs.isolateLeader;
   if (kind === 'stopMaster' && agents > 0 && masters > 1 && everyMs.pause !== undefined)
     return MASTER_STOP_EVERY_MS;
-  if (kind === 'breakMount')
-    return agents > 0 && everyMs.crashInTurn ? MOUNT_FAULT_EVERY_MS : undefined;
+  if (kind in HOST_FAULTS_EVERY_MS)
+    return agents > 0 && everyMs.crashInTurn ? HOST_FAULTS_EVERY_MS[kind] : undefined;
   if (kind === 'stopNatsServer') return everyMs.restartNats;
   if (kind !== 'cutRoute' || everyMs.partition === undefined) return undefined;
   return Math.max(everyMs.partition, ROUTE_CUT_EVERY_MS);

@@ -33,6 +33,8 @@ export const faultKinds = [
   'wipeDisk',
   'rotDisk',
   'breakMount',
+  'breakNameService',
+  'fillDisk',
   'storm',
   'stopAgent',
   'busyHost',

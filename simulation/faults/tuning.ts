@@ -9,6 +9,7 @@ import type { CoordTiming } from '#actors/coord/config/timing.ts';
 import type { MasterLimits, MasterTiming } from '#actors/master/config/options.ts';
 import { OWN_PAYLOAD_BYTES, PAYLOAD_BYTES_MIN } from '#protocol/nats/payload-sizes.ts';
 import type { SeededRandom } from '../core/random.ts';
+import { NETWORK_ACCOUNT } from '../processes/host-faults.ts';
 import type { Tuning } from '../world/world.ts';
 import { type Profile, toleratesDelays } from './profile.ts';
 
@@ -99,6 +100,10 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
     ...(profile.masters === 0 &&
       random.fork('payload').chance(0.3) && { maxPayloadBytes: 96 * 1024 }),
     ...(profile.masters > 0 && { maxPayloadBytes: random.fork('payload').pick(PAYLOAD_LIMITS) }),
+    // Services have accounts of their own.
+    ...(profile.taskClients > 0 &&
+      !profile.services &&
+      random.fork('account').chance(0.8) && { ownerAccount: NETWORK_ACCOUNT }),
     coordLimits: {
       ...draw(random, testsQuorum ? storageLimits : cheapStorageLimits, 1),
       ...draw(random, batchingLimits, chance),

@@ -50,6 +50,7 @@ export interface AgentNodeOptions {
 export interface AgentNode extends ClusterNode<AgentActor> {
   readonly total: Resources;
   getIncarnation(): string;
+  getAddress(): string;
   readonly taskProcesses: HostProcesses;
   readonly proxy: SimulatedProxy;
   readonly volumes: SimulatedVolumes;
@@ -83,10 +84,13 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
   // After a real reboot, the master first awaits the old incarnation. That would fill most of a run.
   const showsReboots = world.random.fork('incarnations').chance(0.25);
   const getIncarnation = () => (showsReboots ? `${name}-${taskProcesses.bootId}` : name);
+  const changesAddress = world.random.fork('addresses').chance(0.5);
+  const getAddress = () => `10.0.${number}.${changesAddress ? taskProcesses.bootId : 1}`;
   return {
     kind: 'agent',
     total,
     getIncarnation,
+    getAddress,
     name,
     attributes,
     account,
@@ -102,9 +106,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
       processes: taskProcesses,
       proxy,
       volumes,
-      ...(world.tuning.agentTiming?.healthIntervalMs && {
-        createHostUsage: simulateHealthCheck(world, name),
-      }),
+      createHostUsage: simulateHostUsage(world, name, taskProcesses),
       clockError: drawClockError(world, name),
       isExpectedFailure: (error) =>
         isDiskFailure(error) ||
@@ -113,6 +115,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
         new AgentActor(withClusterFilter(ports as AgentPorts, identity), {
           cluster: CLUSTER,
           hostname: name,
+          ip: getAddress(),
           name,
           total,
           attributes,
@@ -130,14 +133,23 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
   };
 }
 
-function simulateHealthCheck(world: World, name: string): (clock: Clock) => HostUsage {
+function simulateHostUsage(
+  world: World,
+  name: string,
+  host: HostProcesses,
+): (clock: Clock) => HostUsage {
   const random = world.random.fork(`health ${name}`);
+  const hasHealthCheck = world.tuning.agentTiming?.healthIntervalMs !== undefined;
   return (clock) => ({
     listeningPorts: () => new Set(),
-    hasHealthCheck: true,
-    read(done) {
-      const fails = world.nowMs < CHECKS_FAIL_UNTIL_MS && random.next() < 0.1;
-      clock.after(random.pick([1, 20, 100]), () => done(fails ? { checkError: 'broken' } : {}));
-    },
+    checkDisk: () =>
+      host.fault?.kind === 'disk' && host.fault.isActive() ? host.fault.message : undefined,
+    hasHealthCheck,
+    ...(hasHealthCheck && {
+      read(done) {
+        const fails = world.nowMs < CHECKS_FAIL_UNTIL_MS && random.next() < 0.1;
+        clock.after(random.pick([1, 20, 100]), () => done(fails ? { checkError: 'broken' } : {}));
+      },
+    }),
   });
 }

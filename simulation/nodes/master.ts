@@ -66,6 +66,7 @@ export function makeMasterNode(
           port: 5040 + 10 * number,
           version: 'simulated',
           digest: SYSTEM_DIGEST,
+          ownerAccount: world.tuning.ownerAccount,
           policy: drawPolicy(world),
           bundled: bundledTasks(
             { ...ports, history },

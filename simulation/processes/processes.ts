@@ -20,8 +20,11 @@ import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 import type { Trace } from '../core/trace.ts';
 import { VirtualCpus } from './cpus.ts';
+import { findObstacle, type HostFault } from './host-faults.ts';
 import { VirtualInput } from './input.ts';
 import { readScript, type Step } from './script.ts';
+
+const HANG_POLL_MS = 50;
 
 export interface VirtualProcess {
   readonly hostname: string;
@@ -72,8 +75,9 @@ export class HostProcesses {
   launchFailureChance = 0;
   /** Directory fingerprints, keyed by the path of the directory or of its marker file. */
   readonly directories = new Map<string, string>();
-  /** While it is active, a launch that has a directory fails or hangs. */
-  mountFault: { message: string; hangs: boolean; isActive(): boolean } | undefined;
+  fault: HostFault | undefined;
+  /** The sandboxes whose launch hangs on that fault. */
+  readonly hanging = new Set<string>();
   /** Called before the first signal to a process takes effect. */
   onSignal: ((process: VirtualProcess) => void) | undefined;
   /** Called for each SIGKILL from the agent. */
@@ -125,8 +129,6 @@ export class HostProcesses {
       return process?.end === undefined ? process : undefined;
     };
     const abandoned = new Set<string>();
-    const findFault = (path?: string) =>
-      path && this.mountFault?.isActive() ? this.mountFault : undefined;
     const lending: Lending = {
       yieldsToImages: true,
       runsImages: true,
@@ -144,16 +146,17 @@ export class HostProcesses {
         if (!lifetime.mayCall()) return;
         this.observer?.onLaunch(spec.sandbox);
         const start = (hasHung: boolean) => {
+          const { sandbox, prerequisites } = spec;
+          this.hanging.delete(sandbox);
           // The fork may happen even if the agent dies before it gets the result. The next agent
           // process fences off one that hangs.
           if (!lifetime.isAlive && (hasHung || random.chance(0.5))) return;
-          const { directory: path, sandbox } = spec;
-          const fault = findFault(path);
+          const obstacle = findObstacle(this.fault, prerequisites);
           if (hasHung && abandoned.has(sandbox)) soon(() => started({ failure: 'cancelled' }));
-          else if (fault?.hangs) scheduler.after(50_000, () => start(true));
-          else {
-            const obstacle =
-              fault && ({ kind: 'directory', path, message: fault.message } as const);
+          else if (obstacle && this.fault!.probeTimeoutMs !== undefined) {
+            this.hanging.add(sandbox);
+            scheduler.after(HANG_POLL_MS * 1000, () => start(true));
+          } else {
             const result = obstacle ? { failure: obstacle.message, obstacle } : this.launch(spec);
             soon(() => started(result));
           }
@@ -236,12 +239,18 @@ export class HostProcesses {
         if (lifetime.mayCall()) soon(() => handlers.ended({ exitCode: 127 }));
         return { ...closedPipe, resize: () => undefined, signal: () => undefined };
       },
-      probeDirectory: ({ kind, path = '', markerFile }, seen) => {
+      probeDirectory: (request, seen) => {
+        const { path = '', markerFile } = request;
         const fingerprint = this.directories.get(
           markerFile === undefined ? path : `${path}/${markerFile}`,
         );
-        const message = findFault(path)?.message;
-        soon(() => seen(message ? { obstacle: { kind, path, message } } : { fingerprint }));
+        const answer = (waitedMs: number) => {
+          const obstacle = findObstacle(this.fault, [request]);
+          if (obstacle && waitedMs < (this.fault!.probeTimeoutMs ?? 0))
+            scheduler.after(HANG_POLL_MS * 1000, () => answer(waitedMs + HANG_POLL_MS));
+          else soon(() => seen(obstacle ? { obstacle } : { fingerprint }));
+        };
+        answer(0);
       },
       listSandboxes: () => [...this.sandboxes.keys()].sort(),
       // Scripts use no significant disk space.

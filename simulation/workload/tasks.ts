@@ -247,10 +247,13 @@ export class TaskWorkload implements Workload {
   }
 
   private *listBusyAgents(): Generator<string> {
-    for (const { name, process } of this.agents) {
+    for (const { name, process, getAddress } of this.agents) {
       const entry = this.cleanup.agents?.find(({ agentId }) => agentId === process.actor?.agentId);
       if (
         entry?.state !== 'active' ||
+        entry.ip !== getAddress() ||
+        entry.launchProblems !== undefined ||
+        entry.fault !== undefined ||
         entry.attempts > 0 ||
         !isDeepStrictEqual(entry.available, entry.total)
       )

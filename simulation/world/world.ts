@@ -20,6 +20,8 @@ import { SimulatedTcp } from '../network/tcp.ts';
 
 /** The settings in which the servers of a run differ from the defaults. */
 export interface Tuning {
+  /** The account that runs the users' tasks, instead of each agent's own. */
+  readonly ownerAccount?: string;
   /** NATS' `max_payload`. */
   readonly maxPayloadBytes?: number;
   readonly coordLimits?: Partial<CoordLimits>;

@@ -5,6 +5,7 @@
 import { defaultAgentTiming } from '#actors/agent/model/options.ts';
 import type { AgentMessage, MasterMessage } from '#protocol/agents/messages.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
+import { findObstacle } from '../../processes/host-faults.ts';
 import type { World } from '../../world/world.ts';
 
 /** The agent sends each message within this time, unless it waits for its disk. */
@@ -19,6 +20,7 @@ export class ReportChecker {
   private readonly owed = new Map<string, { readonly cause: string; leftMs: number }>();
   /** The master wants no status of these attempts. */
   private readonly abandoned = new Set<string>();
+  private readonly launched = new Set<string>();
   private acceptedEpoch = 0;
   private connectedAtMs = 0;
 
@@ -39,6 +41,7 @@ export class ReportChecker {
       this.owed.delete(attemptId);
     }
     if (message.type === 'acknowledge') this.owed.delete(message.attemptId);
+    if (message.type === 'launch') this.onLaunch(message);
     if (message.type !== 'kill' || message.epoch !== this.acceptedEpoch) return;
     const { attemptId } = message;
     // A process may use its grace period.
@@ -56,6 +59,17 @@ export class ReportChecker {
     this.owed.clear();
     this.acceptedEpoch = message.epoch;
     this.expect(PRESENCE, 'a registration');
+  }
+
+  /** A launch that hangs must not hold up one that needs nothing broken. */
+  private onLaunch(launch: Extract<MasterMessage, { type: 'launch' }>): void {
+    const { attemptId, epoch, info, prerequisites } = launch;
+    const { fault, hanging } = this.agent.taskProcesses;
+    const isNew = !this.launched.has(attemptId) && !this.abandoned.has(attemptId);
+    this.launched.add(attemptId);
+    if (!isNew || epoch !== this.acceptedEpoch || info.series !== undefined) return;
+    if (hanging.size > 0 && findObstacle(fault, prerequisites) === undefined)
+      this.expect(attemptId, 'its launch, while another one hangs');
   }
 
   private checkConnection(): void {

@@ -62,7 +62,9 @@ export class StopChecker {
     this.world.scheduler.after(POLL_MS * 1000, () => this.poll());
     const { name, process, disk, taskProcesses } = this.agent;
     if (this.stops.size === 0 || !process.isRunning || disk!.queueLength > 0) return;
-    for (const { sandbox } of taskProcesses.running()) {
+    const running = taskProcesses.running().map(({ sandbox }) => sandbox);
+    // A launch that hangs gets no signal, and must be given up as soon.
+    for (const sandbox of [...running, ...taskProcesses.hanging]) {
       const stop = this.stops.get(sandbox);
       if (stop === undefined || process.actor?.state() === 'stopped') continue;
       stop.waitedMs += POLL_MS;
@@ -73,7 +75,7 @@ export class StopChecker {
       if (stop.waitedMs > limitMs)
         this.world.violations.report(
           'agent-stops',
-          `${name} has not ${stop.isSignalled ? 'killed' : 'signalled'} ${sandbox} within ${limitMs} ms of its stop`,
+          `${name} has not ${stop.isSignalled ? 'killed' : 'stopped'} ${sandbox} within ${limitMs} ms of its stop`,
         );
     }
   }

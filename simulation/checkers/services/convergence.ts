@@ -60,13 +60,16 @@ function* compareService(observed: Observed): Generator<Comparison> {
   const serving = live.filter(isServing);
   yield [SERVICES_PATH, oracle.listChildren(SERVICES_PATH).filter((one) => one === name), kept];
   yield ['znodes', oracle.listDiscovered(name), serving.map(getTaskId)];
+  const addresses = new Map(agents.map((agent) => [agent.name, agent.getAddress()]));
   for (const agent of agents) {
     const entry = agent.proxy.catalog.entries.find((one) => one.name === name);
     yield [`catalog of ${agent.name}`, entry ? [name] : [], kept];
     yield [
       `endpoints of ${agent.name}`,
       entry?.endpoints.map(({ id, address, ports }) => `${id} ${address}:${ports[0]}`) ?? [],
-      serving.map((one) => `${getTaskId(one)} ${one.hostname}:${one.spec.env.PORT0}`),
+      serving.map(
+        (one) => `${getTaskId(one)} ${addresses.get(one.hostname)}:${one.spec.env.PORT0}`,
+      ),
     ];
   }
 }

@@ -1,6 +1,7 @@
 /** Compares the recorded ends of attempts and tasks with what the processes and the users did. */
 import { ArrayProgress } from '#actors/framework/tasks/model/array-progress.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
+import { HOST_FAULT } from '../../processes/host-faults.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
 import {
   listIndices,
@@ -14,10 +15,6 @@ import type { StoredAttempt, StoredTask } from './stored-task.ts';
 
 /** Allows for the drift and the rounding of an agent's clock. */
 const CLOCK_TOLERANCE = 0.99;
-/** A new leader has no record of a rejection in a series. */
-const REJECTIONS_PER_FAULT_MAX = 2;
-/** In the message of the fault of faults/kinds/disks.ts. */
-const MOUNT_FAULT = 'is broken until';
 
 const failures: readonly TaskReason[] = ['REASON_COMMAND_EXITED', 'REASON_COMMAND_SIGNALLED'];
 const losses: readonly TaskReason[] = [
@@ -140,7 +137,7 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   const started = attempts.filter(({ rankIds }) =>
     rankIds.every((rank) => facts.processes.has(rank)),
   );
-  const besideFaults = attempts.filter(({ outcome }) => outcome?.message?.includes(MOUNT_FAULT));
+  const besideFaults = attempts.filter(({ outcome }) => outcome?.message?.includes(HOST_FAULT));
   const excused = isRequeued ? count(failures, besideFaults) : 0;
   const usedMin = used - excused + (isRequeued ? 0 : count(evictions, started));
   const partlyStarted = attempts.filter(({ rankIds }) =>
@@ -148,10 +145,7 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   );
   const refusals = count(['REASON_INSUFFICIENT_RESOURCES'], partlyStarted);
   const usedMax = used + (isRequeued ? 0 : count(evictions) + refusals);
-  const { message } = attempts.at(-1)!.outcome ?? {};
-  const repeats = attempts.filter(({ outcome }) => outcome?.message === message).length;
-  if (message?.includes(MOUNT_FAULT) && repeats > REJECTIONS_PER_FAULT_MAX)
-    yield `was sent to a host ${repeats} times during one fault (${message})`;
+  yield* validateRejections(facts, task);
   const allowed = request.retry.attempts;
   if (task.isActive && usedMin >= allowed)
     yield `starts again after ${usedMin} of ${allowed} attempts`;
@@ -164,6 +158,16 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
   if (request.retry.backoffFactor !== undefined && excused === 0)
     yield* validateRetryPolicy(facts, task, count(failures));
+}
+
+/** A task avoids the host that has rejected it, for as long as the fault lasts. */
+function* validateRejections({ agents }: TaskFacts, task: StoredTask): Generator<string> {
+  const { message, reason } = task.attempts.at(-1)!.outcome ?? {};
+  if (reason !== 'REASON_INSUFFICIENT_RESOURCES' || !message?.includes(HOST_FAULT)) return;
+  const count = task.attempts.filter(({ outcome }) => outcome?.message === message).length;
+  // A new leader has no record of a rejection in a series.
+  if (count > (agents.takeoverMs > task.createdMs ? 2 : 1))
+    yield `was sent to a host ${count} times during one fault (${message})`;
 }
 
 /** A retry follows no exit code that forbids it, and waits for a delay that grows up to its limit. */

@@ -5,7 +5,6 @@
 
 import { IDENTITY_COPY_FILE, IDENTITY_FILE } from '#actors/coord/log/identity.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { AgentNode } from '../../nodes/agent.ts';
 import { type CoordNode, isDamaged } from '../../nodes/coord.ts';
 import type { ClusterNode } from '../../nodes/node.ts';
 import type { LogOracle } from '../../oracles/log-oracle.ts';
@@ -29,17 +28,6 @@ export function createDiskFaults(context: FaultContext, logOracle: LogOracle) {
     failDisk: (target) => {
       const disk = context.pick(withDisks, target)?.disk;
       if (disk !== undefined) disk.failNext = random.chance(0.5) ? 'DISK_FULL' : 'DISK_FAILED';
-    },
-    breakMount: (target) => {
-      const host = (context.pick(context.all('agent'), target) as AgentNode | undefined)
-        ?.taskProcesses;
-      if (host === undefined) return;
-      const untilMs = world.nowMs + random.pick([300, 4000, 12_000]);
-      host.mountFault = {
-        message: `/home is broken until ${untilMs}`,
-        hangs: random.chance(0.5),
-        isActive: () => context.isActive && world.nowMs < untilMs,
-      };
     },
     wipeDisk: (target) => {
       // An observer's disk can always be wiped, because no majority depends on it.

@@ -187,6 +187,33 @@ export const agentMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'hanging-launch-not-cancelled',
+    description: 'The kill of a launch that hangs on a mount waits for the mount.',
+    edits: [
+      {
+        file: 'actors/agent/attempts/attempt-runner.ts',
+        find: 'this.getProcessExecutor(attempt).abandon?.(attemptId);',
+        replace: '',
+      },
+      {
+        file: 'actors/agent/attempts/attempt-runner.ts',
+        find: 'else this.preparations.get(attempt)?.giveUp();',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'hanging-launch-blocks-others',
+    description: 'An agent starts nothing while one of its launches hangs.',
+    edits: [
+      {
+        file: 'actors/agent/attempts/attempt-runner.ts',
+        find: 'if (atMs <= oldestMs) this.launchedAtMs.delete(attempt);',
+        replace: 'if (atMs <= oldestMs) return Infinity;',
+      },
+    ],
+  },
+  {
     name: 'presence-lost-at-reconnect',
     description:
       'The agent does not repeat a report of its presence that a disconnection has lost.',

@@ -1,6 +1,7 @@
 /** Draws the users' task requests: plain ones, to which a seed adds some of the API's features. */
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { SeededRandom } from '../../core/random.ts';
+import { HOME } from '../../processes/host-faults.ts';
 import { type TaskRecord, taskEnvironment } from '../../records/task-records.ts';
 import { withDuration, withSize } from './varied-request.ts';
 
@@ -26,7 +27,7 @@ export function drawPlainRequest({ random, known }: DrawContext, key: string): S
   const trap = random.chance(0.1) ? "trap '' TERM; " : '';
   return {
     name: key,
-    cwd: '/home/user',
+    cwd: random.chance(0.75) ? HOME : '/tmp',
     command: `${trap}sleep ${seconds}; exit ${exitCode}`,
     env: {
       [taskEnvironment.key]: key,
