@@ -48,8 +48,14 @@ export function checkAgentProtocol(world: World, nodes: readonly ClusterNode[]):
     if (!sent.subject.startsWith(TO_MASTERS)) return;
     if (isForeign(sent.subject.slice(TO_MASTERS.length)))
       world.violations.report('epoch-fencing', `${from} follows the master of another cluster`);
-    for (const message of splitAgentMessage(decode(sent.payload).value as unknown as AgentMessage))
+    for (const message of splitAgentMessage(
+      decode(sent.payload).value as unknown as AgentMessage,
+    )) {
       for (const checker of checkers.get(from) ?? []) checker.onSent(message);
+      if (message.type !== 'status') continue;
+      const fault = agents.find(({ name }) => name === from)?.taskProcesses.fault;
+      for (const registry of registries.values()) registry.onStatusSent(message, fault);
+    }
   };
   world.server.onDelivered = (to, sent, queue) => {
     onDelivered?.(to, sent, queue);

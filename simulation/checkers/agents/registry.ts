@@ -6,9 +6,10 @@ import { IDLE_TICKS } from '#actors/master/config/options.ts';
 import type { Kernel } from '#actors/master/kernel/kernel.ts';
 import { Leadership } from '#actors/master/leadership/leadership.ts';
 import type { Agent } from '#actors/master/model/agent.ts';
-import type { MasterMessage } from '#protocol/agents/messages.ts';
+import type { AgentMessages, MasterMessage } from '#protocol/agents/messages.ts';
 import { addResources, countPorts, NOTHING } from '#protocol/resources/resources.ts';
 import type { ClusterNode } from '../../nodes/node.ts';
+import type { HostFault } from '../../processes/host-faults.ts';
 import type { World } from '../../world/world.ts';
 
 const POLL_MS = 100;
@@ -33,12 +34,40 @@ export class RegistryChecker {
     if (type === 'registerAgain') this.waits.delete(agentId);
   }
 
+  /** A leader that has applied a rejection avoids that host, and shows its fault, while it lasts. */
+  onStatusSent({ agentId, update }: AgentMessages['status'], fault: HostFault | undefined): void {
+    if (fault === undefined || update.obstacle?.message !== fault.message) return;
+    const { isMissing } = update.obstacle;
+    const kernel = this.findKernel();
+    const agent = kernel?.agents.get(agentId);
+    const launch = agent?.attempts.get(update.attemptId);
+    if (kernel === undefined || agent === undefined || launch === undefined) return;
+    this.world.scheduler.after(POLL_MS * 1000, () => {
+      if (!fault.isActive() || launch.updateNumber < update.number) return;
+      if (kernel !== this.findKernel() || agent.chart.state !== 'active') return;
+      // What is missing may have been deleted everywhere, so it is not shown at once.
+      const isKnown = isMissing
+        ? kernel.agents.avoided.has(agentId)
+        : kernel.agents.getView(agent)?.launchProblems !== undefined;
+      if (!isKnown)
+        this.world.violations.report(
+          'unprepared-host-known',
+          `${this.master.name} ignores that on ${agentId}, ${fault.message}`,
+        );
+    });
+  }
+
+  /** The search spares the product an accessor. */
+  private findKernel(): Kernel | undefined {
+    const { actor, isRunning } = this.master.process;
+    if (!isRunning) return undefined;
+    return Object.values(actor ?? {}).find((field) => field instanceof Leadership)?.kernel;
+  }
+
   private poll(): void {
     this.world.scheduler.after(POLL_MS * 1000, () => this.poll());
-    const { actor, isRunning } = this.master.process;
-    // The search spares the product an accessor.
-    const kernel = Object.values(actor ?? {}).find((field) => field instanceof Leadership)?.kernel;
-    if (!isRunning || kernel === undefined || !kernel.leader.isReachable()) {
+    const kernel = this.findKernel();
+    if (kernel === undefined || !kernel.leader.isReachable()) {
       this.waits.clear();
       return;
     }
