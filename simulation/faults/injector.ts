@@ -64,6 +64,7 @@ export class FaultInjector {
   constructor(options: InjectorOptions) {
     const { world, profile, logOracle } = options;
     const context = new FaultContext(options, world.random.fork('faults'));
+    context.limitMs = (durationMs) => options.loadCycle.limitFaultMs(durationMs);
     this.options = options;
     this.context = context;
     this.network = profile.network(context.random.fork('network'));

@@ -27,3 +27,12 @@ test('without periods the whole run is busy until the end', () => {
   nowMs = 1500;
   expect(loadCycle.quietForMs).toBe(500);
 });
+
+test('a fault ends early in the next quiet period', () => {
+  let nowMs = 0;
+  const loadCycle = new LoadCycle(() => nowMs, { busyMs: 12_000, quietMs: 20_000 });
+  loadCycle.begin();
+  nowMs = 34_000;
+  expect([500, 45_000].map((ms) => loadCycle.limitFaultMs(ms))).toEqual([500, 15_000]);
+  expect(new LoadCycle(() => nowMs, undefined).limitFaultMs(45_000)).toBe(45_000);
+});

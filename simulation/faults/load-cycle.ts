@@ -7,6 +7,9 @@ export interface LoadPeriods {
   readonly quietMs: number;
 }
 
+/** Leaves the cluster time to recover before the checkers of its steady state begin. */
+const FAULT_OVERLAP_MS = 5_000;
+
 export class LoadCycle {
   private readonly nowMs: () => number;
   private readonly periods: LoadPeriods | undefined;
@@ -21,6 +24,14 @@ export class LoadCycle {
 
   begin(): void {
     this.beganAtMs = this.nowMs();
+  }
+
+  /** Shortens a fault that begins now, in a busy period, so that the next period is really quiet. */
+  limitFaultMs(durationMs: number): number {
+    if (this.periods === undefined) return durationMs;
+    const { busyMs, quietMs } = this.periods;
+    const busyForMs = (this.nowMs() - this.beganAtMs) % (busyMs + quietMs);
+    return Math.min(durationMs, busyMs - busyForMs + FAULT_OVERLAP_MS);
   }
 
   /** Starts the final quiet period. */

@@ -30,6 +30,8 @@ export class FaultContext implements FaultTargets {
   usualDisk = GOOD_DISK;
   /** False once the faults are healed. */
   isActive = true;
+  /** Applies to the faults that could outlast a quiet period. */
+  limitMs = (durationMs: number) => durationMs;
 
   constructor({ world, coords, observers, nodes }: FaultTargets, random: SeededRandom) {
     this.world = world;

@@ -19,7 +19,7 @@ function breakHost(context: FaultContext, kind: HostFault['kind'], target?: Clus
   const { world, random } = context;
   const agent = context.pick(context.all('agent') as AgentNode[], target);
   if (agent === undefined || agent.taskProcesses.fault?.isActive()) return;
-  const untilMs = world.nowMs + random.pick([300, 4000, 12_000]);
+  const untilMs = world.nowMs + context.limitMs(random.pick([300, 4000, 12_000]));
   const message = `the ${kind} ${HOST_FAULT} ${untilMs}`;
   // The real prober waits 10 s, which few faults of a run outlast.
   const probeTimeoutMs = random.chance(0.5) ? random.pick([500, 10_000]) : undefined;

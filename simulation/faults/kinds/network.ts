@@ -32,7 +32,7 @@ export function createNetworkFaults(
       repairLater(context, stopNatsServer(world, random, target?.process.natsHost)),
     cutRoute: (target) =>
       context.later(
-        random.pick([500, 2500, 8000, 45_000]),
+        context.limitMs(random.pick([500, 2500, 8000, 45_000])),
         cutRoute(world, random, target?.process.natsHost),
       ),
     storm: () => startStorm(context, usual),
@@ -64,7 +64,7 @@ function repairLater(context: FaultContext, repair: () => void): void {
   const { random } = context;
   // A short cut loses a few messages unnoticed, and a long one outlasts most timeouts.
   const longestMs = random.chance(0.7) ? 5000 : random.pick([200, 200, 15_000]);
-  context.later(random.between(0.04, 1) * longestMs, repair);
+  context.later(context.limitMs(random.between(0.04, 1) * longestMs), repair);
 }
 
 function partition(context: FaultContext, target: ClusterNode | undefined): void {
