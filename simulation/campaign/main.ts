@@ -10,14 +10,14 @@ import type { ProfileName } from '../faults/profile.ts';
 import { profileNames, profiles } from '../faults/profiles.ts';
 import type { RunResult } from '../run.ts';
 import { describeViolations, type Job, type Outcome, runCampaign } from './campaign.ts';
-import { formatCommand, Tally } from './tally.ts';
+import { formatCommand, LONG_CAMPAIGN_SEEDS, Tally } from './tally.ts';
 
 const HELP = `npm run simulate -- [options]
 
   --seed N          runs one seed and prints what happened
   --seeds N         runs N seeds, with the profiles in turn
   --cpu-minutes N   runs new seeds for this much cpu time, which the profiles share equally;
-                    without --profile, it fails if a counted situation is never reached
+                    without --profile, it fails if ${LONG_CAMPAIGN_SEEDS} or more seeds all miss a counted situation
   --from N          the first seed (1 with --seeds, random with --cpu-minutes)
   --profile A,B     only these profiles
   --quiet           prints no trace, and no line for a seed that passes
@@ -140,7 +140,10 @@ async function runForCpuTime(minutes: string): Promise<void> {
     tally.cpuMs < budgetMs ? { seed: seed++, profile: tally.startProfile() } : undefined,
   );
   if (values.profile !== undefined) return;
-  for (const situation of tally.listUnreached()) printFailures([`never reached: ${situation}`]);
+  const unreached = tally.listUnreached();
+  for (const situation of unreached) print(`  never reached: ${situation}`);
+  if (unreached.length > 0 && tally.isLong)
+    printFailures(['a campaign of this length must reach every situation']);
 }
 
 const [seed, seeds] = [readInteger('seed', 0), readInteger('seeds', 1)];

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { situationNames } from '../core/situations.ts';
 import type { RunResult } from '../run.ts';
-import { Tally } from './tally.ts';
+import { LONG_CAMPAIGN_SEEDS, Tally } from './tally.ts';
 
 test('the profiles share the cpu time equally', () => {
   const tally = new Tally(['quorum', 'cluster']);
@@ -10,6 +10,13 @@ test('the profiles share the cpu time equally', () => {
     tally.add({ seed, profile, cpuMs: profile === 'quorum' ? 100 : 2000, failures: [] });
   }
   expect(tally.format()).toMatch(/ 100 +10 +quorum\n +5 +10 +cluster\n/);
+});
+
+test('seeds make a campaign long, and cpu time does not', () => {
+  const tally = new Tally(['quorum']);
+  for (let seed = 1; !tally.isLong; seed++)
+    tally.add({ seed, profile: 'quorum', cpuMs: 1e9, failures: [] });
+  expect(tally.seeds).toBe(LONG_CAMPAIGN_SEEDS);
 });
 
 test('it lists the failed seeds, and the situations that no seed has reached', () => {

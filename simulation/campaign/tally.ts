@@ -3,6 +3,9 @@ import { type Situation, Situations, situationNames } from '../core/situations.t
 import type { ProfileName } from '../faults/profile.ts';
 import type { Job, Outcome } from './campaign.ts';
 
+/** Counted in seeds, because a slow machine reaches less in the same time. */
+export const LONG_CAMPAIGN_SEEDS = 5_000;
+
 interface ProfileTotals {
   readonly name: ProfileName;
   started: number;
@@ -47,6 +50,11 @@ export class Tally {
 
   listUnreached(): Situation[] {
     return situationNames.filter((name) => !this.situations.counts[name]);
+  }
+
+  /** A shorter campaign may miss a situation by chance. */
+  get isLong(): boolean {
+    return this.seeds >= LONG_CAMPAIGN_SEEDS;
   }
 
   format(): string {

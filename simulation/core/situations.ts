@@ -1,6 +1,6 @@
 /**
  * The rare situations that a long campaign must reach. A checker that never sees its situation
- * passes without evidence, so a campaign fails if one of these counts stays at zero.
+ * passes without evidence, so such a campaign fails if one of these counts stays at zero.
  */
 
 /**
