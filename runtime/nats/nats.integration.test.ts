@@ -99,7 +99,10 @@ describe('transport over NATS', () => {
     const subscription = transport.subscribe('mz.znode.get', () => undefined);
     await own.stop();
     await until(() => !transport.isConnected());
-    await new Promise<void>((resolve) => subscription.drain(resolve));
+    const drained = new Promise<boolean>((resolve) => subscription.drain(() => resolve(true)));
+    // A drain that waits for a timer or a socket cannot end in this turn of the event loop.
+    const nextTurn = new Promise<boolean>((resolve) => setImmediate(resolve, false));
+    expect(await Promise.race([drained, nextTurn])).toBe(true);
   });
 
   it('gives each connection a unique inbox under the prefix of its role', async () => {
