@@ -21,7 +21,7 @@ const listDifferences = (results: readonly ScenarioResult[]) =>
 
 test('offers free agents in the same order as Mesos', () => {
   const results = play(readRecording('mesos'));
-  expect(results).toHaveLength(10);
+  expect(results).toHaveLength(11);
   expect(listDifferences(results)).toEqual([]);
 });
 
@@ -44,7 +44,7 @@ describe('a falsified recording fails', () => {
       '"f1:a", "f2:b", "f2:b", "f1:a"',
     );
     expect(failedIn(text)).toEqual(['weights-3-1']);
-    expect(report(play(text)).slice(-1)).toEqual(['9 passed, 1 failed']);
+    expect(report(play(text)).slice(-1)).toEqual(['10 passed, 1 failed']);
   });
 
   test.each([

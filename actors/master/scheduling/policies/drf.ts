@@ -4,6 +4,7 @@
  * frameworks of a role. Ties go to the one with fewer allocations so far, and then by name.
  */
 import { dominantShare, type Quantities } from '#protocol/resources/quantities.ts';
+import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { AllocationTotal, Quota, Role } from '../roles/role.ts';
 import type { Roles } from '../roles/roles.ts';
 import { byPriority, type Policy, type PolicyDeps, roundShare } from './contract.ts';
@@ -24,7 +25,9 @@ export function drf({ roles }: PolicyDeps): Policy {
       const share = getShare(allocated, isOwn ? 1 : role.settings.weight);
       // A role below its guarantee goes before all others.
       const isFirst = !isOwn && isBelowGuarantee(roles, role, allocated.quantities);
-      return [isFirst ? 0 : 1, share, allocated.allocationCount, role.name];
+      // Mesos' name of the default role sorts before all letters and digits.
+      const name = role.name === DEFAULT_ROLE ? '*' : role.name;
+      return [isFirst ? 0 : 1, share, allocated.allocationCount, name];
     },
     isBelowGuarantee: (role) => isBelowGuarantee(roles, role, role.allocated.quantities),
     rankQueue: ({ frameworkId, allocated }) => [
