@@ -15,7 +15,7 @@ jobs:
         with: { node-version: 24 }
       - run: npm run simulate -- --cpu-minutes 180 --quiet
 
-  # Fails if new seeds find fewer than nine in ten of the known bugs.
+  # Fails if new seeds no longer find a mutant that is not in simulation/mutants/survivors.txt.
   mutants:
     runs-on: ubuntu-latest
     timeout-minutes: 150

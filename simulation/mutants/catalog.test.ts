@@ -3,10 +3,15 @@ import { expect, test } from 'vitest';
 import { mutants } from './catalog.ts';
 import { mutateSources } from './core/mutant.ts';
 import { parsePatch } from './core/patch.ts';
+import { readSurvivors } from './survivors.ts';
 
 test.each(mutants)('$name still applies, and leaves valid syntax', (mutant) => {
   for (const source of mutateSources(mutant).values())
     expect(() => stripTypeScriptTypes(source)).not.toThrow();
+});
+
+test('the known survivors are in the catalog', () => {
+  expect(mutants.map(({ name }) => name)).toEqual(expect.arrayContaining([...readSurvivors()]));
 });
 
 test('the names are unique', () => {

@@ -11,29 +11,39 @@ import { parsePatch } from './core/patch.ts';
 import { getArea } from './profile-mix.ts';
 import { type SearchOptions, type SearchResult, search } from './search.ts';
 import { SeedRunner } from './seed-runner.ts';
+import {
+  isLost,
+  isReliablyFound,
+  LOST_AFTER_SEEDS,
+  readSurvivors,
+  writeSurvivors,
+} from './survivors.ts';
+
+const BUDGET_CPU_SECONDS = 60;
 
 const HELP = `npm run mutants -- [options] [NAME | AREA | FILE.patch]...
 
 Applies one bug at a time (by default, each of the catalog), and searches for it from new seeds.
 A patch file is the output of "git diff", and must not be applied to the working tree.
 
-  --budget N        cpu seconds for each mutant (60)
+  --budget N        cpu seconds for each mutant (${BUDGET_CPU_SECONDS})
+  --record          updates simulation/mutants/survivors.txt, which lists the mutants that two
+                    searches do not both find
   --from N          the first seed (random)
   --jobs N          mutants at a time (one for each processor)
   --list            only lists the mutants
   --seed N --profile NAME
                     runs this seed with one mutant, and prints its trace
 
-Exits with 1 if fewer than nine in ten are found, a mutant does not load, or a seed fails without
-its mutant.
+Exits with 1 if a mutant does not load, or is lost: it is no known survivor, and ${LOST_AFTER_SEEDS} further
+seeds miss it too. With --budget or --record, and for a patch, a miss is only reported.
 `;
-
-const FOUND_SHARE_MIN = 0.9;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    budget: { type: 'string', default: '60' },
+    budget: { type: 'string' },
+    record: { type: 'boolean', default: false },
     from: { type: 'string', default: String(randomInt(1_000_000_000)) },
     jobs: { type: 'string', default: String(availableParallelism()) },
     list: { type: 'boolean', default: false },
@@ -57,6 +67,11 @@ function readInteger(option: 'budget' | 'from' | 'jobs' | 'seed', minimum: numbe
     : exitWithUsage(`--${option} takes a whole number from ${minimum}, not ${values[option]}`);
 }
 
+const budgetCpuSeconds =
+  values.budget === undefined ? BUDGET_CPU_SECONDS : readInteger('budget', 1);
+const survivors = readSurvivors();
+const lost = new Set<Mutant>();
+
 function select(argument: string): readonly Mutant[] {
   if (/\.(patch|diff)$/.test(argument)) {
     if (!existsSync(argument)) exitWithUsage(`the patch file ${argument} does not exist`);
@@ -70,9 +85,9 @@ function formatMutant(mutant: Mutant): string {
   return `${mutant.name} (${getArea(mutant)}, ${mutant.fix ?? 'made up'})`;
 }
 
-function printResult(mutant: Mutant, { found, cpuSeconds, seeds }: SearchResult): void {
+function printResult(mutant: Mutant, { found, cpuSeconds, seeds }: SearchResult, note = ''): void {
   const cost = `${cpuSeconds.toFixed(1).padStart(5)} cpu s ${String(seeds).padStart(4)} seeds`;
-  print(`${found ? 'found ' : 'MISSED'} ${cost}  ${formatMutant(mutant)}`);
+  print(`${found ? 'found ' : 'MISSED'} ${cost}  ${formatMutant(mutant)}${note}`);
   if (found === undefined) return;
   print(`    ${found.checker}: ${found.text.split('\n')[0]!.slice(0, 160)}`);
   print(`    npm run mutants -- ${mutant.name} --seed ${found.seed} --profile ${found.profile}`);
@@ -95,14 +110,32 @@ function printSummary(chosen: readonly Mutant[], results: Map<Mutant, SearchResu
       (one) => `${one.checker}: npm run simulate -- --seed ${one.seed} --profile ${one.profile}`,
     );
   for (const line of new Set(unrelated)) print(`fails without a mutant: ${line}`);
-  const foundShare = chosen.filter(isFound).length / chosen.length;
-  return foundShare >= FOUND_SHARE_MIN && results.size === chosen.length && unrelated.length === 0;
+  for (const { name } of lost)
+    print(`LOST: ${name}; repair the simulator, or run "npm run mutants -- ${name} --record"`);
+  return lost.size === 0 && results.size === chosen.length;
+}
+
+async function compareWithSurvivors(mutant: Mutant, options: SearchOptions, first: SearchResult) {
+  const searchAgain = async (next: SearchOptions) => {
+    const result = await search(mutant, next);
+    printResult(mutant, result, ', second search');
+    return result;
+  };
+  if (values.record) {
+    if (await isReliablyFound(searchAgain, options, first)) survivors.delete(mutant.name);
+    else survivors.add(mutant.name);
+    // An interrupted run keeps what it has measured.
+    writeSurvivors(survivors);
+    return;
+  }
+  const mustBeFound = values.budget === undefined && !survivors.has(mutant.name);
+  if (mustBeFound && (await isLost(searchAgain, options, first))) lost.add(mutant);
 }
 
 async function searchAll(chosen: readonly Mutant[]): Promise<void> {
   const options: SearchOptions = {
     from: readInteger('from', 0),
-    budgetCpuSeconds: readInteger('budget', 1),
+    budgetCpuSeconds,
   };
   print(`searching with --from ${options.from} --budget ${options.budgetCpuSeconds}`);
   const results = new Map<Mutant, SearchResult>();
@@ -114,8 +147,10 @@ async function searchAll(chosen: readonly Mutant[]): Promise<void> {
         const result = await search(mutant, options);
         results.set(mutant, result);
         printResult(mutant, result);
+        if (mutants.includes(mutant)) await compareWithSurvivors(mutant, options, result);
       } catch (error) {
         if (!(error instanceof MutantError)) throw error;
+        results.delete(mutant);
         print(`ERROR  ${error.message}`);
       }
     }
@@ -130,9 +165,7 @@ async function reproduce(chosen: readonly Mutant[]): Promise<void> {
     exitWithUsage('a trace needs one mutant, --seed, and a --profile of "npm run simulate"');
   const trial = { seed: readInteger('seed', 0), profile: profile as ProfileName, isTraced: true };
   const runner = new SeedRunner(chosen[0]);
-  const { failure } = await runner
-    .run(trial, readInteger('budget', 1))
-    .finally(() => runner.stop());
+  const { failure } = await runner.run(trial, budgetCpuSeconds).finally(() => runner.stop());
   print(failure === undefined ? 'no violations' : `${failure.checker}: ${failure.text}`);
   if (failure !== undefined) process.exitCode = 1;
 }

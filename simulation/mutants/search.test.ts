@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { getMutant } from './catalog.ts';
-import { search } from './search.ts';
+import { type SearchOptions, search } from './search.ts';
 import { ENDLESS_LOOP, type SeedOutcome, type Trial } from './seed-runner.ts';
+import { isLost, isReliablyFound } from './survivors.ts';
 
 type Script = (trial: Trial) => SeedOutcome;
 
@@ -11,11 +12,12 @@ const fails = (cpuSeconds: number, checker = 'liveness'): SeedOutcome => ({
   failure: { checker, text: '' },
 });
 
+const toRunner = (script: Script) => ({
+  run: async (trial: Trial) => script(trial),
+  stop: () => undefined,
+});
+
 function searchWith(mutated: Script, original: Script, budgetCpuSeconds = 60) {
-  const toRunner = (script: Script) => ({
-    run: async (trial: Trial) => script(trial),
-    stop: () => undefined,
-  });
   const options = { from: 1, budgetCpuSeconds };
   return search(getMutant('repeat-applied'), options, toRunner(mutated), toRunner(original));
 }
@@ -45,4 +47,23 @@ test('profiles share the cpu time, and no seed is used twice', async () => {
   const count = (name: string) => trials.filter(({ profile }) => profile === name).length;
   expect(count('partitions') / count('disks')).toBeCloseTo(5, 0);
   expect(new Set(trials.map(({ seed }) => seed)).size).toBe(trials.length);
+});
+
+test.each([
+  { failingSeeds: [3, 8], seedCpuSeconds: 1, reliable: true, lost: false },
+  { failingSeeds: [3], seedCpuSeconds: 1, reliable: false, lost: false },
+  { failingSeeds: [90, 180], seedCpuSeconds: 0.01, reliable: false, lost: false },
+  { failingSeeds: [1000], seedCpuSeconds: 25, reliable: false, lost: false },
+  { failingSeeds: [], seedCpuSeconds: 1, reliable: false, lost: true },
+])('finds at the seeds $failingSeeds: reliable $reliable, lost $lost', async (row) => {
+  const failing = new Set<number>(row.failingSeeds);
+  let seeds = 0;
+  const mutated = toRunner(() => (failing.has(++seeds) ? fails : passes)(row.seedCpuSeconds));
+  const original = toRunner(() => passes(1));
+  const run = (given: SearchOptions) =>
+    search(getMutant('repeat-applied'), given, mutated, original);
+  const options = { from: 1, budgetCpuSeconds: 60 };
+  const first = await run(options);
+  expect(await isReliablyFound(run, options, first)).toBe(row.reliable);
+  expect(await isLost(run, options, first)).toBe(row.lost);
 });

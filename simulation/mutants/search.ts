@@ -8,6 +8,7 @@ export interface SearchOptions {
   /** Determines the sequence of seeds of each profile. */
   readonly from: number;
   readonly budgetCpuSeconds: number;
+  readonly seedsMax?: number;
 }
 
 export type FailedTrial = Trial & Failure;
@@ -31,7 +32,7 @@ type Runner = Pick<SeedRunner, 'run' | 'stop'>;
 /** Throws MutantError if the mutant does not apply or load. */
 export async function search(
   mutant: Mutant,
-  { from, budgetCpuSeconds }: SearchOptions,
+  { from, budgetCpuSeconds, seedsMax = Infinity }: SearchOptions,
   mutated: Runner = new SeedRunner(mutant),
   original: Runner = new SeedRunner(),
 ): Promise<SearchResult> {
@@ -48,7 +49,7 @@ export async function search(
   let cpuSeconds = 0;
   let seeds = 0;
   try {
-    while (cpuSeconds < budgetCpuSeconds) {
+    while (cpuSeconds < budgetCpuSeconds && seeds < seedsMax) {
       const share = shares.reduce((a, b) =>
         b.cpuSeconds / b.weight < a.cpuSeconds / a.weight ? b : a,
       );
