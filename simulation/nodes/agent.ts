@@ -84,8 +84,8 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
   // After a real reboot, the master first awaits the old incarnation. That would fill most of a run.
   const showsReboots = world.random.fork('incarnations').chance(0.25);
   const getIncarnation = () => (showsReboots ? `${name}-${taskProcesses.bootId}` : name);
-  const changesAddress = world.random.fork('addresses').chance(0.5);
-  const getAddress = () => `10.0.${number}.${changesAddress ? taskProcesses.bootId : 1}`;
+  // Without a new incarnation, a late registration would bring back the old address.
+  const getAddress = () => `10.0.${number}.${showsReboots ? taskProcesses.bootId : 1}`;
   return {
     kind: 'agent',
     total,

@@ -32,6 +32,7 @@ export interface VirtualProcess {
   readonly identity: ProcessIdentity;
   readonly spec: LaunchSpec;
   readonly startedMs: number;
+  readonly hasHung?: boolean;
   /** The text of the files in the sandbox, by path. */
   readonly files: Map<string, string>;
   /** When the process opened $PORT0. */
@@ -157,7 +158,9 @@ export class HostProcesses {
             this.hanging.add(sandbox);
             scheduler.after(HANG_POLL_MS * 1000, () => start(true));
           } else {
-            const result = obstacle ? { failure: obstacle.message, obstacle } : this.launch(spec);
+            const result = obstacle
+              ? { failure: obstacle.message, obstacle }
+              : this.launch(spec, hasHung);
             soon(() => started(result));
           }
         };
@@ -261,7 +264,10 @@ export class HostProcesses {
     };
   }
 
-  private launch(spec: LaunchSpec): ProcessIdentity | { readonly failure: string } {
+  private launch(
+    spec: LaunchSpec,
+    hasHung: boolean,
+  ): ProcessIdentity | { readonly failure: string } {
     const { random, scheduler, hostname } = this.options;
     if (random.chance(this.launchFailureChance)) return { failure: 'EAGAIN: fork failed' };
     const entrypoint = spec.container?.kind === 'image' && spec.container.entrypoint;
@@ -273,6 +279,7 @@ export class HostProcesses {
       identity: { pid, startedAt: `${this.boot}-${Math.round(scheduler.nowMs)}` },
       spec,
       startedMs: scheduler.nowMs,
+      hasHung,
       files: new Map(spec.files?.map(({ path, bytes }) => [path, new TextDecoder().decode(bytes)])),
       isIdle: spec.isRevocable === true,
       trapsTerm: false,

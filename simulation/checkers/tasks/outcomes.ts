@@ -164,6 +164,8 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
 function* validateRejections({ agents }: TaskFacts, task: StoredTask): Generator<string> {
   const { message, reason } = task.attempts.at(-1)!.outcome ?? {};
   if (reason !== 'REASON_INSUFFICIENT_RESOURCES' || !message?.includes(HOST_FAULT)) return;
+  // Each pong tells whether the disk is full, so a late one opens the host until the next.
+  if (message.includes(`disk ${HOST_FAULT}`)) return;
   const count = task.attempts.filter(({ outcome }) => outcome?.message === message).length;
   // A new leader has no record of a rejection in a series.
   if (count > (agents.takeoverMs > task.createdMs ? 2 : 1))

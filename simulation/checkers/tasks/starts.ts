@@ -113,15 +113,15 @@ function* validatePlacement(facts: TaskFacts, task: StoredTask): Generator<strin
 export function* validateProcess(
   { records, agents }: TaskFacts,
   task: StoredTask | undefined,
-  { sandbox, spec, hostname }: VirtualProcess,
+  { sandbox, spec, hostname, hasHung }: VirtualProcess,
 ): Generator<string> {
   const attempt = task?.attempts.find(({ rankIds }) => rankIds.includes(sandbox));
   if (task === undefined || attempt === undefined) {
     yield `has the process ${sandbox}, whose attempt is not committed`;
     return;
   }
-  // The rest of a series starts without the master.
-  if (!attempt.isPrefetched && agents.mustRegister(hostname))
+  // The rest of a series starts without the master. A launch that has hung began earlier.
+  if (!attempt.isPrefetched && !hasHung && agents.mustRegister(hostname))
     yield `starts ${sandbox} on ${hostname}, which has lost its master and not registered again`;
   const submitted = records.byKey.get(spec.env[taskEnvironment.key]!)?.request;
   const expected = { ...submitted?.sealedEnv, ...(task.array && { MESOZOO_INDEX: task.index }) };
