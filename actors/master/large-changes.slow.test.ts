@@ -135,6 +135,16 @@ test('a bulk release counts the elements that its arrays create', () => {
   expectSliced(release, 500, /task\.events/, 2);
 });
 
+test('a repeated release does not hold the array between its slices', () => {
+  const { cluster, addAgents } = createWorld();
+  addAgents();
+  const array = { indices: `1-${COUNT}` };
+  const taskId = cluster.submit({ name: 'a', array, resources: { cpus: 1, mem: 1 } });
+  cluster.run(500);
+  cluster.publish('task.release', { taskId });
+  expect(cluster.get(taskId).array).not.toHaveProperty('held');
+});
+
 test('the elements of an array are changed, become unreachable, and are killed', () => {
   const { cluster, addAgents, expectSliced, count } = createWorld();
   const agents = addAgents();

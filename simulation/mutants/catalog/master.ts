@@ -256,6 +256,17 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'release-holds-array',
+    description: 'A repeated release holds its array until its last slice.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/lifecycle/arrays.ts',
+        find: 'if (isHeld) progress.held = true;',
+        replace: 'progress.held = true;',
+      },
+    ],
+  },
+  {
     name: 'retry-without-backoff',
     description: 'The delay between attempts does not grow.',
     edits: [

@@ -208,8 +208,8 @@ export class ArrayController {
     if (array.chart.isFinal) return;
     const progress = array.array!;
     const visit = (element: Task) => element.chart.isActive || applyHold(element);
-    // The array stays held until all elements are released, so that they start before new ones.
-    progress.held = true;
+    // A held array stays held until all elements are released, so that they start before new ones.
+    if (isHeld) progress.held = true;
     yield* visitLive([...progress.live.values()], visit);
     // An element that was created or returned between two slices has inherited the hold.
     if (!isHeld) yield* visitLive(progress.parked, visit);
