@@ -1,5 +1,7 @@
 /** The previous release took Podman for Docker, and an upgrade must not end what it started there. */
+import { dirname } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { findNatsServer } from '#supervisor/nats/nats-server.ts';
 import { IMAGE } from '../../../executors/engine.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '../../../operations/releases/build.ts';
 import { packCheckout } from '../../../operations/upgrade/release.ts';
@@ -17,7 +19,8 @@ test('a service on Podman keeps running, and can still be updated', async () => 
   onTestFinished(() => account.close(), 120_000);
   await account.startPodman(5);
   await account.load(IMAGE);
-  const previous = `${process.execPath} ${installation}/cli/launcher/mesozoo.mjs`;
+  // The new home has no nats-server, and the host cannot download one.
+  const previous = `PATH=${dirname(findNatsServer()!.path)}:$PATH ${process.execPath} ${installation}/cli/launcher/mesozoo.mjs`;
   const write = (command: string) =>
     account.write({ 'old.json': JSON.stringify({ name: 'old', image: IMAGE, command }) });
 
