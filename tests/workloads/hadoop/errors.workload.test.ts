@@ -46,10 +46,10 @@ test('a job fails if the quota has no room for a map beside its ApplicationMaste
 });
 
 test('a job waits behind other work for longer than WAIT_SECONDS, and then runs', async () => {
-  await run(`mesozoo role set hadoop --maximum mem=8G && ${APPLY} --var WAIT_SECONDS=20`);
+  await run(`mesozoo role set hadoop --maximum mem=8G && ${APPLY} --var WAIT_SECONDS=60`);
   await run('while mesozoo ps --queue hadoop | grep -q nodemanager; do sleep 1; done');
   // The services have taken less than one of the host's two cpus.
-  await run("mesozoo submit --detach --cpus 1.3 -- 'sleep 60'");
+  await run("mesozoo submit --detach --cpus 1.3 -- 'sleep 100'");
   expect(await run(`${EXAMPLES} wordcount /words.txt /late`)).toContain('completed successfully');
   expect(await run('mesozoo service logs yarn-scaler')).toContain('a NodeManager waits');
 });
