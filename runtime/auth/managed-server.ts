@@ -28,7 +28,7 @@ export function findManagedServer(natsPort: number): ManagedServer | undefined {
 function readServer(pid: number, natsPort: number): ManagedServer | undefined {
   // The name comes first, because reading the arguments of a stuck process can block.
   if (readFileSync(`/proc/${pid}/comm`, 'utf8') !== 'nats-server\n') return undefined;
-  if (!readArguments(pid).endsWith(`/nats/nats.conf\0-p\0${natsPort}\0`)) return undefined;
+  if (!readArguments(pid)?.endsWith(`/nats/nats.conf\0-p\0${natsPort}\0`)) return undefined;
   // This compares the network namespaces. Only its own account may read a process's `ns/net`.
   if (statSync(`/proc/${pid}/net/unix`).ino !== statSync('/proc/self/net/unix').ino)
     return undefined;
@@ -36,11 +36,17 @@ function readServer(pid: number, natsPort: number): ManagedServer | undefined {
   if (parent === undefined) return undefined;
   return {
     uid: statSync(`/proc/${pid}`).uid,
-    hasSupervisor: /\/run-cli\.cjs\0(.*\0)?up\0/s.test(readArguments(parent)),
+    hasSupervisor: isSupervisor(parent),
     isParentSuspended: readStat(parent)?.state === 'T',
   };
 }
 
-function readArguments(pid: number): string {
-  return tryReadText(`/proc/${pid}/cmdline`) ?? '';
+function isSupervisor(pid: number): boolean {
+  const command = readArguments(pid);
+  // In the middle of its execve, which has just closed the login socket, a process has no arguments.
+  return command === '' || /\/run-cli\.cjs\0(.*\0)?up\0/s.test(command ?? '');
+}
+
+function readArguments(pid: number): string | undefined {
+  return tryReadText(`/proc/${pid}/cmdline`);
 }

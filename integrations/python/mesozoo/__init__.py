@@ -550,7 +550,8 @@ def _find_managed_server(port: int) -> tuple[int | None, Literal["running", "sus
                 uid = process.stat().st_uid
                 with suppress(OSError):
                     command = (parent / "cmdline").read_bytes()
-                    if b"/run-cli.cjs\0" in command and b"\0up\0" in command:
+                    # In the middle of its execve, a process has no arguments.
+                    if not command or (b"/run-cli.cjs\0" in command and b"\0up\0" in command):
                         is_suspended = b") T " in (parent / "stat").read_bytes()
                         return uid, "suspended" if is_suspended else "running"
                 return uid, None
