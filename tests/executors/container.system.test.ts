@@ -108,6 +108,7 @@ describe('the container executor', () => {
     ['a'.repeat(61), { network: 'none' }, `${'a'.repeat(51)}-35d5fc17-12`],
     ['db', { network: 'none', parameters: [{ key: 'hostname', value: 'written' }] }, 'written'],
     ['db', { network: 'host' }, hostname()],
+    ['db', { network: 'none', parameters: [{ key: 'uts', value: 'host' }] }, hostname()],
   ])('names the container of an instance of %s with %j', async (service, container, expected) => {
     const env = { MESOZOO_SERVICE: service, MESOZOO_INSTANCE: '12' };
     expect((await at.run('hostname', { env, container })).stdout).toBe(`${expected}\n`);
