@@ -63,10 +63,15 @@ test.each([
   [answer('', ''), 'has no login'],
   ['echo hidden; sleep 600', 'did not answer within 0.2 s', 200],
 ])('the helper "%s" is named, and not quoted', async (script, words, timeoutMs?: number) => {
-  configure({ credsStore: 'bad' }, { bad: script });
+  configure({ credsStore: 'bad', auths: { [HUB]: {} } }, { bad: script });
   const login = await findLogin('app', timeoutMs);
   expect(login).toEqual({ advice: expect.stringContaining(`docker-credential-bad ${words}`) });
   expect(login.advice).not.toContain('hidden');
+});
+
+test.each(['absent', 'locked'])('the stored login is used if the helper is %s', async (name) => {
+  configure({ credsStore: name, auths: { [HUB]: { auth: btoa('file:a') } } }, { locked: 'exit 1' });
+  expect(await readLogin('app')).toMatchObject({ username: 'file', password: 'a' });
 });
 
 test("a helper runs for each pull, without the cluster's secrets", async () => {

@@ -40,11 +40,9 @@ export async function findLogin(
   const config = await readConfig();
   // An empty name exempts a registry from `credsStore`.
   const helper: unknown = config?.credHelpers?.[server] ?? config?.credsStore;
+  const stored = findStoredLogin(config?.auths ?? {}, server);
   if (typeof helper !== 'string' || helper === '')
-    return {
-      headers: findStoredLogin(config?.auths ?? {}, server),
-      advice: 'a private one needs "docker login" on the agent',
-    };
+    return { headers: stored, advice: 'a private one needs "docker login" on the agent' };
   const key = `${helper} ${server}`;
   if (!runningHelpers.has(key)) {
     const answer = askHelper(`docker-credential-${helper}`, server, timeoutMs);
@@ -53,7 +51,8 @@ export async function findLogin(
       answer.finally(() => runningHelpers.delete(key)),
     );
   }
-  return runningHelpers.get(key)!;
+  // A helper that works in the user's session may be missing or locked under a unit.
+  return { headers: stored, ...(await runningHelpers.get(key)!) };
 }
 
 function readConfig() {
@@ -75,6 +74,8 @@ function findStoredLogin(auths: Record<string, unknown>, server: string) {
   const login = auths[server] ?? Object.entries(auths).find(([key]) => isUrlOfServer(key))?.[1];
   if (!storedLogin(login)) return undefined;
   const { auth = '', identitytoken } = login;
+  // With a helper, `docker login` leaves an empty entry.
+  if (!auth && !identitytoken) return undefined;
   const [username, ...rest] = Buffer.from(auth, 'base64').toString().split(':');
   return toHeaders(server, { username, password: rest.join(':'), identitytoken });
 }
