@@ -2,9 +2,6 @@
 import { getParameterValues, parseVolumeParameter } from '../../tasks/spec/docker-parameters.ts';
 import type { TaskRequest } from '../../tasks/task-request.ts';
 
-/** Begins the message with which an agent reports such a container as running. */
-export const WRITABLE_SUBMOUNTS = 'file systems below a read-only mount are writable';
-
 export interface WrittenMount {
   /** The field that has it. */
   readonly field: string;

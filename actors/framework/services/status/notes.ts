@@ -17,7 +17,7 @@ import {
   listUnmountedPaths,
   withImageVolumes,
 } from '#protocol/services/spec/image-volumes.ts';
-import { isWithin, WRITABLE_SUBMOUNTS } from '#protocol/services/spec/mounts.ts';
+import { isWithin } from '#protocol/services/spec/mounts.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import { explainEntrypoint } from '../instances/ends.ts';
 import { explainUser } from '../instances/user.ts';
@@ -25,6 +25,8 @@ import { listInstances, type Service, type Version } from '../model/records.ts';
 import { listSandboxMounts } from '../needs/mounts.ts';
 import type { Deps } from '../store/deps.ts';
 import { listPortNotes } from './port-notes.ts';
+
+const WARNINGS_SHOWN = 3;
 
 /** Returns clauses without a final period. The version may not have its image yet. */
 type NoteSource = (version: Version, service: Service, deps: Deps) => readonly string[];
@@ -34,7 +36,7 @@ const sources: readonly NoteSource[] = [
   listImageSourceNotes,
   listEngineNotes,
   listDeclarationNotes,
-  listSubmountNotes,
+  listAgentWarnings,
   (_, service, deps) => [...listPortNotes(deps, service)],
 ];
 
@@ -105,13 +107,16 @@ function listDeclarationNotes(version: Version, service: Service, deps: Deps) {
 }
 
 /** Only an instance's agent knows its mounts and its engine. A task's history outlasts its end. */
-function listSubmountNotes({ number }: Version, service: Service, { tasks }: Deps): string[] {
+function listAgentWarnings({ number }: Version, service: Service, { tasks }: Deps): string[] {
   const notes = listInstances(service).flatMap(({ version, taskId }) => {
     const task = version === number && taskId !== undefined ? tasks.get(taskId) : undefined;
-    const entry = task?.history.findLast(({ message }) => message?.startsWith(WRITABLE_SUBMOUNTS));
-    return entry && task?.attempt ? `on ${task.attempt.hostname}, ${entry.message}` : [];
+    const { reason, message } = task?.history.find(({ state }) => state === 'TASK_RUNNING') ?? {};
+    // With a reason, the message is that of a check or of the master.
+    return message && !reason && task?.attempt ? `on ${task.attempt.hostname}, ${message}` : [];
   });
-  return [...new Set(notes)];
+  const shown = [...new Set(notes)];
+  const rest = shown.splice(WARNINGS_SHOWN);
+  return rest.length > 0 ? [...shown, `its tasks have ${rest.length} more such warnings`] : shown;
 }
 
 function explainVolume(version: Version, path: string): string {

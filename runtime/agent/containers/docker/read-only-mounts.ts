@@ -1,7 +1,7 @@
 /** Finds the file systems that stay writable below a container's read-only bind mounts. */
 import { join, relative } from 'node:path';
 import { anyText, nullish, record, table } from '#protocol/core/checks.ts';
-import { WRITABLE_SUBMOUNTS } from '#protocol/services/spec/mounts.ts';
+import { parseVolumeParameter } from '#protocol/tasks/spec/docker-parameters.ts';
 import { tryReadText } from '../../../basics/try-read.ts';
 import type { Engine } from './engine.ts';
 
@@ -15,18 +15,23 @@ const engineInfo = record({
 
 interface HostConfig {
   readonly Runtime: string | undefined;
+  readonly Binds: readonly string[];
   readonly Mounts: readonly { Type: string; Source: string; Target: string; ReadOnly: boolean }[];
 }
 
 /** Resolves with a warning, or with undefined if there are none. Rejects with EngineError. */
 export async function explainWritableSubmounts(
   engine: Engine,
-  { Mounts, Runtime }: HostConfig,
+  { Binds, Mounts, Runtime }: HostConfig,
 ): Promise<string | undefined> {
-  const paths = listWritableSubmounts(Mounts);
+  const binds = Binds.map((text) => {
+    const { source, target, readOnly } = parseVolumeParameter(text);
+    return { Type: 'bind', Source: source, Target: target, ReadOnly: readOnly };
+  });
+  const paths = listWritableSubmounts([...Mounts, ...binds]);
   if (paths.length === 0 || (await hasRecursiveReadOnly(engine, Runtime))) return undefined;
   const more = paths.length > PATHS_NAMED_MAX ? ` and ${paths.length - PATHS_NAMED_MAX} more` : '';
-  return `${WRITABLE_SUBMOUNTS} (${paths.slice(0, PATHS_NAMED_MAX).join(', ')}${more}): mount each read-only too, or use Docker 25 on Linux 5.12 or later`;
+  return `file systems below a read-only mount are writable (${paths.slice(0, PATHS_NAMED_MAX).join(', ')}${more}): mount each read-only too, or use Docker 25 on Linux 5.12 or later`;
 }
 
 /** Returns paths in the container, except those that another of its mounts covers. */

@@ -73,8 +73,13 @@ services:
   backup:
     image: proxy:1
     restart: "no"
-    command: [sh, -c, 'cat /in/*/file >/out/seen; for d in /in /in/*; do ! touch "$$d/new" || echo $$d; done >/out/written']
-    volumes: [./media:/in:ro, ./media/listed:/in/listed:ro, ./out:/out]`,
+    command: [sh, -c, 'cat /in/*/file >/out/seen; for d in /in /in/* /labelled/a*; do ! touch "$$d/new" || echo $$d; done >/out/written']
+    volumes:
+      - ./media:/in:ro
+      - ./media/listed:/in/listed:ro,z
+      - ./media:/labelled:ro,z
+      - ./media/listed:/labelled/listed:ro
+      - ./out:/out`,
     });
     const script = `for disk in "a disk" listed locked; do
         mkdir -p "media/$disk"; mount -t tmpfs tmpfs "media/$disk"; echo $disk >"media/$disk/file"
@@ -84,9 +89,9 @@ services:
       mesozoo service apply compose.yaml 2>&1`;
     const output = await host.shell(script, { cwd });
     expect(read(`${cwd}/out/seen`)).toBe('a disk\nlisted\nlocked\n');
-    const written = read(`${cwd}/out/written`).trim();
+    const written = read(`${cwd}/out/written`).trim().replaceAll('\n', ', ');
     // Which of the two holds depends on the engine.
-    expect(['', '/in/a disk']).toContain(written);
+    expect(['', '/in/a disk, /labelled/a disk']).toContain(written);
     expect(/mount are writable \((.*?)\)/.exec(output)?.[1] ?? '', output).toBe(written);
   });
 
