@@ -172,6 +172,8 @@ export type StableLocation = NonNullable<Instance['location']> & { readonly inde
 export interface AgentBinding {
   readonly agentId: string;
   readonly generation: number;
+  /** Where it returns if it cannot be launched here. Absent after a return, so that it does not alternate. */
+  readonly formerAgentId?: string;
 }
 
 export interface Service {

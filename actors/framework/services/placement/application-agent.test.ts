@@ -14,6 +14,16 @@ function cutOff(shop: Shop, forMs = 50_000): Shop {
   return shop;
 }
 
+function failLaunches(shop: Shop, agentIndex: number, command: string): void {
+  const agent = shop.agents[agentIndex]!;
+  const { onLaunch } = agent;
+  agent.onLaunch = (launch) => {
+    if (launch.info.command?.value !== command) onLaunch(launch);
+    else
+      agent.status(launch.attemptId, 'TASK_FAILED', { reason: 'REASON_CONTAINER_LAUNCH_FAILED' });
+  };
+}
+
 function reconnect(shop: Shop): Shop {
   shop.agents[0]!.silent = false;
   shop.run(20_000);
@@ -67,6 +77,30 @@ test('it moves only to an agent that gets its images', () => {
   expect(cutOff(shop).report).toContain('the registry is down');
   for (const [name, image] of images) shop.agents[2]!.engine.images.set(name, image);
   cutOff(shop, 15_000).expectOn('a3');
+});
+
+test('it returns once, and as a whole, if its port is taken on the new agent', () => {
+  const shop = new Shop([8, 4]).applyAll(publishAt('127.0.0.1'));
+  failLaunches(shop, 1, 'db');
+  expect(cutOff(shop, 90_000).reachable.map(({ command }) => command)).toEqual(['web', 'web']);
+  shop.failOver();
+  reconnect(shop).run(70_000);
+  shop.expectOn('a1');
+  failLaunches(shop, 0, 'db');
+  shop.crash(shop.running.find(({ command }) => command === 'db')!);
+  shop.run(120_000);
+  expect(shop.started).toHaveLength(3 + 2 + 3);
+});
+
+test('it does not return for an update that cannot be launched', () => {
+  const shop = reconnect(cutOff(new Shop([8, 4]).applyAll()));
+  failLaunches(shop, 1, 'bad');
+  shop.applyAll({ command: 'bad' }).run(120_000);
+  shop.expectOn('a2');
+});
+
+test.each([20_000, 90_000])('it runs again when its only agent was away for %i ms', (awayMs) => {
+  reconnect(cutOff(new Shop([8]).applyAll(), awayMs)).expectOn('a1');
 });
 
 test('a singleton follows only once its end is confirmed', () => {

@@ -5,6 +5,7 @@
 
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
 import { isLoopback } from '#actors/shared/http/server.ts';
+import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import { AUTO } from '#protocol/core/auto.ts';
 import { listMounts } from '#protocol/services/spec/mounts.ts';
 import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
@@ -52,9 +53,18 @@ export function updateBinding(deps: Deps, service: Service): Instance[] {
   if (service.chart.isActive && mayChoose(deps, members, binding)) {
     // The pull of another service must not use up the deadline of this one.
     if (members.some(awaitsImage) && !awaitsImage(service)) service.volatile.progress = undefined;
-    const choice = chooseAgent(deps, members, binding?.agentId ?? findUsedAgent(members));
+    const returnId = findReturnAgent(deps, getTargetVersion(service));
+    const choice = chooseAgent(
+      deps,
+      members,
+      returnId ?? binding?.agentId ?? findUsedAgent(members),
+    );
     if (typeof choice !== 'string' && choice.agentId !== binding?.agentId)
-      binding = { agentId: choice.agentId, generation: (binding?.generation ?? 0) + 1 };
+      binding = {
+        agentId: choice.agentId,
+        generation: (binding?.generation ?? 0) + 1,
+        formerAgentId: returnId ? undefined : binding?.agentId,
+      };
   }
   // The previous leader may have committed a move, but not the withdrawal of those tasks.
   const isInDoubt = !deps.serviceHost.isSettled() && (binding?.generation ?? 0) > 1;
@@ -68,7 +78,9 @@ export function listLeavingInstances(deps: Deps, service: Service): Instance[] {
   const agentId = service.binding?.agentId;
   if (agentId === undefined || !service.chart.isActive) return [];
   const placed = listInstances(service).filter(({ chart, location }) => chart.isActive && location);
-  const isLeaving = placed.length > 0 && mustLeaveAgent(deps, service, agentId);
+  const isLeaving =
+    placed.length > 0 &&
+    (mustLeaveAgent(deps, service, agentId) || findReturnAgent(deps, getTargetVersion(service)));
   // The previous leader may have committed a move, but not the loss of the former tasks.
   return placed.filter(({ version, location }) =>
     location!.agentId === agentId ? isLeaving : getVersion(service, version).settings.networks,
@@ -87,8 +99,38 @@ function mustLeaveAgent(deps: Deps, service: Service, agentId: string): boolean 
     (chart.value === 'pending' || (chart.value === 'starting' && !location)) &&
     deps.timers.isDue(service, volatile.enteredAtMs + UNHEALTHY_WAIT_MS);
   if (state === 'unhealthy' && !members.flatMap(listInstances).some(isOverdue)) return false;
-  if (findLocalNeed(deps, members, agentId) || !members.every(mayStopAll)) return false;
+  if (!mayStopToMove(deps, members, agentId)) return false;
   return typeof chooseAgent(deps, members, agentId) !== 'string';
+}
+
+/**
+ * Returns the agent that the application has left, if that can take it again, and the present one keeps
+ * failing to launch a good version. Only a launch shows that another program has a port, for example.
+ */
+export function findReturnAgent(deps: Deps, definition: Definition): string | undefined {
+  const { agentId, formerAgentId } =
+    deps.store.services.get(definition.settings.name)?.binding ?? {};
+  if (!formerAgentId || deps.serviceHost.getAgent(formerAgentId)?.state !== 'open')
+    return undefined;
+  const cannotLaunch = (service: Service) =>
+    listInstances(service).some(({ chart, index, location, version }) => {
+      const end = service.volatile.lastEnds.get(index);
+      const isLooping = !location && chart.context.crashes >= CRASH_LOOP_THRESHOLD;
+      return (
+        isLooping &&
+        version === service.stableVersion &&
+        end?.cause === 'launch' &&
+        end.agentId === agentId
+      );
+    });
+  const members = listBoundMembers(deps, definition);
+  if (!members.some(cannotLaunch) || !mayStopToMove(deps, members, agentId!)) return undefined;
+  const choice = chooseAgent(deps, members, formerAgentId);
+  return typeof choice !== 'string' && choice.agentId === formerAgentId ? formerAgentId : undefined;
+}
+
+function mayStopToMove(deps: Deps, members: readonly Service[], agentId: string): boolean {
+  return !findLocalNeed(deps, members, agentId) && members.every(mayStopAll);
 }
 
 /** Returns why the definition's application has not left its unusable agent, as a clause. */
@@ -233,7 +275,7 @@ function chooseAgent(
   let obstacle = NO_GROUP_ROOM;
   for (const agent of best.values().filter(createRoomCheck(deps, group))) {
     if (!mayStay || isCurrent(agent)) return agent;
-    // An application does not move back, so it must not move to where it cannot start.
+    // An application must not move to where it cannot start.
     const waits = members
       .filter(({ chart }) => chart.isActive)
       .flatMap((one) => provideImage(deps, one, getTargetVersion(one), agent.agentId) ?? []);

@@ -32,7 +32,7 @@ import {
   listInstanceVolumes,
 } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
-import { explainMissingBinding, explainStay } from './application-agent.ts';
+import { explainMissingBinding, explainStay, findReturnAgent } from './application-agent.ts';
 import { collectAllowedIds, listAllowedAgents, type NextTask, toNextTask } from './rules.ts';
 import { explainNoCommonAgent } from './shared-volumes.ts';
 import { explainUnconfirmed } from './singleton.ts';
@@ -78,6 +78,11 @@ function findNetworkWait(deps: Deps, { definition }: NextTask) {
     return {
       explain: () =>
         `${subject} and needs one agent, but ${explainMissingBinding(deps, definition)}`,
+    };
+  const returnId = findReturnAgent(deps, definition);
+  if (returnId !== undefined)
+    return {
+      explain: () => `${subject} on ${agentId}, where launches fail, so it returns to ${returnId}`,
     };
   const agent = deps.serviceHost.getAgent(agentId);
   if (agent !== undefined && !agent.isDrained && agent.state !== 'unhealthy') return undefined;

@@ -73,7 +73,9 @@ export const serviceRecord = z.object({
     )
     .optional(),
   imageCheck: z.object({ author: z.string(), after: z.array(z.string()) }).optional(),
-  binding: z.object({ agentId: z.string(), generation: z.int() }).optional(),
+  binding: z
+    .object({ agentId: z.string(), generation: z.int(), formerAgentId: z.string().optional() })
+    .optional(),
   addressIndexes: z.array(z.int().min(0)).optional(),
   knownAgents: z.array(z.string()).optional(),
   unconfirmed: z
