@@ -19,7 +19,7 @@ import { placeTasks } from '#runtime/agent/cgroups/task-scope.ts';
 import { probeSandbox } from '#runtime/agent/containers/bubblewrap.ts';
 import { ContainerProcesses } from '#runtime/agent/containers/container-processes.ts';
 import { findContainerAddresses } from '#runtime/agent/containers/docker/bridge.ts';
-import { chooseEngineSocket } from '#runtime/agent/containers/docker/socket.ts';
+import { chooseEngineSocket, inheritsEngine } from '#runtime/agent/containers/docker/socket.ts';
 import { EngineMonitor } from '#runtime/agent/containers/engine-monitor.ts';
 import { detectHostResources } from '#runtime/agent/host/host-resources.ts';
 import { LocalHostShutdown } from '#runtime/agent/host/host-shutdown.ts';
@@ -100,7 +100,11 @@ void runProcess({
     const placement = isPlaced ? undefined : await placeTasks(config, log);
     const cgroups = new CgroupManager({ ...config, isolation, placement });
     const dockerSocket = chooseEngineSocket(config.data, config.dockerSocket, process.env);
-    const processes = new ContainerProcesses(sandboxes, log, cgroups, { ...config, dockerSocket });
+    const processes = new ContainerProcesses(sandboxes, log, cgroups, {
+      dockerSocket,
+      acceptsAnyEngine:
+        inheritsEngine(config.data, dockerSocket) || config.attributes.docker === 'yes',
+    });
     const [ofEngine, noSandbox] = await Promise.all([processes.probeEngine(), probeSandbox()]);
     const lending = processes.probeLending(
       config.lendableCpus === 0 ? '--lendable-cpus 0' : undefined,

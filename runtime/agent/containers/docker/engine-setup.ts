@@ -11,8 +11,8 @@ const ENGINE_OUTAGE_MS = 120_000;
 export interface ContainerOptions {
   /** The path of the Docker engine's socket, or `off`. */
   readonly dockerSocket: string;
-  /** The agent's written attributes. With `docker:yes`, no engine is refused. */
-  readonly attributes?: Readonly<Record<string, string>>;
+  /** Whether an engine that is not supported gets a warning instead of a refusal. */
+  readonly acceptsAnyEngine?: boolean;
   /** See `ContainerDeps`. */
   readonly engineOutageMs?: number;
 }
@@ -28,7 +28,7 @@ export function createDockerDeps(
   const engine = new Engine(dockerSocket);
   const inventory = new ContainerInventory(engine, agent, log);
   const networks = new PrivateNetworks(engine, inventory, log);
-  const profiler = new EngineProfiler(engine, options.attributes?.docker === 'yes');
+  const profiler = new EngineProfiler(engine, options.acceptsAnyEngine === true);
   return { engine, profiler, inventory, networks, log, engineOutageMs, closed };
 }
 

@@ -47,8 +47,10 @@ export interface EngineProfile {
   readonly rootUid: number;
   readonly cgroupDriver: string | undefined;
   readonly unenforced: readonly LimitName[];
-  /** Why the agent runs no image on this engine, and the remedy. */
-  readonly refusal: string | undefined;
+  /** Why the engine is not supported, and the remedy. */
+  readonly unsupported: string | undefined;
+  /** The same, if the agent therefore runs no image. */
+  readonly refusal?: string | undefined;
 }
 
 /** Remembers the profile, because an engine runs several programs to describe itself. */
@@ -67,7 +69,9 @@ export class EngineProfiler {
     const socket = statSync(this.engine.socket, { throwIfNoEntry: false });
     if (this.known === undefined || this.known.socketMs !== socket?.ctimeMs) {
       const found = await readProfile(this.engine, socket?.uid ?? -1);
-      const profile = this.acceptsAny ? { ...found, refusal: undefined } : found;
+      const refusal =
+        found.unsupported && `this agent runs no images, because ${found.unsupported}`;
+      const profile = this.acceptsAny ? found : { ...found, refusal };
       this.known = { socketMs: socket?.ctimeMs, profile };
     }
     return this.known.profile;
@@ -104,7 +108,7 @@ async function readProfile(engine: Engine, socketUid: number): Promise<EnginePro
   else if (hasOption('userns'))
     cause = "gives a container no access to its task's files: use rootless Docker instead";
   else if (isRootless && socketUid !== process.getuid!())
-    cause = `belongs to uid ${socketUid}, and would run every task as that account: run the agent as that account`;
+    cause = `belongs to uid ${socketUid}, and runs every task as that account: run the agent as that account`;
   return {
     kind,
     version: toWord(Version),
@@ -113,7 +117,7 @@ async function readProfile(engine: Engine, socketUid: number): Promise<EnginePro
     rootUid: isRootless ? socketUid : 0,
     cgroupDriver: info.CgroupDriver,
     unenforced: LIMIT_NAMES.filter((limit) => !hasCgroups || enforces[limit] === false),
-    refusal: cause && `this agent runs no images, because its engine ${kind} ${cause}`,
+    unsupported: cause && `the engine ${kind} ${cause}`,
   };
 }
 
@@ -135,13 +139,14 @@ function toWord(text: string): string {
 /** `found` is a result of `EngineProfiler.probe`. */
 export function listEngineCapabilities(found: EngineProfile | string): Capability[] {
   if (typeof found === 'string') return [{ name: 'docker', missing: found }];
-  const { kind, version, refusal, isPodman, isRootless, unenforced } = found;
+  const { kind, version, unsupported, refusal, isPodman, isRootless, unenforced } = found;
   const capabilities: Capability[] = [
     { name: 'docker', missing: refusal },
     { name: ENGINE_ATTRIBUTE, value: kind },
     { name: ENGINE_VERSION_ATTRIBUTE, value: version },
   ];
   if (refusal !== undefined) return capabilities;
+  if (unsupported) capabilities.push({ name: 'docker.supported', missing: unsupported });
   if (isPodman)
     capabilities.push({
       name: ENGINE_SERVICES_ATTRIBUTE,

@@ -6,6 +6,7 @@ import { anyText, parseChecked, record } from '#protocol/core/checks.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import { tryReadText } from '#runtime/basics/try-read.ts';
 import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
+import { readMissingLimits } from '../../cgroups/missing-limits.ts';
 import { CLOSED_VOLUMES } from '../../host/closed-volumes.ts';
 
 const SYSTEM_SOCKET = '/var/run/docker.sock';
@@ -28,13 +29,33 @@ export function chooseEngineSocket(
   const named = written ?? toPath(env.DOCKER_HOST);
   const socket = named ?? findContextSocket(env) ?? findRootlessSocket(env) ?? SYSTEM_SOCKET;
   if (socket === previous || socket === 'off') return socket;
-  if (!named && globSync(TRACES_OF_CONTAINERS, { cwd: data }).length > 0) return previous;
+  if (!named && hasRunContainers(data)) return previous;
+  remember(file, socket);
+  return socket;
+}
+
+/**
+ * Whether the agent ran containers at `socket` before release 1.3, which refused no engine. Its
+ * services may have nowhere else to restart. Call before the first report of `EngineMonitor`.
+ */
+export function inheritsEngine(data: string, socket: string): boolean {
+  const file = join(data, 'engine-socket-v1-2');
+  const isFirstStart = readMissingLimits(data, 'engine') === undefined;
+  if (!isFirstStart || !hasRunContainers(data)) return tryReadText(file) === socket;
+  remember(file, socket);
+  return true;
+}
+
+function hasRunContainers(data: string): boolean {
+  return globSync(TRACES_OF_CONTAINERS, { cwd: data }).length > 0;
+}
+
+function remember(file: string, socket: string): void {
   try {
     replaceFileSync(file, socket);
   } catch {
     // An agent must start on a full disk.
   }
-  return socket;
 }
 
 function toPath(url = ''): string | undefined {
