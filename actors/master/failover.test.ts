@@ -111,6 +111,39 @@ describe('a new leader', () => {
     expect(agent.started.at(-1)).toBe(cluster.attempt(again, 2));
   });
 
+  test('learns of an end that its predecessor has heard twice but not committed', () => {
+    const { cluster, first, second, agent } = twoMasters();
+    const id = cluster.submit({ name: 'once' });
+    cluster.run(50);
+    agent.run(cluster.attempt(id));
+    cluster.run(50);
+    cluster.world.intercept = ({ from, to }) =>
+      from === 'm1' && to.startsWith('coord') ? 'lose' : 'deliver';
+    agent.finish(cluster.attempt(id));
+    cluster.run(600);
+    first.kill();
+    cluster.expireSessions(first);
+    cluster.lead(second);
+    cluster.follow(second);
+    cluster.run(5_000);
+    expect(cluster.get(id)).toMatchObject({ state: 'TASK_FINISHED', attempts: 1 });
+  });
+
+  test('kills a running task at its deadline', () => {
+    const { cluster, first, second, agent } = twoMasters();
+    const deadlineAtMs = Math.ceil(cluster.world.clock.wallMs()) + 10_000;
+    const id = cluster.submit({ name: 'long', deadlineAtMs });
+    cluster.run(50);
+    agent.run(cluster.attempt(id));
+    cluster.run(50);
+    first.kill();
+    cluster.expireSessions(first);
+    cluster.lead(second);
+    cluster.follow(second);
+    cluster.run(15_000);
+    expect(agent.killed).toEqual([cluster.attempt(id)]);
+  });
+
   test('continues a kill that was in progress', () => {
     const { cluster, first, second, agent } = twoMasters();
     const id = cluster.submit({ name: 'long' });

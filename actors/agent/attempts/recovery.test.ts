@@ -33,6 +33,23 @@ describe('agent recovery after kill -9', () => {
     });
   });
 
+  it('reports the ends that coincided with a compaction of the journal', () => {
+    // Only some counts make the journal reach its limit with an end.
+    for (let count = 1; count <= 12; count++) {
+      const world = AgentWorld.registered({ timing: { journalCompactBytes: 1 } });
+      const ids = Array.from({ length: count }, (_, index) => `t${index}.1`);
+      for (const each of ids)
+        world.launch(each, { resources: { cpus: 0.1, mem: 0, disk: 0, gpus: 0, ports: [] } });
+      world.acknowledges = false;
+      for (const each of ids) world.processes.end(each, exited(0));
+      world.run(100);
+      world.restart();
+      expect(world.messages('register').at(-1)?.attempts).toMatchObject(
+        ids.map(() => ({ unacknowledged: [{ state: 'TASK_FINISHED' }] })),
+      );
+    }
+  });
+
   it('reports an unknown exit for processes that vanished with the host', () => {
     const world = AgentWorld.registered();
     world.launch('a.1');

@@ -82,6 +82,13 @@ describe('session expiry', () => {
     }
   });
 
+  it('happens under a member that leads for the second time', () => {
+    const { run, expiry } = world(1);
+    expect(run(0, 1000)).toEqual([]);
+    expiry.reset(5000);
+    expect(run(5000, 9000)).toEqual([[idOf(0), 7200]]);
+  });
+
   it('adds a grace period for ZooKeeper clients', () => {
     const { run, known } = world(2, undefined, 400);
     known.set(idOf(0), { ...known.get(idOf(0))!, clientNumbered: true });

@@ -192,6 +192,16 @@ test('a deployment continues after the master is killed at any write of a step',
   }
 });
 
+test('a count that is set during a deployment survives a failover', () => {
+  world.deploy();
+  world.apply({ command: 'v2' });
+  world.run(500);
+  world.call('service.scale', { count: 2 });
+  world.failOver();
+  world.finish();
+  expect(world.commands).toEqual(['v2', 'v2']);
+});
+
 test('rollback returns to the previous good version, once for one idempotency key', () => {
   world.deploy();
   expect(() => world.call('service.rollback')).toThrow('NO_VERSION');

@@ -111,6 +111,18 @@ describe('a drained agent', () => {
     expect([state, reason]).toEqual(['TASK_KILLED', undefined]);
   });
 
+  test('gets no new tasks if it had not yet registered with the new leader', () => {
+    const { cluster, master, agent } = withTask();
+    agent.silent = true;
+    cluster.failOver(master);
+    cluster.ask('cluster.drain', { agentId: 'a1' });
+    agent.silent = false;
+    const waits = cluster.submit({ name: 'waits' });
+    cluster.run(5_000);
+    expect(cluster.get(waits).state).toBe('TASK_QUEUED');
+    expect(entry(cluster, 'a1')).toMatchObject({ state: 'draining' });
+  });
+
   test('stays drained after a failover, with the same deadline', () => {
     const { cluster, master, agent, task } = withTask();
     cluster.ask('cluster.drain', { agentId: 'a1', withinSeconds: 60 });
