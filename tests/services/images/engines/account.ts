@@ -112,6 +112,8 @@ helper_binaries_dir = ${JSON.stringify([...helpers, '/usr/bin'])}`,
       docker ps -aq | xargs -r docker rm -f
       cat $XDG_RUNTIME_DIR/libpod/tmp/pause.pid | xargs -r kill -9`);
     if (this.daemon?.kill()) await once(this.daemon, 'exit');
+    // Podman forks copies of itself, of which one can outlive it.
+    await this.host.run(['pkill', '-KILL', '--full', `unix://${this.socket}$`]);
   }
 
   private async start(...argv: string[]): Promise<void> {
