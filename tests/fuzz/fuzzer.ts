@@ -28,7 +28,9 @@ const ALLOCATION_BYTES_MAX = 128 * 1024 ** 2;
 const [script, context] = [new Script('parse(bytes, index)'), createContext()];
 
 export function fuzz(targets: Readonly<Record<string, Target>>): void {
-  for (const [name, target] of Object.entries(targets)) test(name, () => fuzzTarget(target));
+  // Each input has its own timeout, so a target needs none that depends on the number of runs.
+  for (const [name, target] of Object.entries(targets))
+    test(name, { timeout: 0 }, () => fuzzTarget(target));
 }
 
 export async function fuzzTarget({ samples, parse, errors = [], runs = 80 }: Target) {

@@ -408,6 +408,8 @@ describe.each(servers)(
     test("a copy of a host's disk is refused and reported, and so is its directory on another host", async () => {
       const { finish } = await startBlockingTask(far, 'copied');
       const copy = await network.add('copy');
+      // The long form has moved the other hosts to this subnet.
+      if (isLong) copy.changeAddress('10.20.0.5');
       await copy.runOk(`mount --bind ${far.path('/usr/local')} /usr/local`);
       const up = 'mesozoo up --data';
       for (const { name, address } of [far, second, first]) {
