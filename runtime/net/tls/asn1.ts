@@ -2,8 +2,15 @@
 import { type AsnType, Constructed, fromBER, ObjectIdentifier } from 'asn1js';
 
 export function decodeAsn1(bytes: Uint8Array): AsnType {
-  // The default limit of 10,000 values would refuse a large trust store.
-  const { offset, result } = fromBER(bytes, { parseEmbedded: false, maxNodes: bytes.length + 1 });
+  let decoded: ReturnType<typeof fromBER>;
+  try {
+    // The default limit of 10,000 values would refuse a large trust store.
+    decoded = fromBER(bytes, { parseEmbedded: false, maxNodes: bytes.length + 1 });
+  } catch (cause) {
+    // asn1js returns most errors, but throws for an invalid time.
+    throw new RangeError(`invalid ASN.1: ${(cause as Error).message}`, { cause });
+  }
+  const { offset, result } = decoded;
   if (offset < 0) throw new RangeError(`invalid ASN.1: ${result.error}`);
   return result;
 }
