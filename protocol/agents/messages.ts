@@ -453,9 +453,9 @@ const agentMessages = {
   challengeAnswered: { newcomer },
   /**
    * The agent has checkpointed the epoch and rejects older ones, so the master may launch tasks on
-   * it.
+   * it. `serial` is that of the `registered` on which it has acted; release 1.2 sends none.
    */
-  epochAccepted: { epoch },
+  epochAccepted: { epoch, serial: optional(numberIn(1, Number.MAX_SAFE_INTEGER)) },
   pong: {
     epoch,
     /** The GPUs and ports that programs outside the cluster use, and the failed GPUs of no attempt. */

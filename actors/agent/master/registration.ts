@@ -228,7 +228,7 @@ export class Registration {
   }
 
   registered(message: MasterMessages['registered']): void {
-    const { epoch, pingTimeoutMs, abandon } = message;
+    const { epoch, pingTimeoutMs } = message;
     this.pingTimeoutMs = pingTimeoutMs;
     this.lastReply = { epoch, serial: message.serial ?? 0 };
     if (message.isRejected && !this.isRejected) this.deps.log.warn(REJECTED_MESSAGE);
@@ -239,7 +239,7 @@ export class Registration {
     this.identity = { ...this.identity, incarnation };
     this.raiseClusterVersion(message.clusterVersion);
     if (isStored) {
-      this.onEpochStored(epoch, abandon);
+      this.onEpochStored(message);
       return;
     }
     // On a full disk the epoch waits for space, and the master should know why.
@@ -250,7 +250,7 @@ export class Registration {
     this.highestEpoch = epoch;
     saveIdentity(this.deps.storage, { ...this.identity, epoch }, () => {
       if (epoch > this.identity.epoch) this.identity = { ...this.identity, epoch };
-      this.onEpochStored(epoch, abandon);
+      this.onEpochStored(message);
     });
   }
 
@@ -347,7 +347,7 @@ export class Registration {
     });
   }
 
-  private onEpochStored(epoch: Epoch, abandon: readonly AttemptReport['attemptId'][]): void {
+  private onEpochStored({ epoch, abandon, serial }: MasterMessages['registered']): void {
     const { leader } = this;
     if (leader?.epoch !== epoch) return;
     const first = this.registeredEpoch !== epoch || !this.lifecycle.matches('registered');
@@ -359,7 +359,7 @@ export class Registration {
     const withdrawal = this.deps.withdrawal();
     if (withdrawal.externallyUsed || withdrawal.fault)
       this.send(leader.masterId, { type: 'pong', epoch, ...withdrawal });
-    this.send(leader.masterId, { type: 'epochAccepted', epoch });
+    this.send(leader.masterId, { type: 'epochAccepted', epoch, ...(serial && { serial }) });
     // The shutdown began while the agent was registering.
     if (this.lifecycle.matches('leaving')) this.announceDraining();
     if (first && !this.isRejected) this.deps.log.info('registered', { ...leader });

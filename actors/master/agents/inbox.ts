@@ -149,8 +149,8 @@ export class AgentInbox {
 function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
   const { log, epoch: ours, agents, liveness, registration, updates, relay, directories } = deps;
   return {
-    epochAccepted: ({ agentId, epoch }) => {
-      if (epoch === ours) registration.onEpochAccepted(agentId);
+    epochAccepted: ({ agentId, epoch, serial }) => {
+      if (epoch === ours) registration.onEpochAccepted(agentId, serial);
     },
     challengeAnswered: (message, agent) => deps.duplicates.onChallengeAnswered(agent, message),
     pong: (message, agent) => liveness.onPong(agent, message),

@@ -111,6 +111,7 @@ export class RegistrationHandler {
     agents.releaseOrphans(agent);
     this.deps.eventBus.onAgentRegistered(agent);
     const abandon = this.reconcileReported(agent, attempts);
+    if (abandon.length > 0) agent.abandonSerial = this.serial;
     this.reconcileMissing(agent, attempts, afterSerial);
     this.scheduleReportRequest(agent);
     this.deps.hosts.recordPresence(agent);
@@ -138,10 +139,12 @@ export class RegistrationHandler {
   }
 
   /** The agent has stored this leader's epoch, so it can be activated. */
-  onEpochAccepted(agentId: AgentId): void {
+  onEpochAccepted(agentId: AgentId, serial = this.serial): void {
     const { agents, log } = this.deps;
     const agent = agents.get(agentId);
     if (agent?.chart.state !== 'registering' || agent.info === undefined) return;
+    // An agent that has not been told of an orphan would start its replacement beside it.
+    if (serial < agent.abandonSerial) return;
     agents.send(agent, 'EPOCH_ACCEPTED');
     agents.open(agent);
     const { hostname } = agent.info;

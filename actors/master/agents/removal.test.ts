@@ -35,6 +35,30 @@ describe('agents that become unreachable', () => {
     expect(left()).toBe(5);
   });
 
+  test('a removed one that confirms only an older registration gets no task beside its orphan', () => {
+    const { cluster, agents } = withUnreachableAgents(1, 0);
+    const agent = agents[0]!;
+    cluster.submit({ name: 'once', unreachableSeconds: 0 });
+    cluster.run(100);
+    const orphan = agent.started[0]!;
+    agent.run(orphan);
+    agent.silent = true;
+    cluster.run(42_000);
+
+    agent.silent = false;
+    agent.register();
+    agent.send({ type: 'epochAccepted', epoch: agent.epoch, serial: 1 });
+    // The reply that names the orphan is lost.
+    agent.silent = true;
+    cluster.run(100);
+    expect(cluster.ask('cluster.state', {}).agents).toMatchObject([{ state: 'registering' }]);
+
+    agent.silent = false;
+    cluster.run(15_000);
+    expect(agent.abandoned).toContain(orphan);
+    expect(agent.started).toHaveLength(2);
+  });
+
   test.each([
     [2, 2, 0],
     [9, 3, 6],

@@ -74,6 +74,8 @@ export interface Agent {
    * allocated until they have exited.
    */
   readonly orphans: Map<AttemptId, Allocation>;
+  /** The serial of the last registration whose reply lists attempts to abandon, or 0. */
+  abandonSerial: number;
   /** Consecutive requests for a new report, for exponential backoff. */
   reportRequests: number;
   /** Started attempts that were missing from its last report, with the serial of the first such. */

@@ -102,6 +102,7 @@ export class AgentRegistry {
         revocableUsage: NO_USAGE,
         attempts: new Map(),
         orphans: new Map(),
+        abandonSerial: 0,
         reportRequests: 0,
 
         missing: new Map(),

@@ -192,7 +192,7 @@ export class FakeAgent {
         this.epoch = message.epoch;
         this.registered = true;
         for (const attemptId of message.abandon) this.abandon(attemptId);
-        this.send({ type: 'epochAccepted', epoch: message.epoch });
+        this.send({ type: 'epochAccepted', epoch: message.epoch, serial: message.serial });
         return;
       case 'registerAgain':
         this.register();
