@@ -198,6 +198,18 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'older-registration-confirmed',
+    description: 'An agent that has missed the list of its orphans gets their replacements.',
+    fix: '901201fb',
+    edits: [
+      {
+        file: 'actors/master/agents/registration.ts',
+        find: 'if (serial < agent.abandonSerial) return;',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'registration-stays-incomplete',
     description: 'An agent whose epochAccepted was lost is never asked to register again.',
     fix: '82812407',
