@@ -97,7 +97,7 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: 'services',
     file: 'services/main.ts',
-    measures: 'a service through updates and failures, beside Nomad and release 1.0.0',
+    measures: 'a service through updates and failures, beside Nomad and the previous release',
   },
   { name: 'proxy', file: 'proxy/main.ts', measures: 'the HTTP proxy, beside Traefik' },
   {

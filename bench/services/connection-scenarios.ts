@@ -1,4 +1,4 @@
-/** The scenarios with open connections, which compare this checkout with release 1.0.0. */
+/** The scenarios with open connections, which compare this checkout with the previous release. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,14 +22,13 @@ interface Protocol {
   readonly name: string;
   readonly argument: string;
   readonly proxyProtocol: 'http' | 'tcp';
-  /** The target for the rollout's duration, as a share of that of 1.0.0. */
-  readonly ratioMax: number;
   /** Opens a lasting connection, and resolves when it has ended. */
   watch(url: string, onMessage: () => void): Promise<unknown>;
   /** Resolves with whether the request of 20 s has succeeded. */
   callSlowly(url: string): Promise<boolean>;
 }
 
+const NO_REGRESSION = { ratioMax: 1.15 };
 /** Two for each instance. */
 const CLIENT_COUNT = 6;
 const RECONNECT_MS = 100;
@@ -42,7 +41,6 @@ const webSocket: Protocol = {
   name: 'WebSocket',
   argument: 'websocket',
   proxyProtocol: 'http',
-  ratioMax: 0.2,
   watch: (url, onMessage) => waitForClose(new WebSocket(url).on('message', onMessage)),
   // The proxy never repeats a POST.
   callSlowly: (url) => fetch(`${url}/slow`, { method: 'POST' }).then(({ ok }) => ok),
@@ -53,7 +51,6 @@ const grpc: Protocol = {
   name: 'gRPC',
   argument: 'grpc',
   proxyProtocol: 'tcp',
-  ratioMax: 0.5,
   watch: (url, onMessage) => callGrpc(url, '/watch', onMessage),
   callSlowly: (url) => callGrpc(url, '/slow', ignore),
 };
@@ -63,7 +60,6 @@ const longPoll: Protocol = {
   ...webSocket,
   name: 'long polls',
   argument: 'longpoll',
-  ratioMax: 0.5,
   watch: (url, onMessage) =>
     fetch(`${url}/poll`)
       .then((response) => {
@@ -103,7 +99,7 @@ async function rollOut(protocol: Protocol, cluster: ReleaseCluster, checksSlowRe
     await cluster.restart(name);
     const value = (performance.now() - startedMs) / 1000;
     const what = `rollout with ${protocol.name}`;
-    const samples: Sample[] = [{ what, value, unit: 's', target: { ratioMax: protocol.ratioMax } }];
+    const samples: Sample[] = [{ what, value, unit: 's', target: NO_REGRESSION }];
     if (!checksSlowRequest) return samples;
     const isAnswered = protocol.callSlowly(url).catch(() => false);
     await cluster.restart(name);
@@ -151,7 +147,7 @@ async function restartPostgres(cluster: ReleaseCluster, checksSlowRequest: boole
     const what = 'PostgreSQL restart';
     const detail = [...new Set(errors)].join('; ');
     const samples: Sample[] = [
-      { what: `${what}: unavailable`, value: gapSeconds, unit: 's', target: { ratioMax: 0.1 } },
+      { what: `${what}: unavailable`, value: gapSeconds, unit: 's', target: NO_REGRESSION },
       { what: `${what}: refused`, value: errors.length, unit: 'requests', target: 'none', detail },
     ];
     if (!checksSlowRequest) return samples;

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- services`: runs one service on mesozoo, and on Nomad with Traefik, through
- * planned changes and faults. The scenarios with open connections compare it with release 1.0.0
- * instead. The systems take turns, with a new cluster in each round. The method is in
+ * planned changes and faults. The scenarios with open connections compare it with the previous
+ * release instead. The systems take turns, with a new cluster in each round. The method is in
  * README.md in this directory.
  */
 import assert from 'node:assert/strict';
@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { registerInterruptCleanup } from '#tests/cluster/interrupt-cleanup.ts';
-import { buildEarlierRelease } from '#tests/operations/releases/build.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
@@ -22,7 +22,11 @@ import { startOurs } from './ours.ts';
 import { startRelease } from './release-cluster.ts';
 import { firstRelease, type Sample, scenarios, waitUntilSettled } from './scenarios.ts';
 
-const systems = { mesozoo: 'mesozoo', nomad: 'Nomad with Traefik', '1.0.0': 'mesozoo 1.0.0' };
+const systems = {
+  mesozoo: 'mesozoo',
+  nomad: 'Nomad with Traefik',
+  [PREVIOUS_RELEASE]: `mesozoo ${PREVIOUS_RELEASE}`,
+};
 type System = keyof typeof systems;
 const scenarioNames = [...Object.keys(scenarios), ...Object.keys(connectionScenarios)];
 
@@ -78,7 +82,7 @@ process.exit();
 
 async function runRound(round: number, system: System): Promise<void> {
   const parts = [
-    ...(system !== '1.0.0' && besideNomad.length > 0 ? [runBesideNomad] : []),
+    ...(system !== PREVIOUS_RELEASE && besideNomad.length > 0 ? [runBesideNomad] : []),
     ...(system !== 'nomad' && besideRelease.length > 0 ? [runBesideRelease] : []),
   ];
   if (parts.length > 0) console.error(`round ${round} of ${rounds}: ${system}`);
@@ -90,7 +94,7 @@ async function runBesideRelease(system: System): Promise<void> {
   const cluster = await startRelease(
     isCheckout
       ? join(import.meta.dirname, '../..')
-      : (await buildEarlierRelease('1.0.0')).installation,
+      : (await buildEarlierRelease(PREVIOUS_RELEASE)).installation,
   );
   try {
     for (const run of besideRelease) record(system, await run(cluster, isCheckout));
@@ -133,11 +137,12 @@ function printResults(): void {
       const text = unit === 'requests' ? values.join(', ') : formatMedianAndRange(values, unit);
       return values.length < rounds ? `${text}; ${values.length} of ${rounds} rounds` : text;
     };
-    const theirs = [...listValues('nomad'), ...listValues('1.0.0')];
+    const theirs = [...listValues('nomad'), ...listValues(PREVIOUS_RELEASE)];
     const cells = columns.map((system) => format(listValues(system)));
     return [what, ...cells, formatTarget(target, listValues('mesozoo'), theirs)];
   });
-  console.log('\nFailed requests of each round; otherwise the median (range) of the rounds.\n');
+  console.log('\nFailed requests of each round; otherwise the median (range) of the rounds.');
+  console.log("A target's ratio is the median of the rounds' ratios.\n");
   printTable([['what', ...columns.map((system) => systems[system]), 'target'], ...rows]);
 }
 
@@ -146,6 +151,6 @@ function formatTarget(target: Sample['target'], ours: number[], theirs: number[]
   if (ours.length < rounds || (target !== 'none' && theirs.length < rounds)) return 'not measured';
   const judge = (isReached: boolean) => (isReached ? 'reached' : 'MISSED');
   if (target === 'none') return `none: ${judge(ours.every((value) => value === 0))}`;
-  const ratio = median(ours) / median(theirs);
+  const ratio = median(ours.map((value, round) => value / theirs[round]!));
   return `at most ${target.ratioMax}×: ${judge(ratio <= target.ratioMax)} (${ratio.toFixed(2)}×)`;
 }
