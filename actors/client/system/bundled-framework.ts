@@ -29,6 +29,8 @@ import type { ServiceHost } from './service-host.ts';
 export type Write = z.input<typeof multiOperation>;
 /** Writes that must be committed atomically. */
 export type WriteGroup = readonly Write[];
+/** May send a multi at once. With `guards`, it succeeds only if the leader's earlier multis do. */
+export type DependentWriter = (guards: WriteGroup) => void;
 
 /** Concatenates lazily: each group is built only when it is consumed. */
 export function* concatWriteGroups(all: readonly Iterable<WriteGroup>[]): Generator<WriteGroup> {
@@ -119,6 +121,8 @@ export interface BundledDeps {
   readonly getCredentialVersion: (name: string) => string | undefined;
   /** Runs `effect` once all earlier changes are committed; never if the leadership ends first. */
   readonly afterCommit: (effect: () => void) => void;
+  /** Calls `writer` once the changes up to the latest `beforeWrites` have been sent. */
+  readonly afterSend: (writer: DependentWriter) => void;
   /** Returns the number of pending effects, for admission control. */
   readonly backlog: () => number;
   /** Returns the current size limit of a stored task, schedule or service version. */

@@ -59,11 +59,11 @@ export class ServicesFramework implements ServiceListener {
   private seen = { isSettled: false, agentsVersion: 0 };
 
   constructor(deps: ServiceDeps) {
-    const { ports, client, acl, afterCommit } = deps;
+    const { ports, client, acl, afterSend } = deps;
     this.store = new ServiceStore(deps);
     this.timers = new ServiceTimers(ports.clock, (service) => this.store.changed.add(service));
     const onWritten = () => this.onProxyReport();
-    this.registry = new ServiceRegistry({ ...ports, client, acl, afterCommit, onWritten });
+    this.registry = new ServiceRegistry({ ...ports, client, acl, afterSend, onWritten });
     this.deps = { ...deps, store: this.store, timers: this.timers };
     this.reconciler = new Reconciler(this.deps, this.registry);
     this.preemption = new InstancePreemption(this.deps);

@@ -108,6 +108,7 @@ export class Leadership implements ServingLeadership {
       getAccount: (owner) => users.getAccount(owner),
       getCredentialVersion: (name) => users.getCredentialVersion(name),
       afterCommit,
+      afterSend: (writer) => writes.afterSend(writer),
       backlog: () => writes.backlog(),
       getRecordBytesMax: () => computeRecordBytesMax(transport.maxPayloadBytes),
       slicer: this.kernel.slicer,

@@ -73,6 +73,25 @@ describe('writes', () => {
     expect(listVersions().at(-1)).toBe(-1);
   });
 
+  test.each([
+    ['at once', { isNew: false, operations: 1, replies: 0, version: 8 }],
+    ['behind its last multi', { isNew: false, operations: 2500, replies: 2, version: 10 }],
+    ['once its version is known', { isNew: true, operations: 1, replies: 1, version: 7 }],
+  ])('a dependent write follows a batch %s', (_, { isNew, operations, replies, version }) => {
+    const { writes, decide } = started({ isNew });
+    const guards: Write[] = [];
+    writes.afterSend((given) => guards.push(...given));
+    writes.send(Array(operations).fill([set('/a')]));
+    for (let index = 0; index < replies; index++) {
+      expect(guards).toEqual([]);
+      decide(index);
+    }
+    expect(guards).toEqual([
+      { op: 'check', path: '/mesos/candidate', version: -1 },
+      { op: 'check', path: '/mesozoo/frameworks', version },
+    ]);
+  });
+
   test('with nothing to write and nothing in flight, effects run at once', () => {
     const { writes, effects, addEffect, sent } = started();
     addEffect('now');

@@ -16,7 +16,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { BATCHED_MULTI_BYTES } from '#protocol/nats/payload-sizes.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../../client/contract.ts';
-import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
+import type { DependentWriter, Write, WriteGroup } from '../../client/system/bundled-framework.ts';
 import { Durations } from '../../shared/durations.ts';
 
 interface InFlightMulti {
@@ -57,6 +57,7 @@ export class WriteBatcher {
   private readonly batches: Batch[] = [];
   /** Effects of the batch that is being collected. */
   private pendingEffects: (() => void)[] = [];
+  private readonly dependentWriters: DependentWriter[] = [];
   private hasFailed = false;
   /**
    * The version of `CHAIN_PATH` after the multis in flight. It is negative before the first reply
@@ -89,6 +90,11 @@ export class WriteBatcher {
    */
   afterCommit(effect: () => void): void {
     this.pendingEffects.push(effect);
+  }
+
+  /** Calls `writer` when the last multi of a batch has been sent, without waiting for its commit. */
+  afterSend(writer: DependentWriter): void {
+    this.dependentWriters.push(writer);
   }
 
   /** Whether a batch can be sent now. If not, changes continue to accumulate. */
@@ -134,18 +140,25 @@ export class WriteBatcher {
       const last = this.inFlight.at(-1);
       if (last === undefined) run(effects);
       else for (const effect of effects) last.effects.push(effect);
+      for (const writer of this.dependentWriters.splice(0)) writer(this.buildGuards('check'));
     }
+  }
+
+  private buildGuards(op: 'check' | 'set'): Write[] {
+    return [
+      { op: 'check', path: this.candidate, version: -1 },
+      { op, path: CHAIN_PATH, version: Math.max(-1, this.chainVersion) },
+    ];
   }
 
   private sendMulti(operations: readonly Write[]): void {
     const multi: InFlightMulti = { effects: [], isCommitted: false };
     this.inFlight.push(multi);
-    const check: Write = { op: 'check', path: this.candidate, version: -1 };
-    const version = Math.max(-1, this.chainVersion);
-    const link: Write = { op: 'set', path: CHAIN_PATH, version };
+    const guards = this.buildGuards('set');
+    const version = this.chainVersion;
     if (version >= 0) this.chainVersion = (version + 1) | 0;
     const sentMs = this.nowMs();
-    this.client.request('multi', { operations: [check, link, ...operations] }, (answer) => {
+    this.client.request('multi', { operations: [...guards, ...operations] }, (answer) => {
       if (this.hasFailed) return;
       if (!answer.ok) {
         this.hasFailed = true;

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { CoordClient } from '#actors/client/contract.ts';
 import { discover, Registration } from '#actors/client/recipes/services.ts';
 import { recipeWorld } from '#actors/client/recipes/testing/recipe-world.ts';
+import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { LeadershipScope } from '#actors/client/system/leadership-scope.ts';
 import { systemAcl } from '#actors/client/system-acl.ts';
 import { ServiceRegistry } from './registry.ts';
@@ -28,7 +29,7 @@ const entry = (name: string, ...ports: number[]) => ({
 function setUp() {
   const world = recipeWorld();
   let leaders = 0;
-  const lead = () => {
+  const lead = (guards: WriteGroup = []) => {
     const program = world.open(`leader-${++leaders}`, { digest });
     const traffic = { names: [] as string[], inFlight: 0, inFlightMax: 0 };
     const request: CoordClient['request'] = (name, body, done) => {
@@ -44,6 +45,7 @@ function setUp() {
       ...scope.ports,
       client: scope.client,
       acl: systemAcl(digest),
+      afterSend: (writer) => scope.ports.clock.after(0, () => writer(guards)),
       onWritten: () => undefined,
     });
     const settle = (name = 'web') =>
@@ -94,6 +96,16 @@ describe('instances', () => {
     expect(registry.isListed('web', 't1')).toBe(true);
     settle();
     expect([registry.isListed('web', 't1'), children('/services/web')]).toEqual([false, []]);
+  });
+
+  test('are neither added nor removed unless the state that says so is committed', () => {
+    const { registry, settle, lead, children } = setUp();
+    registry.publish(entry('web', 1), undefined);
+    settle();
+    const rejected = lead([{ op: 'check', path: '/services', version: 7 }]);
+    rejected.registry.publish(entry('web', 2), undefined);
+    rejected.settle();
+    expect(children('/services/web')).toEqual(['t1']);
   });
 
   test('are written after a client has deleted their parents, and a coord has died', () => {

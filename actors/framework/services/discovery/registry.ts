@@ -1,7 +1,7 @@
 /**
  * Publishes ready instances and configuration values as public znodes: `/services` for Curator and
  * the `discover` recipe, `/traefik`, and `/config`. They are persistent, because instances outlive a
- * leader, and are written outside the leader's fenced multis, because clients can make them fail.
+ * leader, and are written outside the leader's own multis, because clients can make them fail.
  */
 import type { CatalogEntry } from '#protocol/services/catalog.ts';
 import { CONFIG_ROOT, encodeInstance, SERVICES_PATH } from '#protocol/services/instance-znode.ts';

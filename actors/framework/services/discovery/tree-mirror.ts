@@ -5,6 +5,7 @@
  */
 
 import type { CoordClient } from '#actors/client/contract.ts';
+import type { DependentWriter, WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import type { Clock, Logger, Timer } from '#actors/ports/actor.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
@@ -24,8 +25,8 @@ export interface MirrorDeps {
   readonly log: Logger;
   readonly client: CoordClient;
   readonly acl: readonly AclEntry[];
-  /** Delays a write until the state that it publishes is durable. Default: no delay. */
-  readonly afterCommit?: (write: () => void) => void;
+  /** Puts a write behind that of the state which it publishes, so that both can share one commit. */
+  readonly afterSend: (writer: DependentWriter) => void;
   /** Called after progress, never synchronously. */
   readonly onWritten: () => void;
 }
@@ -42,7 +43,7 @@ export class TreeMirror {
   private readonly errors = new Map<string, string>();
   /** Undefined until it is read, and after a failed write. */
   private tree: KnownTree | undefined;
-  /** Whether a timer, scan or write is in progress. */
+  /** Whether a wait, scan or write is in progress. */
   private isBusy = false;
   private retryTimer: Timer | undefined;
   private inFlight: readonly Change[] = [];
@@ -59,14 +60,14 @@ export class TreeMirror {
     if (render !== undefined) this.desired.set(group, render);
     else if (!this.desired.delete(group)) return;
     this.dirty.add(group);
-    this.schedule(0);
+    if (!this.isBusy) this.schedule();
   }
 
   /** Deletes the system's znodes in all groups that have not been set. */
   removeStale(): void {
     this.removesStale = true;
     if (this.tree !== undefined) this.markAllDirty(this.tree);
-    this.schedule(0);
+    if (!this.isBusy) this.schedule();
   }
 
   /** Also true if what remains has been refused. */
@@ -91,20 +92,22 @@ export class TreeMirror {
     return this.tree === undefined && this.isBusy;
   }
 
-  private schedule(delayMs: number): void {
-    if (!this.isBusy) this.deps.clock.after(delayMs, () => this.advance());
+  private schedule(delayMs = 0): void {
     this.isBusy = true;
+    if (delayMs > 0) this.deps.clock.after(delayMs, () => this.schedule());
+    else this.deps.afterSend((guards) => this.advance(guards));
   }
 
-  private advance(): void {
+  private advance(guards: WriteGroup): void {
     this.isBusy = false;
     if (this.tree === undefined) this.scan();
     else {
       for (const group of this.dirty) {
-        this.update(this.tree, group);
+        this.update(this.tree, group, guards);
         if (this.isBusy) break;
       }
-      this.deps.onWritten();
+      // This turn's services have been reconciled already.
+      this.deps.clock.after(0, this.deps.onWritten);
     }
   }
 
@@ -117,7 +120,7 @@ export class TreeMirror {
         // The previous leader may have written just now.
         this.writtenAtMs = this.deps.clock.monotonicMs();
         this.markAllDirty(this.tree);
-        this.advance();
+        this.schedule();
       } else {
         this.deps.log.warn('cannot read public znodes; retrying', {
           root,
@@ -130,7 +133,6 @@ export class TreeMirror {
 
   private scanAgain(): void {
     this.tree = undefined;
-    this.isBusy = false;
     this.schedule(RETRY_MS);
   }
 
@@ -142,13 +144,13 @@ export class TreeMirror {
       if (!this.errors.has(group)) this.dirty.add(group);
   }
 
-  private update(tree: KnownTree, group: string): void {
+  private update(tree: KnownTree, group: string, guards: WriteGroup): void {
     const desired = this.desired.get(group)?.(tree) ?? new Map();
     const { changes, foreign } = diffGroup(this.layout, tree, group, desired);
     const waitMs =
       this.writtenAtMs + (this.layout.deleteDelayMs ?? 0) - this.deps.clock.monotonicMs();
     if (changes.at(-1)?.op === 'delete' && waitMs > 0) this.schedule(Math.ceil(waitMs));
-    else if (changes.length > 0) this.write(tree, group, changes);
+    else if (changes.length > 0) this.write(tree, group, changes, guards);
     else
       this.settle(
         group,
@@ -157,7 +159,7 @@ export class TreeMirror {
       );
   }
 
-  private write(tree: KnownTree, group: string, changes: readonly Change[]): void {
+  private write(tree: KnownTree, group: string, changes: Change[], guards: WriteGroup): void {
     const { root, isShared, triggerPath } = this.layout;
     const batch = takeBatch(changes);
     const trigger: Change[] = [];
@@ -173,20 +175,17 @@ export class TreeMirror {
     );
     this.inFlight = batch;
     this.isBusy = true;
-    const { client, afterCommit = (write) => write() } = this.deps;
-    afterCommit(() =>
-      client.request('multi', { operations }, (result) => {
-        this.inFlight = [];
-        // A group that changes all the time must not starve the others.
-        this.dirty.delete(group);
-        this.dirty.add(group);
-        if (!result.ok) return this.onWriteFailed(group, result.error);
-        for (const change of batch) applyChange(tree, change);
-        this.failures.delete(group);
-        this.writtenAtMs = this.deps.clock.monotonicMs();
-        this.advance();
-      }),
-    );
+    this.deps.client.request('multi', { operations: [...guards, ...operations] }, (result) => {
+      this.inFlight = [];
+      // A group that changes all the time must not starve the others.
+      this.dirty.delete(group);
+      this.dirty.add(group);
+      if (!result.ok) return this.onWriteFailed(group, result.error);
+      for (const change of batch) applyChange(tree, change);
+      this.failures.delete(group);
+      this.writtenAtMs = this.deps.clock.monotonicMs();
+      this.schedule();
+    });
   }
 
   private onWriteFailed(group: string, { code, message }: MesozooError): void {
@@ -200,7 +199,7 @@ export class TreeMirror {
         `cannot write ${paths} (${code}: ${message}): delete the znode that is in the way, or change its ACL`,
       );
     }
-    if (code === 'NO_AUTH') this.advance();
+    if (code === 'NO_AUTH') this.schedule();
     else this.scanAgain();
   }
 
@@ -219,7 +218,7 @@ export class TreeMirror {
     this.retryTimer = undefined;
     for (const group of this.errors.keys()) this.dirty.add(group);
     this.tree = undefined;
-    this.schedule(0);
+    if (!this.isBusy) this.schedule();
   }
 }
 
