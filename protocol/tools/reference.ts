@@ -14,24 +14,7 @@ import { serviceJsonSchema } from '../services/service-file.ts';
 import { jobJsonSchema } from '../tasks/job-file.ts';
 import { sessionRequests, znodeRequests } from '../znodes/znode-api.ts';
 
-interface JsonSchema {
-  readonly type?: string | readonly string[];
-  readonly properties?: Readonly<Record<string, JsonSchema>>;
-  readonly required?: readonly string[];
-  readonly items?: JsonSchema;
-  readonly anyOf?: readonly JsonSchema[];
-  readonly oneOf?: readonly JsonSchema[];
-  readonly enum?: readonly unknown[];
-  readonly const?: unknown;
-  readonly default?: unknown;
-  readonly minimum?: number;
-  readonly maximum?: number;
-  readonly exclusiveMinimum?: number;
-  readonly maxItems?: number;
-  readonly maxLength?: number;
-  readonly additionalProperties?: JsonSchema | boolean;
-  readonly description?: string;
-}
+type JsonSchema = z.core.JSONSchema.JSONSchema;
 
 /** File name in docs/reference → content. */
 export function referencePages(): Readonly<Record<string, string>> {
@@ -47,89 +30,101 @@ export function referencePages(): Readonly<Record<string, string>> {
 const generated = '<!-- Generated from protocol/ by `npm run generate -- docs`. -->';
 
 function subjectsPage(): string {
-  const rows = subjectTable.map(
-    (row) =>
-      `| \`mz.${row.pattern}\` | ${row.kind} | ${row.publishes.join(', ')} | ${row.listens.join(', ')} | ${row.description} |`,
-  );
-  const requests = [
-    ...masterEndpointList.map((endpoint) =>
-      requestSection(`mz.${endpoint.name}`, endpoint.request, summarizeAccess(endpoint)),
-    ),
-    ...Object.entries(znodeRequests).map(([name, schema]) =>
-      requestSection(`mz.znode.${name}`, schema),
-    ),
-    ...Object.entries(sessionRequests).map(([name, schema]) =>
-      requestSection(`mz.session.${name}`, schema),
-    ),
-    requestSection('mz.log.level', logLevelRequest),
-    requestSection('mz.inspect.start', inspectStart),
-  ];
-  return [
-    '# Subjects',
-    generated,
-    '',
-    'The first token is the name of the cluster, `mz` by default. Payloads are JSON or MessagePack, and a reply uses the format of its request.',
-    'An error is `{"error": {"code", "message", "definite"}}`, and may name the refused `field` of the request; see [errors](errors.md). See also [limits](limits.md).',
-    '',
-    '| subject | kind | publishers | subscribers | description |',
-    '| --- | --- | --- | --- | --- |',
-    ...rows,
-    '',
-    '## Requests',
-    '',
-    'Fields without a default are required unless marked optional. An unknown field is rejected with `UNKNOWN_FIELD`.',
-    '',
-    ...requests,
-  ].join('\n');
+  const requests = new Map<string, z.ZodType>();
+  for (const { name, request } of masterEndpointList) requests.set(name, request);
+  for (const [area, schemas] of Object.entries({ znode: znodeRequests, session: sessionRequests }))
+    for (const [name, schema] of Object.entries(schemas)) requests.set(`${area}.${name}`, schema);
+  requests.set('log.level', logLevelRequest).set('inspect.start', inspectStart);
+  const fields = [...requests].map(([name, schema]) => ({ name, rows: listFields(schema) }));
+  const others = subjectTable
+    .filter(({ pattern }) => !requests.has(pattern))
+    .map(
+      (row) =>
+        `| \`mz.${row.pattern}\` | ${row.kind} | ${row.publishes.join(', ')} | ${row.listens.join(', ')} | ${row.description} |`,
+    );
+  return `# Subjects
+${generated}
+
+The first token is the name of the cluster, \`mz\` by default. Payloads are JSON or MessagePack, and a reply uses the format of its request.
+An error is \`{"error": {"code", "message", "definite"}}\`, and may name the refused \`field\` of the request; see [errors](errors.md). See also [limits](limits.md).
+
+## Requests
+
+Coords answer \`mz.znode.…\` and \`mz.session.…\`, and the leading master answers the requests before those. Each of the latter says [who may send it](operations/access.md#ownership-and-access), and whether it is audited or available to the web UI. A field is optional unless it is marked as required. An unknown field is rejected with \`UNKNOWN_FIELD\`.
+
+${fields.map((request, index) => requestSection(request, fields.slice(0, index))).join('\n\n')}
+
+## Other subjects
+
+${formatTable(['subject', 'kind', 'publishers', 'subscribers', 'description'], others)}
+`;
 }
 
 const permissionTexts = {
-  user: 'every user',
-  operator: 'operators',
-  agent: 'agents',
-  object: "depends on the object's owner and role",
+  user: 'For every user',
+  operator: 'For operators',
+  agent: 'For agents',
+  object: 'Access depends on owner and role',
 } as const;
 
-function summarizeAccess({ permission, audit, webUi }: MasterEndpoint): string {
+function summarizeEndpoint({ description, permission, audit, webUi }: MasterEndpoint): string {
   const allowed =
-    typeof permission === 'function' ? 'depends on the request' : permissionTexts[permission];
-  return `Permission: ${allowed}. Audited: ${audit === 'none' ? 'no' : 'yes'}. Web UI: ${webUi ? 'yes' : 'no'}.`;
+    typeof permission === 'function' ? 'Access depends on the fields' : permissionTexts[permission];
+  return `${description} *${allowed}${audit === 'none' ? '' : '; audited'}${webUi ? '; web UI' : ''}.*`;
 }
 
-function requestSection(subject: string, schema: z.ZodType, access?: string): string {
-  const json = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }) as JsonSchema;
-  const properties = Object.entries(json.properties ?? {});
-  const described = properties.some(([, { description }]) => description !== undefined);
-  const fields = properties.map(([name, field]) => {
-    const presence = json.required?.includes(name)
-      ? 'required'
-      : field.default !== undefined
-        ? `default \`${JSON.stringify(field.default)}\``
-        : 'optional';
-    return `| \`${name}\` | ${describe(field)} | ${presence} |${described ? ` ${field.description ?? ''} |` : ''}`;
+/** Returns a table row for each field. */
+function listFields(schema: z.ZodType): string[] {
+  const json = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
+  const properties = (json.properties ?? {}) as Record<string, JsonSchema>;
+  return Object.entries(properties).map(([name, field]) => {
+    const required = json.required?.includes(name) ? ' (required)' : '';
+    const preset = 'default' in field ? `; default \`${JSON.stringify(field.default)}\`` : '';
+    return `| \`${name}\`${required} | ${describe(field)}${preset} | ${field.description ?? ''} |`;
   });
-  return [
-    `### \`${subject}\``,
-    '',
-    ...(access === undefined ? [] : [access, '']),
-    `| field | type | |${described ? ' |' : ''}`,
-    `| --- | --- | --- |${described ? ' --- |' : ''}`,
-    ...fields,
-    '',
-  ].join('\n');
+}
+
+type Fields = { readonly name: string; readonly rows: readonly string[] };
+
+/** Links to fields that an earlier request has too. In another area, one or two may be equal by chance. */
+function requestSection({ name, rows }: Fields, earlier: readonly Fields[]): string {
+  const listShared = (other: Fields) => rows.filter((row) => other.rows.includes(row));
+  const siblings = earlier.filter((other) => other.name.split('.')[0] === name.split('.')[0]);
+  const source =
+    siblings.find((other) => listShared(other).length === rows.length) ??
+    earlier.find((other) => listShared(other).length >= 3);
+  const shared = source === undefined ? [] : listShared(source);
+  const own = rows.filter((row) => !shared.includes(row));
+  const endpoint = masterEndpointList.find((each) => each.name === name);
+  const subject = subjectTable.find(({ pattern }) => pattern === name);
+  const parts = [
+    `### \`mz.${name}\``,
+    endpoint ? summarizeEndpoint(endpoint) : subject?.description,
+  ];
+  if (source !== undefined && shared.length > 0) {
+    const isLongCopy = shared.length > 3 && shared.length === source.rows.length;
+    const names = shared.map((row) => row.split(' ')[1]).join(', ');
+    const anchor = `mz${source.name.replaceAll('.', '').toLowerCase()}`;
+    const which = isLongCopy ? 'all fields of' : `${names} as in`;
+    parts.push(`It takes ${which} [\`mz.${source.name}\`](#${anchor}).`);
+  }
+  if (own.length > 0) parts.push(formatTable(['field', 'type', 'description'], own));
+  return parts.join('\n\n');
 }
 
 /** Describes a type in one line, for example `array of string at most 256`. */
 function describe(schema: JsonSchema): string {
   const alternatives = schema.anyOf ?? schema.oneOf;
-  if (alternatives !== undefined) return alternatives.map(describe).join(' or ');
+  if (alternatives !== undefined && schema.type === undefined)
+    return [...new Set(alternatives.map(describe))].join(' or ');
   if (schema.enum !== undefined)
     return schema.enum.map((value) => `\`${String(value)}\``).join(', ');
   if (schema.const !== undefined) return `\`${String(schema.const)}\``;
   if (schema.type === 'array')
-    return `array of ${schema.items === undefined ? 'values' : describe(schema.items)}${formatLimit(schema.maxItems, 'at most')}`;
+    return `array of ${schema.items === undefined ? 'values' : describe(schema.items as JsonSchema)}${formatLimit(schema.maxItems, 'at most')}`;
   if (schema.type === 'object') {
-    if (schema.properties !== undefined) return `{ ${Object.keys(schema.properties).join(', ')} }`;
+    if (schema.properties !== undefined && alternatives === undefined)
+      return `{ ${Object.keys(schema.properties).join(', ')} }`;
     return typeof schema.additionalProperties === 'object'
       ? `map to ${describe(schema.additionalProperties)}`
       : 'object';
@@ -139,42 +134,38 @@ function describe(schema: JsonSchema): string {
     schema.exclusiveMinimum === undefined
       ? formatLimit(schema.minimum, 'from')
       : formatLimit(schema.exclusiveMinimum, 'above');
-  return `${schema.type}${low}${formatLimit(schema.maximum, 'to')}${formatLimit(schema.maxLength, 'at most')}`;
+  return `${[schema.type].flat().join(' or ')}${low}${formatLimit(schema.maximum, 'to')}${formatLimit(schema.maxLength, 'at most')}`;
 }
 
-function formatLimit(value: number | undefined, word: string): string {
-  return value === undefined ? '' : ` ${word} ${value}`;
+function formatLimit(value: unknown, word: string): string {
+  return value === undefined || value === Number.MAX_SAFE_INTEGER ? '' : ` ${word} ${value}`;
 }
 
 function errorsPage(): string {
   const rows = Object.entries(errorCatalogue).map(([code, kind]) => {
-    const number = 'zookeeper' in kind ? String(kind.zookeeper) : '';
-    return `| \`${code}\` | ${kind.definite ? 'yes' : 'no'} | ${'transient' in kind ? 'yes' : ''} | ${number} | ${kind.meaning} |`;
+    const marks = `${kind.definite ? '' : ', **indefinite**'}${'transient' in kind ? ', transient' : ''}`;
+    return `| \`${code}\`${marks} | ${'zookeeper' in kind ? kind.zookeeper : ''} | ${kind.meaning} |`;
   });
-  return [
-    '# Errors',
-    generated,
-    '',
-    'After a definite error nothing was changed. After any other error the request may have been applied. After a transient error the same request may succeed later.',
-    '',
-    '| code | definite | transient | ZooKeeper | meaning |',
-    '| --- | --- | --- | --- | --- |',
-    ...rows,
-    '',
-  ].join('\n');
+  return `# Errors
+${generated}
+
+After an indefinite error the request may have been applied. All others are definite: nothing was changed. After a transient error the same request may succeed later.
+
+${formatTable(['code', 'ZooKeeper', 'meaning'], rows)}
+`;
 }
 
 function limitsPage(): string {
   const rows = Object.entries(limits).map(([name, value]) => `| \`${name}\` | ${value} |`);
-  return [
-    '# Limits',
-    generated,
-    '',
-    '`protocol/core/limits.ts` explains each limit.',
-    '',
-    '| name | value |',
-    '| --- | --- |',
-    ...rows,
-    '',
-  ].join('\n');
+  return `# Limits
+${generated}
+
+\`protocol/core/limits.ts\` explains each limit.
+
+${formatTable(['name', 'value'], rows)}
+`;
+}
+
+function formatTable(columns: readonly string[], rows: readonly string[]): string {
+  return [`| ${columns.join(' | ')} |`, `|${' --- |'.repeat(columns.length)}`, ...rows].join('\n');
 }
