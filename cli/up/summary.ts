@@ -83,7 +83,7 @@ function printNatsLogin({ terminal, data }: SummaryDeps, natsUrl: string): void 
 }
 
 function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): void {
-  const { terminal, data, command } = deps;
+  const { terminal, options, data, command } = deps;
   const isAnonymous = logins !== undefined && logins.anonymousDisabledReason === undefined;
   const port = cluster.httpPorts.masters[0];
   if (port !== undefined)
@@ -91,13 +91,15 @@ function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): v
   terminal.line();
   terminal.line(`NATS clients: ${cluster.natsUrl}`);
   if (logins !== undefined) printNatsLogin(deps, cluster.natsUrl);
-  for (const line of [
-    ...formatAddressLines(cluster.memberPorts, cluster.memberHosts),
-    formatMesosLine(cluster),
-    ...formatMetricsLines('masters', cluster.httpPorts.masters),
-    ...formatMetricsLines('agents', cluster.httpPorts.agents),
-  ])
-    terminal.line(line);
+  // On an existing NATS, the other protocols' addresses would hide the two that its users need.
+  if (options.nats === undefined || options.zooCfg !== undefined)
+    for (const line of [
+      ...formatAddressLines(cluster.memberPorts, cluster.memberHosts),
+      formatMesosLine(cluster),
+      ...formatMetricsLines('masters', cluster.httpPorts.masters),
+      ...formatMetricsLines('agents', cluster.httpPorts.agents),
+    ])
+      terminal.line(line);
   if (logins !== undefined) terminal.line(`Access: ${logins.summary}`);
   terminal.line(`Logs: ${formatPath(data.resolve('logs'))}/`);
   printCommands(terminal, command);
