@@ -85,7 +85,11 @@ function formatMutant(mutant: Mutant): string {
   return `${mutant.name} (${getArea(mutant)}, ${mutant.fix ?? 'made up'})`;
 }
 
-function printResult(mutant: Mutant, { found, cpuSeconds, seeds }: SearchResult, note = ''): void {
+function printResult(
+  mutant: Mutant,
+  { found, cpuSeconds, seeds }: SearchResult,
+  note: string,
+): void {
   const cost = `${cpuSeconds.toFixed(1).padStart(5)} cpu s ${String(seeds).padStart(4)} seeds`;
   print(`${found ? 'found ' : 'MISSED'} ${cost}  ${formatMutant(mutant)}${note}`);
   if (found === undefined) return;
@@ -115,12 +119,12 @@ function printSummary(chosen: readonly Mutant[], results: Map<Mutant, SearchResu
   return lost.size === 0 && results.size === chosen.length;
 }
 
-async function compareWithSurvivors(mutant: Mutant, options: SearchOptions, first: SearchResult) {
-  const searchAgain = async (next: SearchOptions) => {
-    const result = await search(mutant, next);
-    printResult(mutant, result, ', second search');
-    return result;
-  };
+async function compareWithSurvivors(
+  mutant: Mutant,
+  searchAgain: (options: SearchOptions) => Promise<SearchResult>,
+  options: SearchOptions,
+  first: SearchResult,
+) {
   if (values.record) {
     if (await isReliablyFound(searchAgain, options, first)) survivors.delete(mutant.name);
     else survivors.add(mutant.name);
@@ -142,18 +146,28 @@ async function searchAll(chosen: readonly Mutant[]): Promise<void> {
   // The jobs share this iterator, so each mutant goes to one of them.
   const remaining = chosen.values();
   const runJob = async () => {
+    const original = new SeedRunner();
     for (const mutant of remaining) {
+      const mutated = new SeedRunner(mutant);
+      const searchAndPrint = async (given: SearchOptions) => {
+        const result = await search(mutant, given, mutated, original);
+        printResult(mutant, result, results.has(mutant) ? ', second search' : '');
+        return result;
+      };
       try {
-        const result = await search(mutant, options);
+        const result = await searchAndPrint(options);
         results.set(mutant, result);
-        printResult(mutant, result);
-        if (mutants.includes(mutant)) await compareWithSurvivors(mutant, options, result);
+        if (mutants.includes(mutant))
+          await compareWithSurvivors(mutant, searchAndPrint, options, result);
       } catch (error) {
         if (!(error instanceof MutantError)) throw error;
         results.delete(mutant);
         print(`ERROR  ${error.message}`);
+      } finally {
+        mutated.stop();
       }
     }
+    original.stop();
   };
   await Promise.all(Array.from({ length: readInteger('jobs', 1) }, runJob));
   if (!printSummary(chosen, results)) process.exitCode = 1;

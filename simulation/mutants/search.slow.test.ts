@@ -5,7 +5,14 @@ import type { Mutant } from './core/mutant.ts';
 import { search } from './search.ts';
 import { ENDLESS_LOOP, SeedRunner } from './seed-runner.ts';
 
-const options = { from: 1, budgetCpuSeconds: 120 };
+function startRunner(mutant?: Mutant): SeedRunner {
+  const runner = new SeedRunner(mutant);
+  onTestFinished(() => runner.stop());
+  return runner;
+}
+
+const searchFor = (mutant: Mutant) =>
+  search(mutant, { from: 1, budgetCpuSeconds: 120 }, startRunner(mutant), startRunner());
 
 function insertCode(code: string, file = 'simulation/run.ts', find = 'simulation.run();'): Mutant {
   return { name: 'test', description: '', edits: [{ file, find, replace: `${code} ${find}` }] };
@@ -13,7 +20,7 @@ function insertCode(code: string, file = 'simulation/run.ts', find = 'simulation
 
 // Most seeds find these, so a change that shifts the seeds does not matter.
 test.each(['event-after-answer', 'resource-freed-twice'])('%s is found', async (name) => {
-  const { found, cpuSeconds } = await search(getMutant(name), options);
+  const { found, cpuSeconds } = await searchFor(getMutant(name));
   expect(found).toBeDefined();
   expect(cpuSeconds).toBeGreaterThan(0);
 });
@@ -23,12 +30,11 @@ test.each([
   ['ReferenceError', insertCode('undeclared();')],
   ['does not load', insertCode('', 'package.json', '"workspaces"')],
 ])('a broken mutant is an error and no find: %s', async (message, mutant) => {
-  await expect(search(mutant, options)).rejects.toThrow(message);
+  await expect(searchFor(mutant)).rejects.toThrow(message);
 });
 
 test('an endless loop is stopped', async () => {
-  const runner = new SeedRunner(insertCode('for (;;);'));
-  onTestFinished(() => runner.stop());
+  const runner = startRunner(insertCode('for (;;);'));
   const { failure } = await runner.run({ seed: 1, profile: 'quorum' }, 4);
   expect(failure?.checker).toBe(ENDLESS_LOOP);
 });

@@ -14,7 +14,6 @@ const fails = (cpuSeconds: number, checker = 'liveness'): SeedOutcome => ({
 
 const toRunner = (script: Script) => ({
   run: async (trial: Trial) => script(trial),
-  stop: () => undefined,
 });
 
 function searchWith(mutated: Script, original: Script, budgetCpuSeconds = 60) {

@@ -2,7 +2,7 @@
 import { SeededRandom } from '../core/random.ts';
 import type { Mutant } from './core/mutant.ts';
 import { weighProfiles } from './profile-mix.ts';
-import { ENDLESS_LOOP, type Failure, SeedRunner, type Trial } from './seed-runner.ts';
+import { ENDLESS_LOOP, type Failure, type SeedRunner, type Trial } from './seed-runner.ts';
 
 export interface SearchOptions {
   /** Determines the sequence of seeds of each profile. */
@@ -27,14 +27,14 @@ const SEED_CPU_SECONDS_MAX = 30;
 /** An aborted seed is a find only if it took this many times as long as without the mutant. */
 const ENDLESS_FACTOR = 4;
 
-type Runner = Pick<SeedRunner, 'run' | 'stop'>;
+type Runner = Pick<SeedRunner, 'run'>;
 
 /** Throws MutantError if the mutant does not apply or load. */
 export async function search(
   mutant: Mutant,
   { from, budgetCpuSeconds, seedsMax = Infinity }: SearchOptions,
-  mutated: Runner = new SeedRunner(mutant),
-  original: Runner = new SeedRunner(),
+  mutated: Runner,
+  original: Runner,
 ): Promise<SearchResult> {
   const random = new SeededRandom(from);
   const shares = [...weighProfiles(mutant)].map(([profile, weight], index) => ({
@@ -48,33 +48,27 @@ export async function search(
   const unrelated: FailedTrial[] = [];
   let cpuSeconds = 0;
   let seeds = 0;
-  try {
-    while (cpuSeconds < budgetCpuSeconds && seeds < seedsMax) {
-      const share = shares.reduce((a, b) =>
-        b.cpuSeconds / b.weight < a.cpuSeconds / a.weight ? b : a,
-      );
-      const trial = { profile: share.profile, seed: share.seed };
-      const limitSeconds = Math.min(SEED_CPU_SECONDS_MAX, budgetCpuSeconds - cpuSeconds);
-      const outcome = await mutated.run(trial, limitSeconds);
-      share.seed += shares.length;
-      // The first seed mostly measures the start of the process, which is no cost of its profile.
-      if (seeds > 0) share.cpuSeconds += outcome.cpuSeconds;
-      cpuSeconds += outcome.cpuSeconds;
-      seeds += 1;
-      const { failure } = outcome;
-      if (failure === undefined || cpuSeconds > budgetCpuSeconds) continue;
+  while (cpuSeconds < budgetCpuSeconds && seeds < seedsMax) {
+    const share = shares.reduce((a, b) =>
+      b.cpuSeconds / b.weight < a.cpuSeconds / a.weight ? b : a,
+    );
+    const trial = { profile: share.profile, seed: share.seed };
+    const limitSeconds = Math.min(SEED_CPU_SECONDS_MAX, budgetCpuSeconds - cpuSeconds);
+    const outcome = await mutated.run(trial, limitSeconds);
+    share.seed += shares.length;
+    // The first seed mostly measures the start of the process, which is no cost of its profile.
+    if (seeds > 0) share.cpuSeconds += outcome.cpuSeconds;
+    cpuSeconds += outcome.cpuSeconds;
+    seeds += 1;
+    const { failure } = outcome;
+    if (failure === undefined || cpuSeconds > budgetCpuSeconds) continue;
 
-      const control = await original.run(trial, SEED_CPU_SECONDS_MAX);
-      const isMerelyLong =
-        failure.checker === ENDLESS_LOOP &&
-        outcome.cpuSeconds < ENDLESS_FACTOR * control.cpuSeconds;
-      if (control.failure !== undefined) unrelated.push({ ...trial, ...control.failure });
-      else if (!isMerelyLong)
-        return { found: { ...trial, ...failure }, cpuSeconds, seeds, unrelated };
-    }
-    return { found: undefined, cpuSeconds, seeds, unrelated };
-  } finally {
-    mutated.stop();
-    original.stop();
+    const control = await original.run(trial, SEED_CPU_SECONDS_MAX);
+    const isMerelyLong =
+      failure.checker === ENDLESS_LOOP && outcome.cpuSeconds < ENDLESS_FACTOR * control.cpuSeconds;
+    if (control.failure !== undefined) unrelated.push({ ...trial, ...control.failure });
+    else if (!isMerelyLong)
+      return { found: { ...trial, ...failure }, cpuSeconds, seeds, unrelated };
   }
+  return { found: undefined, cpuSeconds, seeds, unrelated };
 }
