@@ -111,7 +111,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
       isExpectedFailure: (error) =>
         isDiskFailure(error) ||
         (options.copy !== undefined && (error as MesozooError).code === 'DUPLICATE_IDENTITY'),
-      create: (ports) =>
+      create: (ports, _, lifetime) =>
         new AgentActor(withClusterFilter(ports as AgentPorts, identity), {
           cluster: CLUSTER,
           hostname: name,
@@ -127,7 +127,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           digest: SYSTEM_DIGEST,
           tasksAtStop: () =>
             shutdown?.agents.has(name) || shutdown?.drawsRequeue() ? 'requeue' : 'keep',
-          hostShutdown: shutdown?.attach(name, proxy),
+          hostShutdown: shutdown?.attach(name, proxy, lifetime),
         }),
     }),
   };

@@ -1,5 +1,7 @@
 /** Implements the HostShutdown port for simulated agents, as if they shared a host. */
+
 import type { HostShutdown, StoppingInstance } from '#actors/ports/host-shutdown.ts';
+import type { Lifetime } from '../core/lifetime.ts';
 import type { SimulatedProxy } from './proxy.ts';
 
 export class SimulatedShutdown {
@@ -15,8 +17,12 @@ export class SimulatedShutdown {
   }
 
   /** Called at each start of an agent. */
-  attach(name: string, proxy: SimulatedProxy): HostShutdown {
+  attach(name: string, proxy: SimulatedProxy, lifetime: Lifetime): HostShutdown {
     this.published.delete(name);
+    // The real port ignores the instances of a process that has exited.
+    lifetime.onDeath(() => {
+      if (this.published.has(name)) this.published.set(name, []);
+    });
     proxy.withdrawn.clear();
     return {
       readCatalog: () => proxy.catalog.entries,
