@@ -26,3 +26,27 @@ export function getGroup(file) {
   const contains = (name) => directories[name].some((directory) => file.startsWith(directory));
   return Object.keys(directories).find(contains) ?? DEFAULT_GROUP;
 }
+
+/**
+ * Path prefixes of long system tests that wait for grace periods and timeouts, and so take hardly
+ * longer on a busy host. Their stage should end a little before the one beside it.
+ */
+const WAITING_FILES = [
+  'tests/cluster/metrics.',
+  'tests/cluster/publishes.',
+  'tests/cluster/slow-member.',
+  'tests/executors/services.',
+  'tests/hosts/lab/drill/drill.',
+  'tests/services/discovery/discovery.',
+  'tests/services/etcd/etcd.',
+  'tests/services/guide.',
+  'tests/services/stack/stack.',
+  'tests/services/written-values.',
+  'tests/workloads/training/drill.',
+  'tests/zookeeper/libraries/locks.',
+  'tests/zookeeper/stalls.',
+];
+
+export function isMostlyWaiting(file) {
+  return WAITING_FILES.some((prefix) => file.startsWith(prefix));
+}

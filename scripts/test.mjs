@@ -8,13 +8,14 @@ import { availableParallelism } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { ensureInstalled, root } from '../cli/launcher/install.mjs';
 import { programs, runProgram } from './programs.mjs';
-import { getGroup, groupNames, SLOW_GROUP } from './system-groups.mjs';
+import { getGroup, groupNames, isMostlyWaiting, SLOW_GROUP } from './system-groups.mjs';
 import { TestRun } from './test-run.mjs';
 
 /** By default Vitest leaves one core free, which is half of a small host. */
 const ALL_CORES = '--maxWorkers=100%';
 /** Tests of real processes wait much of the time, so more files run at once than there are cores. */
 const ALL_CORES_AND_ONE = `--maxWorkers=${availableParallelism() + 1}`;
+const HALF_OF_CORES = '--maxWorkers=50%';
 const SERIAL = '--no-file-parallelism';
 const GROUP_OPTION = '--group=';
 const USAGE = `usage: npm test [-- static | quick | integration | slow]
@@ -124,7 +125,13 @@ async function runSystemTests() {
   // The kernel gives all containers together the cpu share of one server process, so another test's
   // cluster would starve them.
   await runFiles('tests/chaos', 'system', chaos, SERIAL);
-  await runFiles('clusters, clients and components', 'system', others, ALL_CORES_AND_ONE);
+  // Files that wait get workers of their own. More workers for all could run too many busy files at once.
+  const waiting = others.filter(isMostlyWaiting);
+  const busy = others.filter((file) => !isMostlyWaiting(file));
+  await Promise.all([
+    runFiles('clusters, clients and components', 'system', busy, ALL_CORES_AND_ONE),
+    runFiles('clusters that mostly wait', 'system', waiting, HALF_OF_CORES),
+  ]);
   // These measure cpu limits, so nothing of equal priority runs beside them.
   await runFiles('tests/limits', 'system', limits, SERIAL);
 }

@@ -4,47 +4,53 @@
  */
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/** Path prefixes of files that take more than about half a minute. The list affects only speed. */
+/**
+ * Path prefixes of long files, in the order of their start. Those that fill a core for long, such as
+ * Hadoop, Spark and browsers, are kept apart. The list affects only speed.
+ */
 const LONG_FILES = [
   'simulation/seeds.',
   'actors/coord/paxos/explore.',
-  'tests/hosts/hosts.',
-  'tests/hosts/lab/',
-  'tests/operations/upgrade/drill.',
-  'tests/workloads/training/drill.',
-  'tests/executors/conformance.',
-  'tests/workloads/kubernetes/kubernetes.',
-  'tests/cluster/web-ui.',
-  'web/page.',
-  'tests/workloads/spark/shuffle.',
-  'tests/workloads/spark/differential/everyday.',
-  'tests/cluster/slurm/differential/replay.',
-  'tests/services/guide.',
-  'tests/services/discovery/discovery.',
-  'tests/cluster/up.',
   'tests/cluster/kills.',
-  'tests/cluster/pauses.',
-  'tests/cluster/join-leave.',
   'tests/cluster/frameworks.',
-  'tests/cluster/linearizability.',
-  'tests/zookeeper/ours.',
-  'tests/zookeeper/recorded.',
-  'tests/zookeeper/observers.',
-  'tests/services/stack/stack.',
+  'tests/hosts/hosts.',
+  'tests/operations/upgrade/drill.',
   'tests/services/stack/stop.',
-  'tests/services/images/',
-  'tests/client/package.',
-  'tests/operations/releases/releases.',
-  'tests/operations/upgrade/logins.',
-  'tests/operations/upgrade/by-hand.',
+  'tests/hosts/lab/trust.',
+  'tests/workloads/hadoop/word-count.',
+  'tests/services/images/engines/engines.',
   'tests/existing-nats/orders.',
+  'tests/cluster/web-ui.',
+  'tests/services/images/hosts.',
+  'tests/cluster/up.',
+  'tests/workloads/kubernetes/guide.',
+  'tests/hosts/lab/data.',
+  'tests/existing-nats/second-cluster.',
+  'tests/client/package.',
+  'tests/services/images/compose/compose.',
+  'tests/cluster/attach.',
+  'tests/workloads/spark/shuffle.',
+  'tests/existing-nats/deployments.',
+  'tests/cluster/join-leave.',
+  'web/page.',
+  'tests/operations/upgrade/logins.',
+  'tests/hosts/lab/guides.',
+  'tests/cluster/slurm/differential/replay.',
+  'tests/workloads/kubernetes/kubernetes.',
+  'tests/cluster/pauses.',
+  'tests/workloads/spark/differential/everyday.',
+  'tests/operations/releases/releases.',
+  'bench/peers.',
+  'tests/docs/site.',
+  'tests/cluster/linearizability.',
 ];
 
 export class LongestFirstSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isLong = ({ moduleId }: TestSpecification) =>
-      LONG_FILES.some((prefix) => moduleId.includes(`/${prefix}`));
     const sorted = await super.sort(files);
-    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+    const long = LONG_FILES.flatMap((prefix) =>
+      sorted.filter(({ moduleId }) => moduleId.includes(`/${prefix}`)),
+    );
+    return [...new Set([...long, ...sorted])];
   }
 }
