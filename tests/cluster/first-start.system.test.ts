@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { natsCommandPath } from '../hosts/latest-nats.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 import { readCommands } from '../support/readme.ts';
 
@@ -24,7 +25,7 @@ async function createHost() {
   const programs = {
     mesozoo: `exec '${process.execPath}' '${root}/cli/launcher/mesozoo.mjs' "$@"`,
     npx: 'exec "$@"',
-    nats: `exec '${process.execPath}' '${root}/tests/support/nats-command.mjs' "$@"`,
+    nats: `exec '${natsCommandPath}' "$@"`,
   };
   mkdirSync(join(directory, 'bin'));
   symlinkSync(join(root, 'examples'), join(directory, 'examples'));
@@ -51,15 +52,13 @@ async function expectExamplesToWork({ run, offset }: Awaited<ReturnType<typeof c
   const [login, withClone, ...withNats] = readCommands('export NATS_USER');
   const prelude = `export NATS_URL=nats://127.0.0.1:${4222 + offset}\n${login}`;
   expect(await run(`${prelude}\n${withClone}`)).toMatch(/^hello-.*TASK_FINISHED\nhi\n$/s);
-  // On a busy host the README's task may end before the subscription begins, so another follows.
+  // On a busy host the README's task may end before the subscription begins, so others follow.
   const output = await run(`${prelude}
 ${withNats.slice(0, -1).join('\n')}
-touch starting
-LISTENS_WHEN_GONE=starting ${withNats.at(-1)} >events &
+: >events
+${withNats.at(-1)} >events &
 trap "kill $!" EXIT
-while [ -e starting ]; do kill -0 $!; sleep 0.1; done
-${withClone} >/dev/null
-until grep TASK_FINISHED events; do sleep 0.1; done`);
+until grep TASK_FINISHED events; do kill -0 $!; ${withClone} >/dev/null; done`);
   expect(output).toMatch(/"taskId":"later-.*TASK_FINISHED/s);
 }
 

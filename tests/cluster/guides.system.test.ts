@@ -15,11 +15,15 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { findPackageJSON } from 'node:module';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { pipeline } from 'node:stream';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { subjectTable } from '#protocol/nats/subject-table.ts';
 import { type TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
+import { natsCommandPath } from '../hosts/latest-nats.ts';
+import { reservePort } from '../support/nats-server.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
 const root = resolve(import.meta.dirname, '../..');
@@ -103,14 +107,28 @@ function expectGuideOutput(result: RunResult, text: string): void {
   expect({ ...result, lines: normalized }).toEqual({ exitCode: 0, lines: expected, stderr: '' });
 }
 
+/** Resolves with the URL of a relay to NATS. `nats sub --raw` does not say when it has subscribed. */
+async function watchSubscriptions(onSubscribed: () => void): Promise<string> {
+  const port = await reservePort();
+  const relay = createServer((client) => {
+    const server = connect(Number(new URL(cluster.natsUrl).port), '127.0.0.1');
+    pipeline(client, server, client, () => undefined);
+    client.on('data', (data) => data.includes('SUB mz.') && onSubscribed());
+  }).listen(port, '127.0.0.1');
+  onTestFinished(() => void relay.close());
+  return `nats://127.0.0.1:${port}`;
+}
+
 describe('publish tasks', () => {
   it('with the nats command line', async () => {
     const text = readGuide('publish-tasks.md');
-    // The real nats CLI would expand `{{.ID}}` in the user's command as a template.
+    // The nats CLI would expand `{{.ID}}` in the user's command as a template.
     expect(text).not.toMatch(/nats (req|pub)( --raw)? mz\.task\.submit/);
     const bin = join(directory, 'bin-');
     const programs = mkdtempSync(bin);
-    const command = join(root, 'tests', 'support', 'nats-command.mjs');
+    const relayUrl = await watchSubscriptions(() =>
+      rmSync(join(directory, 'starts-sub'), { force: true }),
+    );
     const write = (name: string, content: string) => {
       writeFileSync(join(programs, name), content);
       chmodSync(join(programs, name), 0o755);
@@ -118,9 +136,8 @@ describe('publish tasks', () => {
     write(
       'nats',
       `#!/bin/sh
-export LISTENS_WHEN_GONE="$PWD/starts-$$"
-if [ "$1" = sub ]; then touch "$LISTENS_WHEN_GONE"; fi
-exec "${process.execPath}" "${command}" "$@"
+if [ "$1" = sub ]; then : >starts-sub; NATS_URL=${relayUrl}; fi
+exec "${natsCommandPath}" "$@"
 `,
     );
     write(
@@ -151,7 +168,10 @@ kill() {
       prelude + extractLoginLine(text) + extractCodeBlocks(text, 'sh').join('\n'),
     );
     const result = await run('bash', ['-eu', script], programs);
-    expectGuideOutput(result, text);
+    // The guide leaves out the empty lines after a reply, and the confirmation of `nats pub`.
+    const lines = result.lines.filter((line) => line !== '');
+    const stderr = result.stderr.replace(/^\S+ Published \d+ bytes .*\n/, '');
+    expectGuideOutput({ ...result, lines, stderr }, text);
     const followed = readFileSync(join(directory, 'followed.txt'), 'utf8').trim().split('\n');
     const chunks = followed.map((line) => JSON.parse(line) as { data: string; end?: boolean });
     expect('line 1\nline 2\nline 3\nline 4\n').toContain(chunks.map(({ data }) => data).join(''));

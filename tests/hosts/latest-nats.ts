@@ -1,19 +1,29 @@
-/** Builds the latest nats-server from its sources. */
+/** Builds the latest nats-server and the `nats` command from their sources. */
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { FAST_GO_BUILD_FLAGS, findGo } from '../support/go.ts';
 
-const VERSION = '2.15.3';
-const directory = resolve(import.meta.dirname, '../../node_modules/.cache', `nats-${VERSION}`);
+const [VERSION, COMMAND_VERSION] = ['2.15.3', '0.5.0'];
+const [SERVER, COMMAND] = ['github.com/nats-io/nats-server/v2', 'github.com/nats-io/natscli'];
+const cache = resolve(import.meta.dirname, '../../node_modules/.cache');
+const directory = join(cache, `nats-${VERSION}-cli-${COMMAND_VERSION}`);
 
 export const latestNats = { path: join(directory, 'nats-server'), version: VERSION };
+export const natsCommandPath = join(directory, 'nats');
 
 export async function ensureLatestNats(): Promise<void> {
-  if (existsSync(latestNats.path)) return;
-  const source = `github.com/nats-io/nats-server/v2@v${VERSION}`;
-  await promisify(execFile)(findGo()!, ['install', ...FAST_GO_BUILD_FLAGS, source], {
-    env: { ...process.env, GOBIN: directory },
+  if (existsSync(latestNats.path) && existsSync(natsCommandPath)) return;
+  mkdirSync(directory, { recursive: true });
+  // The command contains the server. As parts of one module, they compile it only once.
+  writeFileSync(
+    join(directory, 'go.mod'),
+    `module programs\ngo 1.26.0\nrequire ${SERVER} v${VERSION}\nrequire ${COMMAND} v${COMMAND_VERSION}\n`,
+  );
+  const install = ['install', '-mod=mod', ...FAST_GO_BUILD_FLAGS, SERVER, `${COMMAND}/nats`];
+  await promisify(execFile)(findGo()!, install, {
+    cwd: directory,
+    env: { ...process.env, GOBIN: directory, GOGC: '400' },
   });
 }

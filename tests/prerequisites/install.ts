@@ -41,21 +41,17 @@ export async function installPrerequisites(
   const unpacked = hasApt ? listMissing(listUseful(), 'unpacked') : [];
   announce('Installing these Debian packages on this host', packages);
   announce('Unpacking these Debian packages into node_modules/.cache', unpacked);
+  const needsApt = (name: PrerequisiteName) => prerequisites[name].packages !== undefined;
+  // apt uses only one core.
+  const earlyDownloads = downloadAll(
+    listUseful().filter((name) => !needsApt(name)),
+    record,
+  );
   if (mayInstall && packages.length + unpacked.length > 0)
     await installPackages(packages).catch(printError);
   if (unpacked.length > 0) await unpack(UNPACKED_ROOT, ...unpacked).catch(printError);
   for (const name of listUseful()) record(name, explainMissing(name));
-
-  const downloads = listUseful().filter((name) => prerequisites[name].download !== undefined);
-  announce(
-    'Downloading or building, unless cached',
-    downloads.map((name) => prerequisites[name].download![0]),
-  );
-  const runDownloads = async () => {
-    for (let name = downloads.shift(); name !== undefined; name = downloads.shift())
-      record(name, await download(name));
-  };
-  await Promise.all(Array.from({ length: DOWNLOADS_AT_ONCE }, runDownloads));
+  await Promise.all([earlyDownloads, downloadAll(listUseful().filter(needsApt), record)]);
   return remedies;
 }
 
@@ -84,6 +80,22 @@ function listMissing(names: Needs, kind: 'packages' | 'unpacked'): string[] {
 function isPresent(evidence: Evidence): boolean {
   if (typeof evidence === 'function') return evidence();
   return evidence.startsWith('/') ? globSync(evidence).length > 0 : which(evidence) !== undefined;
+}
+
+async function downloadAll(
+  names: Needs,
+  record: (name: PrerequisiteName, remedy: string | undefined) => void,
+): Promise<void> {
+  const downloads = names.filter((name) => prerequisites[name].download !== undefined);
+  announce(
+    'Downloading or building, unless cached',
+    downloads.map((name) => prerequisites[name].download![0]),
+  );
+  const runDownloads = async () => {
+    for (let name = downloads.shift(); name !== undefined; name = downloads.shift())
+      record(name, await download(name));
+  };
+  await Promise.all(Array.from({ length: DOWNLOADS_AT_ONCE }, runDownloads));
 }
 
 /** Resolves with the remedy if the download fails. */

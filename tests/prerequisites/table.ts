@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
-import { ensurePythonTools } from '../cluster/slurm/python-tools.ts';
+import { ensurePythonTools, ensureSubmitit } from '../cluster/slurm/python-tools.ts';
 import { ensureLatestNats } from '../hosts/latest-nats.ts';
 import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients/install.ts';
 import { findBrowser } from '../support/browser.ts';
@@ -15,9 +15,10 @@ import {
   ensureStackPackages,
   findPython,
   findPython310,
+  hasPip,
 } from '../support/python.ts';
 import { ensureHadoopJars, OLDER_HADOOP } from '../workloads/hadoop/jars.ts';
-import { ensureAdapter, ensureSwarmClient } from '../workloads/kubernetes/programs.ts';
+import { ensureAdapter, ensureSwarmClient } from '../workloads/kubernetes/install.ts';
 import { ensureExamplesPython } from '../workloads/spark/differential/examples.ts';
 import { ensureSpark } from '../workloads/spark/distribution.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
@@ -40,7 +41,10 @@ export interface Prerequisite {
   readonly unpacked?: Readonly<Record<string, Evidence>>;
   /** Returns the remedy if something is missing that only the user can provide. */
   readonly explainMissing?: () => string | undefined;
-  /** A download or build that installs no system package. Repeating it must be cheap. */
+  /**
+   * A download or build that installs no system package. Repeating it must be cheap. It waits for
+   * apt only if this prerequisite has `packages`.
+   */
   readonly download?: readonly [description: string, run: () => Promise<unknown>];
 }
 
@@ -48,6 +52,7 @@ const jar = (name: string) => `/usr/share/java/${name}.jar`;
 const library = (name: string) => `/usr/lib/*/${name}.so.*`;
 const pythonModule = (name: string) => `/usr/lib/python3/dist-packages/${name}`;
 const jdk = { 'default-jdk-headless': 'javac' };
+const compiler = { gcc: 'gcc', 'libc6-dev': '/usr/include/unistd.h' };
 const virtualenv = { 'python3-venv': () => findPython() !== undefined };
 const explainMissingGo = () => (findGo() ? undefined : 'install Go 1.24 or later');
 
@@ -167,6 +172,7 @@ const table = {
   },
   'latest nats-server': {
     suites: [
+      ...['tests/cluster/first-start.', 'tests/cluster/guides.', 'tests/services/guide.'],
       'tests/docs/tutorials.',
       'tests/existing-nats/',
       'tests/hosts/',
@@ -175,7 +181,7 @@ const table = {
       'tests/operations/rotation/rotation.w',
     ],
     explainMissing: explainMissingGo,
-    download: ['the latest nats-server, built with Go', ensureLatestNats],
+    download: ['the latest nats-server and nats, built with Go', ensureLatestNats],
   },
   'network tools': {
     suites: HOST_SUITES,
@@ -241,7 +247,7 @@ const table = {
   },
   'C compiler': {
     suites: ['tests/zookeeper/libraries/disk-stall.'],
-    packages: { gcc: 'gcc', 'libc6-dev': '/usr/include/unistd.h' },
+    packages: compiler,
   },
   Patroni: {
     suites: ['tests/zookeeper/libraries/patroni.'],
@@ -275,14 +281,21 @@ const table = {
   },
   'An older Hadoop': {
     suites: ['tests/workloads/hadoop/idle-nodes.'],
+    packages: { ...jdk, maven: 'mvn' },
     download: [`Hadoop ${OLDER_HADOOP} from Maven Central`, () => ensureHadoopJars(OLDER_HADOOP)],
   },
   Prometheus: {
     suites: ['tests/services/discovery/', 'tests/operations/alerts.'],
     unpacked: { prometheus: 'promtool' },
   },
+  "benchmarks' peers": {
+    suites: ['bench/peers.'],
+    packages: { 'python3-pip': hasPip },
+    explainMissing: () => explainMissingGo() ?? explainMissingProgram('nomad'),
+    download: ['Nomad from conda-forge', () => ensureCondaProgram('nomad')],
+  },
   Traefik: {
-    suites: ['tests/services/discovery/'],
+    suites: ['bench/peers.', 'tests/services/discovery/'],
     explainMissing: () => explainMissingProgram('traefik'),
     download: ['Traefik from conda-forge', () => ensureCondaProgram('traefik')],
   },
@@ -354,10 +367,15 @@ const table = {
   "Slurm's clients": {
     suites: ['tests/cluster/slurm/tools.', 'tests/workloads/tools/slurm-tools.'],
     packages: virtualenv,
-    download: ['Snakemake, submitit and dask-jobqueue from PyPI', ensurePythonTools],
+    download: ['Snakemake and dask-jobqueue from PyPI', ensurePythonTools],
+  },
+  submitit: {
+    suites: ['tests/cluster/slurm/jobs.'],
+    packages: virtualenv,
+    download: ['submitit from PyPI', ensureSubmitit],
   },
   PyTorch: {
-    suites: ['tests/workloads/training/lightning.'],
+    suites: ['tests/workloads/training/lightning.', 'tests/workloads/training/drill.'],
     explainMissing: () => explainMissingProgram('torchrun'),
     download: ['PyTorch and Lightning from conda-forge', () => ensureCondaProgram('torchrun')],
   },
@@ -375,6 +393,7 @@ const table = {
   },
   "Mesos' clients": {
     suites: ['tests/mesos/clients/'],
+    packages: compiler,
     explainMissing: () =>
       explainMissingGo() ?? (findPython310() ? undefined : 'install Python 3.10, for pymesos'),
     download: [

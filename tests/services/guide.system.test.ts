@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createCommandRunners } from '../cluster/command-runner.ts';
 import { readLoginEnv, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { listGuideSteps } from '../guide-steps.ts';
+import { natsCommandPath } from '../hosts/latest-nats.ts';
 import { reservePort, reservePortRange } from '../support/nats-server.ts';
 
 const root = resolve(import.meta.dirname, '../..');
@@ -33,7 +34,7 @@ afterAll(() => cluster.stop());
 function runInShell(command: string): Promise<{ isSuccess: boolean; output: string }> {
   const script = `exec 2>&1
 mesozoo() { "${process.execPath}" "${root}/cli/launcher/mesozoo.mjs" "$@"; }
-nats() { "${process.execPath}" "${root}/tests/support/nats-command.mjs" "$@"; }
+nats() { "${natsCommandPath}" "$@"; }
 command -v curl > /dev/null ||
   curl() { "${process.execPath}" -e "fetch('$2').then((reply) => reply.text()).then(console.log)"; }
 ${command}`;

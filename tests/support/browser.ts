@@ -1,6 +1,6 @@
 /** Finds and launches a headless browser. */
 import { existsSync } from 'node:fs';
-import puppeteer, { type Browser } from 'puppeteer-core';
+import type { Browser } from 'puppeteer-core';
 import { which } from '#supervisor/core/programs.ts';
 
 /** Chromium without its user interface, which the full browser draws even when it is headless. */
@@ -25,6 +25,8 @@ export function findBrowser(): string | undefined {
 export async function launchBrowser(): Promise<Browser> {
   const executablePath = findBrowser();
   if (executablePath === undefined) throw new Error('Chromium is not installed.');
+  // Every system test imports this file, through the table of prerequisites.
+  const { default: puppeteer } = await import('puppeteer-core');
   return puppeteer.launch({
     executablePath,
     headless: executablePath.endsWith(HEADLESS_SHELL) ? 'shell' : true,

@@ -28,6 +28,9 @@ const extraPackages: Partial<Record<Program, string[]>> = {
   torchrun: ['python=3.13', 'lightning==2.6.6'],
 };
 
+/** Installations share the installer's cache of packages, so they run one after another. */
+let lastInstallation: Promise<unknown> = Promise.resolve();
+
 const getPrefix = (name: Program) => join(CACHE, `${name}-${versions[name]}`);
 const getPath = (name: Program) => join(getPrefix(name), 'bin', name);
 const findInstaller = () => which('micromamba') ?? which('mamba') ?? which('conda');
@@ -44,11 +47,14 @@ export async function ensureCondaProgram(name: Program): Promise<string> {
   const installer = findInstaller();
   if (installer === undefined) throw new Error(explainMissingProgram(name));
   mkdirSync(CACHE, { recursive: true });
-  await promisify(execFile)(installer, [
+  const args = [
     ...['create', '--yes', '--quiet', '--prefix', getPrefix(name)],
     ...['--override-channels', '--channel', 'conda-forge'],
     ...(packages[name] ?? [name]).map((each) => `${each}==${versions[name]}`),
     ...(extraPackages[name] ?? []),
-  ]);
+  ];
+  const install = () => promisify(execFile)(installer, args);
+  lastInstallation = lastInstallation.then(install, install);
+  await lastInstallation;
   return getPath(name);
 }

@@ -61,3 +61,7 @@ export function findPython(): string | undefined {
     (python) => spawnSync(python, ['-c', check]).status === 0,
   );
 }
+
+export function hasPip(): boolean {
+  return spawnSync('python3', ['-c', 'import pip']).status === 0;
+}

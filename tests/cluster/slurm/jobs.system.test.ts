@@ -1,5 +1,6 @@
-/** How jobs end, their ids and dependencies, and `scontrol update`, on a real cluster. */
+/** How jobs end, their ids and dependencies, `scontrol update`, and submitit, on a real cluster. */
 import { describe, expect, it } from 'vitest';
+import { ensureSubmitit } from './python-tools.ts';
 import { createSlurmShell } from './shell.ts';
 
 const shell = createSlurmShell({ cpusPerNode: 4 });
@@ -79,3 +80,8 @@ describe.concurrent('Slurm jobs', { timeout: 300_000 }, () => {
     expect(lines).toEqual(['2 other']);
   });
 });
+
+it('submitit maps, fails, cancels, spans nodes and resumes from a checkpoint', async () => {
+  const command = `'${await ensureSubmitit()}/python' '${import.meta.dirname}/with_submitit.py'`;
+  expect(await shell(command)).toContain('all checks passed');
+}, 300_000);

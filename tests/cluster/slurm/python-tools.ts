@@ -6,3 +6,8 @@ import { ensureVirtualenv } from '../../support/python.ts';
 export function ensurePythonTools(): Promise<string> {
   return ensureVirtualenv('slurm-tools', join(import.meta.dirname, 'requirements.txt'));
 }
+
+/** Like `ensurePythonTools`. submitit alone is small enough for the system tier. */
+export function ensureSubmitit(): Promise<string> {
+  return ensureVirtualenv('submitit', join(import.meta.dirname, 'requirements-submitit.txt'));
+}

@@ -1,4 +1,4 @@
-/** Third-party Slurm clients run unchanged. */
+/** Third-party Slurm clients run unchanged. jobs.system.test.ts runs submitit. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { ensurePythonTools } from './python-tools.ts';
 import { createSlurmShell } from './shell.ts';
@@ -12,12 +12,6 @@ const shell = createSlurmShell({ cpusPerNode: 8 });
 
 // Concurrent, because the tools mostly sleep between polls.
 describe.concurrent("with Slurm's commands,", { timeout: 300_000 }, () => {
-  it('submitit maps, fails, cancels, spans nodes and resumes from a checkpoint', async () => {
-    expect(await shell(`'${bin}/python' '${here}/with_submitit.py'`)).toContain(
-      'all checks passed',
-    );
-  });
-
   it('dask-jobqueue starts workers, computes, and releases them', async () => {
     const lines = await shell(`'${bin}/python' '${here}/with_dask.py'
       gone() { [ -z "$(squeue -h -n dask-worker)" ]; }; await gone`);

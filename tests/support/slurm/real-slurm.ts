@@ -80,6 +80,8 @@ PluginDir=${plugins}
   }
   write('slurm.conf', `${config}${settings}\n`);
   write('gres.conf', gres);
+  // No job gets a cgroup, but slurmd loads a plug-in, and that for version 2 needs systemd.
+  write('cgroup.conf', 'CgroupPlugin=cgroup/v1\n');
   write('key', randomBytes(128));
   const script = `exec >daemons.log 2>&1 3<&0
   { munged -Ff --socket=munge --key-file=key --pid-file=munge.pid --seed-file=seed &

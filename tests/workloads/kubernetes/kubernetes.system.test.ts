@@ -1,4 +1,4 @@
-/** The short forms of kubernetes.workload.test.ts, which also runs real API servers. */
+/** The short forms of kubernetes.workload.test.ts. guide.system.test.ts runs a real API server. */
 import { test } from 'vitest';
 import { compareWithEtcd } from './differential.ts';
 import { runFaults } from './faults.ts';

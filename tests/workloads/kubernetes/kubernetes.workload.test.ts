@@ -5,8 +5,8 @@ import { compareWithEtcd } from './differential.ts';
 import { ALL_KEYS } from './etcd-client.ts';
 import { runFaults } from './faults.ts';
 import { useCluster } from './fixture.ts';
+import { ensureSwarmClient } from './install.ts';
 import { runKubernetes } from './kubernetes.ts';
-import { ensureSwarmClient } from './programs.ts';
 
 const fixture = useCluster();
 

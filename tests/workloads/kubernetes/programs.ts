@@ -1,26 +1,15 @@
-/** Installs and starts the adapter, etcd, and the program that uses Swarm's store library. */
-import { execFile, spawn } from 'node:child_process';
+/** Starts the adapter and etcd. */
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { registerInterruptCleanup } from '../../cluster/interrupt-cleanup.ts';
-import { FAST_GO_BUILD_FLAGS, findGo } from '../../support/go.ts';
 import { reservePort } from '../../support/nats-server.ts';
 
 export const root = resolve(import.meta.dirname, '../../..');
 export const adapterDirectory = join(root, 'integrations/kubernetes');
 const START_TIMEOUT_MS = 120_000;
 const running = new Set<Program>();
-
-export const ensureAdapter = () => promisify(execFile)(join(adapterDirectory, 'start'), ['--help']);
-
-export async function ensureSwarmClient(): Promise<string> {
-  const program = join(root, 'node_modules/.cache/swarm-client');
-  const cwd = join(import.meta.dirname, 'swarm');
-  await promisify(execFile)(findGo()!, ['build', ...FAST_GO_BUILD_FLAGS, '-o', program], { cwd });
-  return program;
-}
 
 /** A process group, with its stdout and stderr in `output`. */
 export class Program {

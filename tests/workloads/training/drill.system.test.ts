@@ -1,9 +1,16 @@
-/** The short form of lightning.workload.test.ts, without PyTorch. */
+/** The short form of lightning.workload.test.ts. Its drill imitates PyTorch, which starts slowly. */
+import { dirname } from 'node:path';
 import { test } from 'vitest';
+import { ensureCondaProgram } from '../../support/conda.ts';
 import { TrainingDrill } from './drill.ts';
 import { createTrainingHosts } from './hosts.ts';
 
 const lab = createTrainingHosts({ upOptions: '--coords 1 --masters 2' });
+
+test("the guide's section torchrun runs as written", async () => {
+  const bin = dirname(await ensureCondaProgram('torchrun'));
+  await lab.runSection('torchrun', { PATH: `${bin}:$PATH` });
+}, 600_000);
 
 test('a job of several processes on two hosts keeps its work through all events', async () => {
   const drill = new TrainingDrill(lab, 'imitation');

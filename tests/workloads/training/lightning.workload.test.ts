@@ -13,9 +13,8 @@ beforeAll(async () => {
   bin = dirname(await ensureCondaProgram('torchrun'));
 });
 
-test.each(['Lightning', 'torchrun'])("the guide's section %s runs as written", (heading) =>
-  lab.runSection(heading, { PATH: `${bin}:$PATH` }),
-);
+test("the guide's section Lightning runs as written", () =>
+  lab.runSection('Lightning', { PATH: `${bin}:$PATH` }));
 
 test("the guide shows the example's batch script", () => {
   const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/pytorch.md'), 'utf8');

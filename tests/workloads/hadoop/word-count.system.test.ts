@@ -1,5 +1,6 @@
 /** Hadoop's word count on one host. The tests build on each other. */
 import { expect, test } from 'vitest';
+import { isLong } from '../../long-form.ts';
 import { createHadoopHosts } from './hosts.ts';
 
 const { run, runSection, listNodeManagers, expectNothingLeft } = createHadoopHosts(
@@ -39,7 +40,8 @@ test("the guide's word count takes YARN from no NodeManager to one, and back", a
   ]);
 }, 1_200_000);
 
-test('a job beyond the quota fails with the reason', () => runSection('Limit it'), 600_000);
+if (isLong)
+  test('a job beyond the quota fails with the reason', () => runSection('Limit it'), 600_000);
 
 test('removing the services leaves nothing', async () => {
   await runSection('Remove it');

@@ -1,10 +1,12 @@
 /** Runs docs/guides/kubernetes.md on a cluster of `mesozoo up`. Only the ports and the home differ. */
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { listGuideSteps } from '../../guide-steps.ts';
+import { isLong } from '../../long-form.ts';
 import { openShell } from '../../operations/shell.ts';
 import { findBlock, guide, openControlPlane } from './control-plane.ts';
 import { killPrograms, Program } from './programs.ts';
 
+vi.setConfig({ testTimeout: 600_000 });
 afterEach(killPrograms);
 
 test('the commands print what the guide shows, also after a rotation of the passwords', async () => {
@@ -22,14 +24,15 @@ test('the commands print what the guide shows, also after a rotation of the pass
   await expect.poll(create, { timeout: 120_000 }).toBe('configmap/later\n');
 });
 
-test('an adapter logs in over TLS with the variables of "mesozoo whoami --env"', async () => {
-  const [head, worker] = [await openShell(), await openShell()];
-  await head.run('mesozoo up --detach --no-example --no-link --coords 1 --agents 1 --masters 1');
-  const invitation = await head.run('mesozoo invite --json --address 127.0.0.1 2>/dev/null');
-  await worker.run(`mesozoo join ${JSON.parse(invitation).token} --name worker --no-link`);
-  const variables = await head.run('mesozoo whoami --env 2>/dev/null');
-  expect(variables).toMatch(/tls:.*MESOZOO_CA/);
-  const script = `${variables}\n${findBlock('npm start')}`;
-  const adapter = new Program(['sh', '-ec', script], { ...worker.env, HOME: worker.directory });
-  await adapter.waitUntil((output) => output.includes('Serving'));
-});
+if (isLong)
+  test('an adapter logs in over TLS with the variables of "mesozoo whoami --env"', async () => {
+    const [head, worker] = [await openShell(), await openShell()];
+    await head.run('mesozoo up --detach --no-example --no-link --coords 1 --agents 1 --masters 1');
+    const invitation = await head.run('mesozoo invite --json --address 127.0.0.1 2>/dev/null');
+    await worker.run(`mesozoo join ${JSON.parse(invitation).token} --name worker --no-link`);
+    const variables = await head.run('mesozoo whoami --env 2>/dev/null');
+    expect(variables).toMatch(/tls:.*MESOZOO_CA/);
+    const script = `${variables}\n${findBlock('npm start')}`;
+    const adapter = new Program(['sh', '-ec', script], { ...worker.env, HOME: worker.directory });
+    await adapter.waitUntil((output) => output.includes('Serving'));
+  });
