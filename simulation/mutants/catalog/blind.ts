@@ -1,4 +1,4 @@
-/** Bugs whose author saw the product and its guides, but neither the simulator nor the tests. */
+/** Bugs whose authors saw the product and its guides, but not the simulator. */
 import type { Mutant } from '../core/mutant.ts';
 
 export const blindMutants: readonly Mutant[] = [
@@ -130,6 +130,119 @@ export const blindMutants: readonly Mutant[] = [
         file: 'actors/agent/attempts/recovery.ts',
         find: 'saved: true };\n  attempt.started = started;',
         replace: 'saved: false };\n  attempt.started = started;',
+      },
+    ],
+  },
+  {
+    name: 'compaction-drops-unsynced-update',
+    description: 'A compaction of the journal takes an unsynced status update for acknowledged.',
+    edits: [
+      {
+        file: 'actors/agent/attempts/recovery.ts',
+        find: 'updates: updates.pending(attemptId),',
+        replace: 'updates: updates.unacknowledged(attemptId),',
+      },
+    ],
+  },
+  {
+    name: 'drain-before-registration-ignored',
+    description: 'An agent that is drained before it has registered with a new leader gets tasks.',
+    edits: [
+      {
+        file: 'actors/master/operators/agent-controller.ts',
+        find: 'if (agent !== undefined) {\n      this.beginDrain(agent);',
+        replace: 'if (agent?.info !== undefined) {\n      this.beginDrain(agent);',
+      },
+    ],
+  },
+  {
+    name: 'repeated-end-acknowledged-early',
+    description: 'A repeated terminal update is acknowledged before its first copy is committed.',
+    edits: [
+      {
+        file: 'actors/master/launches/status-updates.ts',
+        find: 'this.acknowledge(agentId, update);\n      if (!isFinal(update.state)) this.abandon',
+        replace:
+          "this.deps.messenger.send(agentId, { type: 'acknowledge', attemptId: update.attemptId, number: update.number });\n      if (!isFinal(update.state)) this.abandon",
+      },
+    ],
+  },
+  {
+    name: 'equal-requests-forgotten',
+    description: 'A standby matches a receipt to only one of several equal submissions.',
+    edits: [
+      {
+        file: 'actors/master/submissions/retained-requests.ts',
+        find: 'const copies = this.copies.get(request.digest)!;',
+        replace: 'const copies = new Set();',
+      },
+    ],
+  },
+  {
+    name: 'scale-in-deployment-not-saved',
+    description: 'A count that is set during a deployment is lost in a failover.',
+    edits: [
+      {
+        file: 'actors/framework/services/api/service-handlers.ts',
+        find: 'progress = undefined;\n    deps.store.saveService(service);',
+        replace: 'progress = undefined;\n    deps.store.changed.add(service);',
+      },
+    ],
+  },
+  {
+    name: 'singleton-end-unconfirmed',
+    description: 'A lost singleton counts as ended as soon as its agent is asked.',
+    edits: [
+      {
+        file: 'actors/master/leadership/service-host.ts',
+        find: 'if (awaitedEnds.get(attemptId))',
+        replace: 'if (awaitedEnds.has(attemptId))',
+      },
+    ],
+  },
+  {
+    name: 'detached-write-fails-definitely',
+    description: 'An applied write is reported as not applied if its session detaches and ends.',
+    edits: [
+      {
+        file: 'actors/client/session/write-queue.ts',
+        find: 'error: error(true)',
+        replace: 'error: error(write.call !== undefined)',
+      },
+    ],
+  },
+  {
+    name: 'second-leadership-skips-scan',
+    description: 'A coord that leads again never expires the sessions that it inherits.',
+    edits: [
+      {
+        file: 'actors/coord/sessions/expiry.ts',
+        find: 'Number.NEGATIVE_INFINITY;\n    this.needsFullScan = true;',
+        replace: 'Number.NEGATIVE_INFINITY;',
+      },
+    ],
+  },
+  {
+    name: 'deadline-not-resumed',
+    description: 'A task that runs during a failover is not killed at its deadline.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/lifecycle/task-lifecycle.ts',
+        find: 'const { value } = task.chart;\n    this.armTimers(task);',
+        replace:
+          'const { value, isActive } = task.chart;\n    if (!isActive) this.armTimers(task);',
+      },
+    ],
+  },
+  {
+    name: 'kill-of-lost-launch-not-resent',
+    description: "If a task's launch and its kill are both lost, neither is sent again.",
+    edits: [
+      {
+        file: 'actors/master/launches/dispatcher.ts',
+        find: "if (launch.chart.value === 'killing') this.sendKill(launch);\n      else if (launch.updateNumber === 0)",
+        replace:
+          "if (launch.chart.value === 'killing' && launch.updateNumber > 0) this.sendKill(launch);\n      else if (launch.updateNumber === 0)",
       },
     ],
   },
