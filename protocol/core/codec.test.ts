@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
+import { scaleRuns } from '../../tests/long-form.ts';
 import {
   countCompleteUtf8Bytes,
   decode,
@@ -68,7 +69,7 @@ describe('decode', () => {
           expect(error).toMatchObject({ code: 'BAD_REQUEST' });
         }
       }),
-      { numRuns: 2000 },
+      { numRuns: scaleRuns(2000) },
     );
   });
 });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { addResources, contains, NOTHING } from '#protocol/resources/resources.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { AgentWorld, launchMessage, total } from '../testing/world.ts';
 
 const id = (text: string) => text as AttemptId;
@@ -220,7 +221,7 @@ describe('resources', () => {
           expect(contains(total, held)).toBe(true);
         }
       }),
-      { numRuns: 60 },
+      { numRuns: scaleRuns(60) },
     );
   });
 });

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { scaleCases } from '#tests/long-form.ts';
 import { VirtualWorld } from '../../testing/virtual-world.ts';
 import { SessionClient } from '../session/session-client.ts';
 import { FakeCoord } from '../testing/fake-coord.ts';
@@ -198,7 +199,7 @@ describe('a lock against three real coords', () => {
     expect(children('/l')).toEqual([]);
   });
 
-  test.each([1, 2, 3])(
+  test.each(scaleCases([1, 2, 3]))(
     'is never held twice while coords and contenders are killed, seed %i',
     (seed) => {
       const { cluster, open } = recipeWorld(seed);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { scaleCases } from '#tests/long-form.ts';
 import type { Result } from '../contract.ts';
 import { toText } from './common.ts';
 import { Queue } from './queue.ts';
@@ -53,7 +54,7 @@ describe('a queue against three real coords', () => {
     expect(taken).toEqual(['urgent', 'first', 'second', 'nothing']);
   });
 
-  test.each([1, 2, 3])(
+  test.each(scaleCases([1, 2, 3]))(
     'delivers each entry to one consumer while coords are killed, seed %i',
     (seed) => {
       const { cluster, taken, note, done, queueOf, put } = setUp(seed);

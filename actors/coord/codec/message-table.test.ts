@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { formatVersions, previousFormatVersions } from '#protocol/core/formats.ts';
 import { type MemberId, makeBallot } from '#protocol/core/ids.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import {
   decodeQuorumMessage,
   encodeQuorumMessage,
@@ -95,7 +96,7 @@ describe.each(rows)('$type', ({ messages, encoded, decode, again }) => {
       for (const [at, byte] of changed) damaged[at % damaged.length] = byte;
       neverCrashes(damaged);
     });
-    fc.assert(anyChange, { numRuns: 300 });
+    fc.assert(anyChange, { numRuns: scaleRuns(300) });
   });
 
   test('is rejected or decoded as another message with arbitrary bytes after the header', () => {
@@ -103,7 +104,7 @@ describe.each(rows)('$type', ({ messages, encoded, decode, again }) => {
     const anyRest = fc.property(fc.uint8Array({ maxLength: 100 }), (rest) =>
       neverCrashes(Uint8Array.of(...head, ...rest)),
     );
-    fc.assert(anyRest, { numRuns: 300 });
+    fc.assert(anyRest, { numRuns: scaleRuns(300) });
   });
 
   function neverCrashes(damaged: Uint8Array): void {

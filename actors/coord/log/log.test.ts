@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isLong } from '#tests/long-form.ts';
+import { isLong, scaleRuns } from '#tests/long-form.ts';
 import { FakeStorage } from '../../testing/fake-storage.ts';
 import type { LogRecord } from '../paxos/model/contract.ts';
 import {
@@ -454,7 +454,7 @@ describe('any history of batches, crashes and torn writes', () => {
           }
         },
       ),
-      { numRuns: 300 },
+      { numRuns: scaleRuns(300) },
     );
   });
 });

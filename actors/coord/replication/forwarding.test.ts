@@ -4,6 +4,7 @@ import type { Ballot, MemberId, SessionId, SessionIncarnation } from '#protocol/
 import { limits } from '#protocol/core/limits.ts';
 import { computeMessageBytesMax, OWN_PAYLOAD_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { valueBytes } from '../paxos/model/log-view.ts';
 import type { Forward } from '../peers/peer-messages.ts';
 import {
@@ -232,7 +233,7 @@ describe('the stream from a session owner to the leader', () => {
         }
         expect(applied).toBe(number);
       }),
-      { numRuns: 300 },
+      { numRuns: scaleRuns(300) },
     );
   });
 });

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { formatVersions } from '#protocol/core/formats.ts';
 import type { MemberId, SessionIncarnation, Slot } from '#protocol/core/ids.ts';
 import type { Operation, ZnodeOperation } from '#protocol/znodes/operations.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { encodeEntry } from './codec/entry-codec.ts';
 import { encodeOperation } from './codec/operation-codec.ts';
 import type { Applied, SnapshotReader, ZnodeState } from './model/contract.ts';
@@ -304,7 +305,7 @@ describe('the state machine', () => {
         for (const next of all) run.take(next);
         run.compare();
       }),
-      { numRuns: 300 },
+      { numRuns: scaleRuns(300) },
     );
   });
 
@@ -319,7 +320,7 @@ describe('the state machine', () => {
           expect(restored.digest()).toBe(run.driver.state.digest());
         }
       }),
-      { numRuns: 40 },
+      { numRuns: scaleRuns(40) },
     );
   });
 
@@ -333,7 +334,7 @@ describe('the state machine', () => {
         for (const next of then) run.take(next);
         run.compare();
       }),
-      { numRuns: 100 },
+      { numRuns: scaleRuns(100) },
     );
   });
 
@@ -355,7 +356,7 @@ describe('the state machine', () => {
         expect(znodeStates.restore(chunks).digest()).toBe(expected);
         run.compare();
       }),
-      { numRuns: 100 },
+      { numRuns: scaleRuns(100) },
     );
   });
 
@@ -390,7 +391,7 @@ describe('the state machine', () => {
         }
         expect(drain(other.snapshot(500))).toEqual(drain(state.snapshot(500)));
       }),
-      { numRuns: 100 },
+      { numRuns: scaleRuns(100) },
     );
   });
 
@@ -410,7 +411,7 @@ describe('the state machine', () => {
         for (let slot = 3; slot <= one.state.slot; slot++) many.state.applyOther(slot as Slot);
         expect(many.state.digest()).toBe(one.state.digest());
       }),
-      { numRuns: 100 },
+      { numRuns: scaleRuns(100) },
     );
   });
 });
@@ -451,7 +452,7 @@ describe('malformed entries', () => {
           expect(driver.state.get('/a', [])).toEqual(before);
         },
       ),
-      { numRuns: 2000, examples: [[new Uint8Array(0)], [good]] },
+      { numRuns: scaleRuns(2000), examples: [[new Uint8Array(0)], [good]] },
     );
   });
 

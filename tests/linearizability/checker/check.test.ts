@@ -1,6 +1,7 @@
 /** Tests the checker on valid and invalid histories, and against the brute-force checker. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { scaleRuns } from '../../long-form.ts';
 import { isLinearizable } from './brute-force.ts';
 import { check } from './check.ts';
 import type { Operation, Write } from './history.ts';
@@ -155,7 +156,7 @@ describe('the search and the brute-force checker', () => {
         const verdict = check(history, initial).kind === 'linearizable';
         expect(verdict).toBe(isLinearizable(history, initial));
       }),
-      { numRuns: 2_000 },
+      { numRuns: scaleRuns(2_000) },
     );
   });
 
@@ -179,7 +180,7 @@ describe('the search and the brute-force checker', () => {
           expect(verdict).toBe(isLinearizable(changed, initial));
         },
       ),
-      { numRuns: 2_000 },
+      { numRuns: scaleRuns(2_000) },
     );
   });
 });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { DiskId, MemberId } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { countVotes, isMajority, majoritySize, reachedByMajority } from './quorum.ts';
 
 const of = (...pairs: [number, string][]) =>
@@ -69,7 +70,7 @@ describe('isMajority', () => {
           members.length > 0 && good.length * 2 > members.length,
         );
       }),
-      { numRuns: 5000 },
+      { numRuns: scaleRuns(5000) },
     );
   });
 });
@@ -90,6 +91,6 @@ test('reachedByMajority agrees with naive counting', () => {
       const naive = [9, 8, 7, 6, 5, 4, 3, 2, 1, 0].find(enough) ?? Number.NEGATIVE_INFINITY;
       expect(reachedByMajority(configuration(...members), numbers)).toBe(naive);
     }),
-    { numRuns: 5000 },
+    { numRuns: scaleRuns(5000) },
   );
 });

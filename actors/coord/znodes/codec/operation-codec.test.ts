@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import type { Operation, ZnodeOperation } from '#protocol/znodes/operations.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { create, multi, openAclEntries, set } from '../testing/driver.ts';
 import { decodeEntry, encodeEntry, isEntryComplete } from './entry-codec.ts';
 import { decodeOperation, encodeOperation } from './operation-codec.ts';
@@ -104,7 +105,7 @@ describe('operations', () => {
       fc.property(operation, (given) => {
         expect(decodeOperation(encodeOperation(given))).toEqual(given);
       }),
-      { numRuns: 500 },
+      { numRuns: scaleRuns(500) },
     );
   });
 
@@ -121,7 +122,7 @@ describe('operations', () => {
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(['BAD_REQUEST', 'none']).toContain(toErrorCode(() => decodeOperation(bytes)));
       }),
-      { numRuns: 2000 },
+      { numRuns: scaleRuns(2000) },
     );
   });
 
@@ -132,7 +133,7 @@ describe('operations', () => {
         bytes[at % bytes.length]! ^= change;
         expect(['BAD_REQUEST', 'none']).toContain(toErrorCode(() => decodeOperation(bytes)));
       }),
-      { numRuns: 1000 },
+      { numRuns: scaleRuns(1000) },
     );
   });
 
@@ -195,7 +196,7 @@ describe('entries', () => {
         bytes[0] = encodeEntry(0, [])[0]!; // The format version.
         expect(['BAD_REQUEST', 'none']).toContain(toErrorCode(() => decodeEntry(bytes)));
       }),
-      { numRuns: 2000 },
+      { numRuns: scaleRuns(2000) },
     );
   });
 

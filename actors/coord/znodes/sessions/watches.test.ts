@@ -4,6 +4,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { SessionId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TreeEvent } from '#protocol/znodes/operations.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import type { WatchKind, WatchRemoval } from '../model/contract.ts';
 import { runAtOnce, type Steps } from '../model/steps.ts';
 import { create, Driver, remove, set, testSessionId } from '../testing/driver.ts';
@@ -239,6 +240,6 @@ test('the watch table behaves like a plain list of watches', () => {
         expect([...table.sessions()].length).toBe(new Set(plain.map((w) => w.session)).size);
       }
     }),
-    { numRuns: 300 },
+    { numRuns: scaleRuns(300) },
   );
 });

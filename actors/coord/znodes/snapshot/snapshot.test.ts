@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { InvariantError, MesozooError } from '#protocol/core/errors.ts';
 import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
-import { scaleRuns } from '#tests/long-form.ts';
+import { isLong, scaleRuns } from '#tests/long-form.ts';
 import type { SnapshotReader, ZnodeState } from '../model/contract.ts';
 import { znodeStates } from '../state-machine.ts';
 import { create, Driver, multi, remove, set, setAcl, type TestSession } from '../testing/driver.ts';
@@ -265,7 +265,8 @@ describe('a damaged snapshot is LOG_DAMAGED:', () => {
     session.write(create('/b/s-', { sequential: true }));
     session.write(remove('/none'));
     const [all] = drain(driver.state.snapshot(1_000_000));
-    for (let bit = 0; bit < all!.length * 8; bit++) {
+    // A step of 7 still reaches every byte, and every position within a byte.
+    for (let bit = 0; bit < all!.length * 8; bit += isLong ? 1 : 7) {
       all![bit >> 3]! ^= 1 << (bit & 7);
       // Damage can look like a head of another format. In a file, a checksum reports it first.
       const codes = ['LOG_DAMAGED', 'UNSUPPORTED_FORMAT'];

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { scaleRuns } from '#tests/long-form.ts';
 import { NO_DATA, NULL_DATA } from '../model/data.ts';
 import { hasher } from '../model/hash.ts';
 import { DataStore } from './data-store.ts';
@@ -24,7 +25,7 @@ describe('the data store', () => {
             expect(store.get(reference, before.length)).toEqual(before);
         }
       }),
-      { numRuns: 50 },
+      { numRuns: scaleRuns(50) },
     );
   });
 

@@ -8,6 +8,7 @@ import { expect, test } from 'vitest';
 import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { fits, type Resources } from '#protocol/resources/resources.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import type { Allocation, OpenAgent } from '../ledger/ledger.ts';
 import { Constraints, getAttribute } from '../placement/constraints.ts';
 import { SINGLE_RANK } from '../placement/gang.ts';
@@ -266,6 +267,6 @@ test('in random histories, no request that could be placed stays pending', () =>
       for (const { kind, a, b } of steps) if (takes || kind !== 'take') world.step(kind, a, b);
       world.finish();
     }),
-    { numRuns: 100 },
+    { numRuns: scaleRuns(100) },
   );
 });

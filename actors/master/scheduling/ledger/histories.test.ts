@@ -8,6 +8,7 @@ import { expect, test } from 'vitest';
 import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
 import { fromAmounts, toAmounts } from '#protocol/resources/quantities.ts';
 import { countPorts, NOTHING, type Resources } from '#protocol/resources/resources.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { DEFAULT_SETTINGS } from '../roles/role.ts';
 import { Roles } from '../roles/roles.ts';
 import { type Allocation, Ledger, type ResourcePool } from './ledger.ts';
@@ -272,7 +273,7 @@ test('in random histories, the ledger agrees with a plain list of allocations', 
       }
       histories.end();
     }),
-    { numRuns: 60 },
+    { numRuns: scaleRuns(60) },
   );
 });
 

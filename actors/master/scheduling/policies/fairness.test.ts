@@ -6,6 +6,7 @@
  */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { scaleRuns } from '#tests/long-form.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 
 /** The cpus and memory of a task or of the pool. */
@@ -51,7 +52,7 @@ const cluster = fc.record({
   pool: fc.tuple(fc.integer({ min: 10, max: 60 }), fc.integer({ min: 10, max: 60 })),
   demands: fc.array(demand, { minLength: 2, maxLength: 5 }),
 });
-const RUNS = { numRuns: 300 };
+const RUNS = { numRuns: scaleRuns(300) };
 
 describe('dominant resource fairness', () => {
   test('the example of the paper: three tasks for the one, two for the other, two thirds for both', () => {

@@ -7,6 +7,7 @@ import { expect, test } from 'vitest';
 import type { RequestId } from '#protocol/core/ids.ts';
 import { fromAmounts, subtract, toQuantities } from '#protocol/resources/quantities.ts';
 import { fits } from '#protocol/resources/resources.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
 import type { Allocation, ResourcePool } from '../ledger/ledger.ts';
 import type { PendingRequest } from '../placement/request.ts';
@@ -115,7 +116,7 @@ test('a request within its guarantee waits only if no preemption can satisfy it'
         expect(world.owed()).toEqual([]);
       },
     ),
-    { numRuns: 200 },
+    { numRuns: scaleRuns(200) },
   );
 });
 
@@ -161,6 +162,6 @@ test('preemption comes to rest although every victim is queued again', () => {
         }
       },
     ),
-    { numRuns: 500 },
+    { numRuns: scaleRuns(500) },
   );
 });

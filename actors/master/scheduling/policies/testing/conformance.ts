@@ -11,7 +11,7 @@ import {
   NOTHING,
   scalarNames,
 } from '#protocol/resources/resources.ts';
-import { scaleRuns } from '#tests/long-form.ts';
+import { isLong, scaleRuns } from '#tests/long-form.ts';
 import {
   createAgent,
   createRequest,
@@ -205,7 +205,7 @@ export function conformsToPolicy(name: PolicyName, isStrict = false): void {
 
     test('with many queues and tasks, allocation terminates and places all of them', () => {
       const master = started();
-      const [queues, tasks] = [1_000, 20_000];
+      const [queues, tasks] = isLong ? [1_000, 20_000] : [250, 5_000];
       master.addAgent(createAgent('full', { cpus: 10 }), { cpus: 10 }, 1);
       for (let index = 0; index < tasks; index++)
         master.enqueue(
