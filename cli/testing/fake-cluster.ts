@@ -3,6 +3,8 @@
  * captured output.
  */
 
+import { setImmediate } from 'node:timers/promises';
+import { FakeClock } from '#actors/testing/fake-clock.ts';
 import { createSubscription } from '#actors/testing/subscription.ts';
 import type { CoordReport } from '#protocol/cluster/health.ts';
 import { encode } from '#protocol/core/codec.ts';
@@ -46,6 +48,14 @@ export class FakeCluster {
   private readonly listeners = new Map<string, Set<(payload: Uint8Array) => void>>();
   readonly interrupts = new Set<(signal: Interrupt) => void>();
   readonly outputClosedHandlers = new Set<() => void>();
+  private readonly virtualClock: FakeClock | undefined;
+
+  /** With `skipsWaits`, a command's timers fire in order without delay. Replies must not take time. */
+  constructor({ skipsWaits = false } = {}) {
+    if (!skipsWaits) return;
+    this.virtualClock = new FakeClock();
+    this.virtualClock.wallOffsetMs += Date.now() - this.virtualClock.wallMs();
+  }
 
   async run(...args: string[]): Promise<CommandResult> {
     let stdout = '';
@@ -81,8 +91,10 @@ export class FakeCluster {
         return { stop: () => this.outputClosedHandlers.delete(handler) };
       },
     };
-    const exitCode = await runCommandLine(args, platform);
-    return { exitCode, stdout, stderr };
+    const exited = runCommandLine(args, platform);
+    while (this.virtualClock && (await Promise.race([exited, setImmediate()])) === undefined)
+      this.virtualClock.scheduler.step();
+    return { exitCode: await exited, stdout, stderr };
   }
 
   publish(subject: string, event: object): void {
@@ -114,7 +126,7 @@ export class FakeCluster {
       owner: 'local',
       subjects: createSubjects(cluster),
       ports: {
-        clock: systemClock,
+        clock: this.virtualClock ?? systemClock,
         random: systemRandom,
         log,
         transport: {

@@ -3,12 +3,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { startNatsServer, type TestNatsServer, testSecrets } from '#tests/support/nats-server.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
+import { getProgramArgs } from './programs.ts';
 
-const root = fileURLToPath(new URL('../..', import.meta.url));
 let directory: string;
 const children: ChildProcess[] = [];
 beforeEach(() => {
@@ -20,7 +19,7 @@ afterEach(() => {
 });
 
 function start(kind: 'coord' | 'master' | 'agent', args: readonly string[], secret = 's_wrong') {
-  const child = spawn(process.execPath, [`${root}actors/${kind}/main.ts`, ...args], {
+  const child = spawn(process.execPath, [...getProgramArgs(kind), ...args], {
     stdio: ['ignore', 'ignore', 'pipe'],
     env: {
       ...process.env,

@@ -33,7 +33,7 @@ function run(line: string, fields: object = {}) {
 
 beforeEach(async () => {
   cluster = new VirtualCluster();
-  client = new FakeCluster();
+  client = new FakeCluster({ skipsWaits: true });
   onStatus = () => undefined;
   for (const { name } of masterEndpointList) client.replies[name] = (request) => ask(name, request);
   client.replies['service.status'] = (request) => {

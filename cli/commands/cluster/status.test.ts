@@ -38,7 +38,7 @@ describe('status', () => {
   });
 
   test('shows masters, coords, agents, tasks and metrics', async () => {
-    const cluster = new FakeCluster();
+    const cluster = new FakeCluster({ skipsWaits: true });
     cluster.coords = [coord];
     cluster.replies['cluster.state'] = () => state;
     cluster.replies['metrics.get'] = () => metrics;
@@ -72,7 +72,7 @@ describe('status', () => {
   });
 
   test('names a service that is being deployed, without calling the cluster degraded', async () => {
-    const cluster = new FakeCluster();
+    const cluster = new FakeCluster({ skipsWaits: true });
     const web = { name: 'web', state: 'deploying', ready: 0, desired: 2 };
     const db = { name: 'db', state: 'healthy', ready: 1, desired: 1 };
     cluster.replies['cluster.state'] = () => state;
@@ -88,7 +88,7 @@ describe('status', () => {
   });
 
   test('names the services that a lost volume affects in its line', async () => {
-    const cluster = new FakeCluster();
+    const cluster = new FakeCluster({ skipsWaits: true });
     const down = { state: 'degraded', ready: 0, desired: 1 };
     const db = { ...down, name: 'db', blockedBy: { kind: 'volume', name: 'data' } };
     const web = { ...down, name: 'web', blockedBy: { kind: 'service', name: 'db' } };
@@ -109,7 +109,7 @@ describe('status', () => {
   });
 
   test('lists the masters and exits with 1 if none leads', async () => {
-    const cluster = new FakeCluster();
+    const cluster = new FakeCluster({ skipsWaits: true });
     cluster.coords = [coord];
     cluster.replies['znode.children'] = () => ({ children: ['json.info_0000000003'] });
     cluster.replies['znode.get'] = () => ({
@@ -131,10 +131,10 @@ describe('status', () => {
 });
 
 test('status reports a cluster that does not respond', async () => {
-  const result = await new FakeCluster().run('status');
+  const result = await new FakeCluster({ skipsWaits: true }).run('status');
   expect(result).toEqual({
     exitCode: 1,
     stdout: 'Health: unavailable\n',
     stderr: 'mesozoo: no master or coord of the cluster "mz" responds\n',
   });
-}, 30_000);
+});
