@@ -13,6 +13,27 @@ const setupFiles = ['tests/prerequisites/check-file.ts'];
  * module's exports can then be replaced only with `vi.mock`, which needs `nodeLoader`.
  */
 const nativeImports = { viteModuleRunner: false };
+/** Sharing a process, and the code that V8 has compiled, more than halves the run time. */
+const sharedProcess = { isolate: false, experimental: { ...nativeImports, nodeLoader: false } };
+/**
+ * Together these save a tenth of the cpu time of short tests. No core is free for V8's background
+ * threads, and little code runs long enough to repay its best compiler.
+ */
+const shortTestV8Flags = [
+  '--min-semi-space-size=32',
+  '--initial-old-space-size=512',
+  '--external-memory-accounted-in-global-limit',
+  '--single-threaded-gc',
+  '--no-flush-bytecode',
+  '--invocation-count-for-turbofan=60000',
+];
+/** These mock a module, so each needs its own process. */
+const slowWithMocks = [
+  'actors/master/frameworks/misbehaving.slow.test.ts',
+  'simulation/idle.slow.test.ts',
+];
+/** `npm test -- system` gives the slow tier only idle cpu time, so it may wait for all other tiers. */
+const slowTimeouts = { testTimeout: 3_600_000, hookTimeout: 3_600_000 };
 
 /** A test file's name selects its tier. CONTRIBUTING.md says which tests belong in each. */
 export default defineConfig({
@@ -34,9 +55,8 @@ export default defineConfig({
           name: 'quick',
           include: ['**/*.test.ts'],
           exclude: [...exclude, slow, integration, system, guest, workload],
-          // Sharing a process, and the code that V8 has compiled, more than halves the run time.
-          isolate: false,
-          experimental: { ...nativeImports, nodeLoader: false },
+          ...sharedProcess,
+          execArgv: shortTestV8Flags,
         },
       },
       {
@@ -44,9 +64,17 @@ export default defineConfig({
         test: {
           name: 'slow',
           include: [slow],
-          exclude,
-          // `npm test -- system` gives this tier only idle cpu time, so a test may wait for all other tiers.
-          testTimeout: 3_600_000,
+          exclude: [...exclude, ...slowWithMocks],
+          ...slowTimeouts,
+          ...sharedProcess,
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: 'slow-with-mocks',
+          include: slowWithMocks,
+          ...slowTimeouts,
           experimental: nativeImports,
         },
       },

@@ -113,7 +113,7 @@ function runIntegrationTests() {
 }
 
 function runSlowTests(isBackground = false) {
-  return run.vitest('simulation and Paxos', ['--project=slow', ALL_CORES], { isBackground });
+  return run.vitest('simulation and Paxos', ['--project=slow*', ALL_CORES], { isBackground });
 }
 
 async function runSystemTests() {

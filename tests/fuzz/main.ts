@@ -8,7 +8,7 @@ import { parseArgs } from 'node:util';
 
 /** Parts of the paths of the tests in README.md. */
 const TESTS = [
-  ...['tests/fuzz/', '/fuzz.test', '/fuzz-requests', 'scheduler/mutations', 'hostile-agent.test'],
+  ...['tests/fuzz/', '/fuzz.', '/fuzz-requests', 'scheduler/mutations', 'hostile-agent.test'],
   ...['/message-table', 'codec.test', 'supervisor/migration/', 'join/server'],
 ];
 

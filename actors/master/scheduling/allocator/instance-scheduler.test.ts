@@ -1,4 +1,4 @@
-/** The places of instances against offer-based frameworks and backfill. See also services/places.test.ts. */
+/** The places of instances against offer-based frameworks and backfill. See also services/places.slow.test.ts. */
 import { expect, test } from 'vitest';
 import { fromAmounts } from '#protocol/resources/quantities.ts';
 import { DEFAULT_SETTINGS } from '../roles/role.ts';

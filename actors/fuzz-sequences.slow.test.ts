@@ -78,7 +78,7 @@ const step = fc.tuple(
   fc.constantFrom(0, 0, 1, 2, 3, 5, 8, 100, 1000),
 );
 
-test('nothing crashes, starts twice, or outlives its framework', { timeout: 600_000 }, () => {
+test('nothing crashes, starts twice, or outlives its framework', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 20, size: 'max' }), (steps) => {
       const cluster = withExecutor('a', 'a2');
@@ -98,9 +98,7 @@ test('nothing crashes, starts twice, or outlives its framework', { timeout: 600_
   );
 });
 
-test('many large unacknowledged updates fit into messages and znodes', {
-  timeout: 120_000,
-}, () => {
+test('many large unacknowledged updates fit into messages and znodes', () => {
   const names = ['a', 'b', 'c', 'd'];
   const cluster = withExecutor(...names);
   cluster.run(300);

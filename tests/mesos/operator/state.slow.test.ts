@@ -159,7 +159,7 @@ test('under high task churn, no subscriber misses an event or gets one twice', (
     const delivered = ids.slice(-100).flatMap((id) => web.statuses(id));
     expect(seen.map(({ uuid }) => uuid).sort()).toEqual(delivered.map(({ uuid }) => uuid).sort());
   }
-}, 120_000);
+});
 
 test('a snapshot shows tasks as they were at its first step', () => {
   const { cluster, agent_id } = startOperatorCluster();
@@ -186,4 +186,4 @@ test('the oldest subscriber is evicted when the limit is exceeded', () => {
   for (const stream of others) stream.disconnect();
   cluster.run(1_000);
   expect(get('/metrics/snapshot')['master/operator_event_stream_subscribers']).toBe(0);
-}, 120_000);
+});

@@ -167,7 +167,7 @@ test('a leader that lacks idempotency keys rejects only keyed requests until the
   cluster.run(3_000);
   expect(health()).toMatchObject({ warnings: [], copies: [{ tasks: 513 }, { tasks: 513 }] });
   expect(cluster.ask('task.submit', nightly)).toEqual({ taskId, state: 'TASK_FINISHED' });
-}, 60_000);
+});
 
 test('an accepted loss of history stays accepted', () => {
   const first = started();
@@ -226,7 +226,7 @@ test('at whatever step of a batch the leader dies, each task is kept and counted
     // It comes back with an empty disk.
     [leader, standby] = [standby, master(`n${delayMs}`)];
   }
-}, 60_000);
+});
 
 test('the most recent reports reach the history, and the next leader', () => {
   const first = started();

@@ -121,4 +121,4 @@ test('the agent survives, responds once to each call, and runs nothing under ano
   });
   fc.assert(property, { seed: 18, numRuns: 100 });
   expect(commands).toBeGreaterThan(50);
-}, 120_000);
+});

@@ -39,7 +39,7 @@ function listRounds() {
   return Array.from({ length }, (_, at) => [...families.values()].flatMap((all) => all[at] ?? []));
 }
 
-test('values that contradict each other stop nothing else', { timeout: 1_800_000 }, () => {
+test('values that contradict each other stop nothing else', () => {
   for (const [at, round] of listRounds().entries()) {
     if (!isLong && at % 80 !== 0) continue;
     const changed = round.map(({ path, data }) => [path, data] as const);

@@ -300,15 +300,11 @@ test.each([
   ['plain-3.10', 'log.57', 3000],
   ['fuzzy-gz-3.9', 'snapshot.fbb.gz', 5800],
   ['torn-snappy-3.8', 'snapshot.9b.snappy', 2600],
-] as const)(
-  '%s: a changed byte in %s never changes the result',
-  async (sample, name, end) => {
-    unpack(sample);
-    const digest = fromImage(await read()).digest();
-    await fuzz(name, end, (image) => expect(fromImage(image).digest()).toBe(digest));
-  },
-  300_000,
-);
+] as const)('%s: a changed byte in %s never changes the result', async (sample, name, end) => {
+  unpack(sample);
+  const digest = fromImage(await read()).digest();
+  await fuzz(name, end, (image) => expect(fromImage(image).digest()).toBe(digest));
+});
 
 function expectLoadable(image: StateImage): void {
   const snapshot = fromImage(image).snapshot(2 ** 16);
@@ -326,7 +322,7 @@ test('a coord can load whatever is imported from a malformed log with correct ch
     }
     return bytes;
   });
-}, 300_000);
+});
 
 test('a coord can load whatever is imported from a malformed snapshot with a correct checksum', () => {
   unpack('plain-3.10');
@@ -335,4 +331,4 @@ test('a coord can load whatever is imported from a malformed snapshot with a cor
     bytes.writeUInt32BE(computeChecksum(bytes.subarray(0, end)), end + 4);
     return bytes;
   });
-}, 300_000);
+});

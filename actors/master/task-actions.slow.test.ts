@@ -309,7 +309,7 @@ test('under random sequences of requests, the master survives and every task end
     }),
     { numRuns: scaleRuns(25), seed: 16, endOnFailure: true },
   );
-}, 120_000);
+});
 
 test('a bulk action on very many tasks runs in slices, and counts each task once', () => {
   const { cluster } = started();

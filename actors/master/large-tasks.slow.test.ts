@@ -39,7 +39,7 @@ test('every second element of a million is killed, and then the rest', () => {
   const next = cluster.submit({ name: 'next', array, dependsOn: [{ taskId, elements: 'same' }] });
   expect(cluster.get(next).array).toMatchObject({ unsuccessfulIndices: '1-1000000' });
   expect(cluster.crashes).toEqual([]);
-}, 120_000);
+});
 
 test.each([
   [

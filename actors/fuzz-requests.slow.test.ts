@@ -173,17 +173,13 @@ function play(steps: readonly Step[]): number {
   return processes.launches.length;
 }
 
-test.each(Object.entries(scenarios))(
-  'nothing crashes or leaks: %s',
-  { timeout: 600_000 },
-  (_, steps) => {
-    expect(play(steps)).toBeGreaterThan(0);
-    const variants = steps.flatMap(([api, request], at) =>
-      generateVariants(request).map((odd) => steps.with(at, [api, odd])),
-    );
-    fc.assert(
-      fc.property(fc.noBias(fc.constantFrom(...variants)), (variant) => void play(variant)),
-      { numRuns: scaleRuns(30) },
-    );
-  },
-);
+test.each(Object.entries(scenarios))('nothing crashes or leaks: %s', (_, steps) => {
+  expect(play(steps)).toBeGreaterThan(0);
+  const variants = steps.flatMap(([api, request], at) =>
+    generateVariants(request).map((odd) => steps.with(at, [api, odd])),
+  );
+  fc.assert(
+    fc.property(fc.noBias(fc.constantFrom(...variants)), (variant) => void play(variant)),
+    { numRuns: scaleRuns(30) },
+  );
+});
