@@ -32,9 +32,12 @@ To run single files of any tier: npx vitest run FILE…`;
 /** These need nothing but Node and Perl, and must not skip a test. */
 const selfContained = {
   default: async () => {
-    await Promise.all([runStaticChecks(), prepareServers()]);
-    await runQuickTests();
-    await runIntegrationTests();
+    const [checked, prepared] = [runStaticChecks(), prepareServers()];
+    // The quick tests use the cpu time that the other steps leave idle. Some of them run a bundle.
+    await Promise.all([
+      prepared.then(runQuickTests),
+      Promise.all([checked, prepared]).then(runIntegrationTests),
+    ]);
   },
   static: () => runStaticChecks(),
   quick: async () => {
