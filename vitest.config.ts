@@ -22,7 +22,6 @@ const sharedProcess = { isolate: false, experimental: { ...nativeImports, nodeLo
 const shortTestV8Flags = [
   '--min-semi-space-size=32',
   '--initial-old-space-size=512',
-  '--external-memory-accounted-in-global-limit',
   '--single-threaded-gc',
   '--no-flush-bytecode',
   '--invocation-count-for-turbofan=60000',
