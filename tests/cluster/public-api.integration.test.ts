@@ -2,7 +2,7 @@
  * The public NATS API, tested with a plain client of the `nats` package that shares no code with
  * ours.
  */
-import { connect, type NatsConnection, RequestStrategy } from 'nats';
+import { connect, type EndpointInfo, type NatsConnection, RequestStrategy } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { pause, requestJson, startCluster, type TestCluster } from './harness.ts';
 
@@ -26,7 +26,10 @@ async function waitForEnd(taskId: unknown): Promise<Record<string, unknown>> {
   }
 }
 
-/** The number of responders is unknown, so discovery ends one second after the last reply. */
+/**
+ * The number of responders is unknown, so discovery ends one second after the last reply. On a busy
+ * host it can miss one, so the tests repeat it.
+ */
 const discovery = () =>
   client.services.client({ strategy: RequestStrategy.JitterTimer, jitter: 1000, maxWait: 30_000 });
 
@@ -49,22 +52,27 @@ describe('a plain NATS client', () => {
 
   it('discovers the services', async () => {
     const found = new Set<string>();
-    for await (const { name } of await discovery().ping()) found.add(name);
-    expect([...found].some((name) => /task/.test(name))).toBe(true);
-    expect([...found].some((name) => /znode|coord/.test(name))).toBe(true);
+    const discover = async () => {
+      for await (const { name } of await discovery().ping()) found.add(name);
+      return [...found];
+    };
+    const names = [expect.stringMatching(/task/), expect.stringMatching(/znode|coord/)];
+    await expect.poll(discover).toEqual(expect.arrayContaining(names));
   });
 
   it('gets a description and a request schema for each endpoint', async () => {
-    const subjects: string[] = [];
-    for await (const { endpoints = [] } of await discovery().info())
-      for (const { subject, metadata = {} } of endpoints) {
-        subjects.push(subject);
-        expect(metadata.description, subject).toMatch(/\w/);
-        const schema = JSON.parse(metadata.request_schema ?? '{}') as Record<string, unknown>;
-        expect(schema.$schema, subject).toMatch(/json-schema\.org/);
-      }
-    for (const subject of ['mz.task.submit', 'mz.znode.multi', 'mz.session.open'])
-      expect(subjects).toContain(subject);
+    const endpoints: EndpointInfo[] = [];
+    const discover = async () => {
+      for await (const info of await discovery().info()) endpoints.push(...(info.endpoints ?? []));
+      return endpoints.map(({ subject }) => subject);
+    };
+    const subjects = ['mz.task.submit', 'mz.znode.multi', 'mz.session.open'];
+    await expect.poll(discover).toEqual(expect.arrayContaining(subjects));
+    for (const { subject, metadata = {} } of endpoints) {
+      expect(metadata.description, subject).toMatch(/\w/);
+      const schema = JSON.parse(metadata.request_schema ?? '{}') as Record<string, unknown>;
+      expect(schema.$schema, subject).toMatch(/json-schema\.org/);
+    }
   });
 
   it('gets the same task for the same idempotency key, and a conflict for another request', async () => {

@@ -96,8 +96,9 @@ it('loses no request when the agents are killed, and reloads a file afterwards',
     await requestJson(client, 'mz.config.set', { key: 'greeting', value: 'bye' });
     await eventually(async () => {
       const { instances } = (await getStatus()) as { instances: { ports: number[] }[] };
-      const replies = instances.map(({ ports }) => fetch(`http://127.0.0.1:${ports[0]}`));
-      return Promise.all(replies.map(async (reply) => (await reply).text()));
+      // An instance that is not placed has no ports. That must throw before any request is sent.
+      const urls = instances.map(({ ports }) => `http://127.0.0.1:${ports[0]}`);
+      return Promise.all(urls.map(async (url) => (await fetch(url)).text()));
     }).toEqual(['bye3', 'bye3']);
   });
   expect(seen).toEqual(['hello3', 'bye3']);
