@@ -27,9 +27,13 @@ const shortTestV8Flags = [
   '--invocation-count-for-turbofan=60000',
 ];
 /** These mock a module, so each needs its own process. */
-const slowWithMocks = [
+const isolatedSlow = [
   'actors/master/frameworks/misbehaving.slow.test.ts',
   'simulation/idle.slow.test.ts',
+];
+/** These mock a module, change the environment, or test code that keeps state for its process. */
+const isolatedIntegration = [
+  `{runtime/agent,runtime/proxy,runtime/storage,supervisor}/${integration}`,
 ];
 /** `npm test -- system` gives the slow tier only idle cpu time, so it may wait for all other tiers. */
 const slowTimeouts = { testTimeout: 3_600_000, hookTimeout: 3_600_000 };
@@ -63,7 +67,7 @@ export default defineConfig({
         test: {
           name: 'slow',
           include: [slow],
-          exclude: [...exclude, ...slowWithMocks],
+          exclude: [...exclude, ...isolatedSlow],
           ...slowTimeouts,
           ...sharedProcess,
         },
@@ -71,15 +75,28 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          name: 'slow-with-mocks',
-          include: slowWithMocks,
+          name: 'slow-isolated',
+          include: isolatedSlow,
           ...slowTimeouts,
           experimental: nativeImports,
         },
       },
       {
         extends: true,
-        test: { name: 'integration', include: [integration], exclude, experimental: nativeImports },
+        test: {
+          name: 'integration',
+          include: [integration],
+          exclude: [...exclude, ...isolatedIntegration],
+          ...sharedProcess,
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: 'integration-isolated',
+          include: isolatedIntegration,
+          experimental: nativeImports,
+        },
       },
       { extends: true, test: { name: 'system', include: [system], exclude, setupFiles } },
       {

@@ -112,7 +112,7 @@ function runQuickTests() {
 }
 
 function runIntegrationTests() {
-  return run.vitest('real processes', ['--project=integration', ALL_CORES_AND_ONE]);
+  return run.vitest('real processes', ['--project=integration*', ALL_CORES_AND_ONE]);
 }
 
 function runSlowTests(isBackground = false) {

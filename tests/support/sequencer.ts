@@ -9,6 +9,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
  * Hadoop, Spark and browsers, are kept apart. The list affects only speed.
  */
 const LONG_FILES = [
+  'simulation/smoke.',
   'simulation/seeds.',
   'actors/coord/paxos/explore.',
   'tests/cluster/kills.',
