@@ -15,17 +15,6 @@ const setupFiles = ['tests/prerequisites/check-file.ts'];
 const nativeImports = { viteModuleRunner: false };
 /** Sharing a process, and the code that V8 has compiled, more than halves the run time. */
 const sharedProcess = { isolate: false, experimental: { ...nativeImports, nodeLoader: false } };
-/**
- * Together these save a tenth of the cpu time of short tests. No core is free for V8's background
- * threads, and little code runs long enough to repay its best compiler.
- */
-const shortTestV8Flags = [
-  '--min-semi-space-size=32',
-  '--initial-old-space-size=512',
-  '--single-threaded-gc',
-  '--no-flush-bytecode',
-  '--invocation-count-for-turbofan=60000',
-];
 /** These mock a module, so each needs its own process. */
 const isolatedSlow = [
   'actors/master/frameworks/misbehaving.slow.test.ts',
@@ -59,7 +48,6 @@ export default defineConfig({
           include: ['**/*.test.ts'],
           exclude: [...exclude, slow, integration, system, guest, workload],
           ...sharedProcess,
-          execArgv: shortTestV8Flags,
         },
       },
       {

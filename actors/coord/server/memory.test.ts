@@ -37,6 +37,6 @@ test('a restarted member releases the log segments that it has replayed', async 
     runInNewContext('gc')();
     return buffers.filter((each) => each.deref() !== undefined).length;
   };
-  await expect.poll(countRetained, { timeout: 10_000 }).toBe(0);
+  await expect.poll(countRetained).toBe(0);
   cluster.waitForAgreement();
 });
