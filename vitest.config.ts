@@ -20,9 +20,9 @@ const isolatedSlow = [
   'actors/master/frameworks/misbehaving.slow.test.ts',
   'simulation/idle.slow.test.ts',
 ];
-/** These mock a module, change the environment, or test code that keeps state for its process. */
+/** These mock a module, change the environment, or depend on the state of their process. */
 const isolatedIntegration = [
-  `{runtime/agent,runtime/proxy,runtime/storage,supervisor}/${integration}`,
+  `{actors,runtime/agent,runtime/proxy,runtime/storage,supervisor}/${integration}`,
 ];
 /** `npm test -- system` gives the slow tier only idle cpu time, so it may wait for all other tiers. */
 const slowTimeouts = { testTimeout: 3_600_000, hookTimeout: 3_600_000 };
