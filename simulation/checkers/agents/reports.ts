@@ -22,6 +22,7 @@ export class ReportChecker {
   private readonly abandoned = new Set<string>();
   private readonly launched = new Set<string>();
   private acceptedEpoch = 0;
+  private incarnation: string | undefined;
   private connectedAtMs = 0;
 
   constructor(world: World, agent: AgentNode) {
@@ -36,6 +37,8 @@ export class ReportChecker {
   }
 
   onReceived(message: MasterMessage): void {
+    // The agent must ignore what was sent to it before its host rebooted.
+    if ((message.incarnation ?? this.incarnation) !== this.incarnation) return;
     for (const attemptId of listAbandoned(message)) {
       this.abandoned.add(attemptId);
       this.owed.delete(attemptId);
@@ -50,6 +53,7 @@ export class ReportChecker {
   }
 
   onSent(message: AgentMessage): void {
+    this.incarnation = message.incarnation ?? this.incarnation;
     // After a pause, an agent may reconnect and report in one turn.
     this.checkConnection();
     if (message.type === 'presence') this.owed.delete(PRESENCE);
