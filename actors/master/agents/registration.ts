@@ -108,10 +108,12 @@ export class RegistrationHandler {
     agent.pingedAtMs = agent.lastSeenAtMs;
     agent.removeAtMs = Number.POSITIVE_INFINITY;
 
+    const knownOrphans = new Set(agent.orphans.keys());
     agents.releaseOrphans(agent);
     this.deps.eventBus.onAgentRegistered(agent);
     const abandon = this.reconcileReported(agent, attempts);
-    if (abandon.length > 0) agent.abandonSerial = this.serial;
+    // Only a new orphan counts. With slow commits, retries would otherwise outrun every reply.
+    if (!knownOrphans.isSupersetOf(agent.orphans)) agent.abandonSerial = this.serial;
     this.reconcileMissing(agent, attempts, afterSerial);
     this.scheduleReportRequest(agent);
     this.deps.hosts.recordPresence(agent);

@@ -48,10 +48,18 @@ describe('agents that become unreachable', () => {
     agent.silent = false;
     agent.register();
     agent.send({ type: 'epochAccepted', epoch: agent.epoch, serial: 1 });
-    // The reply that names the orphan is lost.
+    // The reply that names the orphan is late.
     agent.silent = true;
     cluster.run(100);
     expect(cluster.ask('cluster.state', {}).agents).toMatchObject([{ state: 'registering' }]);
+
+    // A retry of the registration does not void the confirmation of that reply.
+    agent.silent = false;
+    agent.register();
+    agent.send({ type: 'epochAccepted', epoch: agent.epoch, serial: 2 });
+    agent.silent = true;
+    cluster.run(100);
+    expect(cluster.ask('cluster.state', {}).agents).toMatchObject([{ state: 'active' }]);
 
     agent.silent = false;
     cluster.run(15_000);

@@ -74,7 +74,7 @@ export interface Agent {
    * allocated until they have exited.
    */
   readonly orphans: Map<AttemptId, Allocation>;
-  /** The serial of the last registration whose reply lists attempts to abandon, or 0. */
+  /** The serial of the last registration that has reported a new orphan, or 0. */
   abandonSerial: number;
   /** Consecutive requests for a new report, for exponential backoff. */
   reportRequests: number;
