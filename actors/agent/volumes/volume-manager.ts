@@ -106,9 +106,9 @@ export class VolumeManager {
    * database servers must not use one directory meanwhile.
    */
   private hasAbandonedPredecessor(attempt: Attempt): boolean {
-    const abandoned = [...this.users].filter(
-      (one) => one.stopping?.cause === 'abandoned' && one.started !== undefined && isLive(one),
-    );
+    const abandoned = [...this.users]
+      .filter((one) => one.stopping?.cause === 'abandoned' && isLive(one))
+      .filter((one) => one.started !== undefined || one.lifecycle.matches('cancelling'));
     const used = getVolumeIds(abandoned);
     return getVolumeIds([attempt]).some((id) => used.includes(id));
   }
