@@ -111,7 +111,14 @@ try {
     process.argv.length > 2
       ? process.argv.slice(2)
       : ['--maxWorkers=3', ...SUITES, ...NETWORK_TESTS];
-  const vitest = ['run', '--project=system', '--project=integration*', '--project=quick', ...args];
+  const vitest = [
+    'run',
+    '--project=system',
+    '--project=integration*',
+    '--project=quick',
+    '--project=slow*',
+    ...args,
+  ];
   process.exitCode = spawnSync('vitest', vitest, options).status ?? 1;
 } finally {
   rmSync(copy, { recursive: true, force: true });
