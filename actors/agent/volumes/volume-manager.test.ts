@@ -92,3 +92,18 @@ test("the missing directory of a service's volume is reported, and not created",
   bytes.delete(id);
   expect(runWithVolume('b.1', true)).toMatchObject({ state: 'TASK_FAILED', missingVolumes: [id] });
 });
+
+test('a replacement waits for an attempt that was abandoned during its launch', () => {
+  const { world } = started();
+  const volumes = [{ id, name: 'v', path: 'v', sizeMiB: 1 }];
+  const former = { ...launchMessage('a.1'), volumes };
+  world.processes.launchMs = 1000;
+  world.sendFromMaster(former);
+  world.run(100);
+  world.sendFromMaster({ type: 'abandon', attemptId: former.attemptId });
+  world.sendFromMaster({ ...launchMessage('b.1'), volumes });
+  world.run(100);
+  expect(world.processes.launches).toHaveLength(1);
+  world.run(5000);
+  expect(world.states('b.1').at(-1)).toBe('TASK_RUNNING');
+});
