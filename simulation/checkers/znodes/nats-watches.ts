@@ -116,11 +116,11 @@ export class NatsWatchChecker {
     // As with ZooKeeper, a client misses a znode that comes and goes while it is disconnected.
     if (watch.node === undefined && tree.listVersions(path, zxid, lastZxid).includes(undefined))
       return false;
-    return tree
-      .listVersions(path, watch.zxid, lastZxid)
-      .every(
-        (node) => node === undefined || isGranted(node.acl, permissions.read, session.identities),
-      );
+    // A change that the client may not read uses up the watch, even if the same multi undoes it.
+    const firstChange = tree.changes.find((one) => one.path === path && one.zxid > watch.zxid);
+    return [firstChange, ...tree.listVersions(path, watch.zxid, lastZxid)].every(
+      (one) => one === undefined || isGranted(one.acl, permissions.read, session.identities),
+    );
   }
 }
 
