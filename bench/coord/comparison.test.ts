@@ -24,6 +24,13 @@ test('has a ratio for each other ensemble', () => {
   ]);
 });
 
+test('compares the ensembles within each round', () => {
+  const comparisons = new Comparisons();
+  for (const [name, values] of Object.entries({ old: [100, 200, 400], ours: [300, 600, 400] }))
+    for (const value of values) comparisons.add(name, { what: 'set', unit: '' }, value);
+  expect(tableOf(comparisons.all, 'ours')[1]?.[3]).toBe('3.00×');
+});
+
 test('reports the median and the range of all rounds', () => {
   const comparisons = new Comparisons();
   for (const value of [300, 100, 200]) comparisons.add('ours', { what: 'set', unit: '/s' }, value);

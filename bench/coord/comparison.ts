@@ -40,11 +40,11 @@ interface Sides {
   readonly other: string;
 }
 
-/** Returns our median divided by the other's, or undefined if either is missing. */
+/** Returns the median of the rounds' ratios, because the host's speed drifts between rounds. */
 function ratio({ values }: Comparison, { ours, other }: Sides): number | undefined {
   const [of, to] = [values.get(ours), values.get(other)];
-  if (of === undefined || to === undefined || median(to) === 0) return undefined;
-  return median(of) / median(to);
+  if (of === undefined || to === undefined || to.includes(0)) return undefined;
+  return median(of.map((value, round) => value / to[round]!));
 }
 
 /** Returns an empty string if there is no goal or it cannot be evaluated. */

@@ -5,11 +5,13 @@
  *
  * All ensembles run throughout. They are warmed up, and then measured in turn, load by load, so that
  * changes in the host's speed affect all. A load starts when all are idle, so work that a server
- * defers until then (a snapshot) is charged to none.
+ * defers until then (a snapshot) is charged to none. With `--rest-seconds`, each load runs twice:
+ * after its ensemble has been idle for that long, and then warm.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { checkOut } from '../checkout.ts';
@@ -19,7 +21,7 @@ import type { Contender } from './contenders/contender.ts';
 import { startOurs, useExternalServers } from './contenders/ours.ts';
 import { startZookeeper } from './contenders/zookeeper.ts';
 import { LISTING, measureListing } from './listing.ts';
-import { isLoadName, loads } from './load/loads.ts';
+import { isLoadName, type LoadName, loads } from './load/loads.ts';
 import { measureFailover, measureLoad, measureMemory, waitUntilIdle, warmUp } from './round.ts';
 
 const allNames = [...Object.keys(loads), LISTING];
@@ -29,6 +31,7 @@ const values = readOptions({
   rounds: { type: 'string', default: '3' },
   seconds: { type: 'string', default: '5' },
   'warm-up': { type: 'string', default: '5' },
+  'rest-seconds': { type: 'string', default: '0' },
   loads: { type: 'string', default: allNames.join(',') },
   'no-failover': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
@@ -36,6 +39,7 @@ const values = readOptions({
 const rounds = Number(values.rounds);
 const seconds = Number(values.seconds);
 const warmUpSeconds = Number(values['warm-up']);
+const restMs = 1000 * Number(values['rest-seconds']);
 const names = values.loads.split(',').filter((name) => name !== '');
 const chosen = names.filter(isLoadName);
 const servers = values.servers?.split(',').map((address) => {
@@ -44,11 +48,12 @@ const servers = values.servers?.split(',').map((address) => {
 });
 const wellFormed =
   [rounds, seconds, warmUpSeconds].every((count) => Number.isInteger(count) && count >= 1) &&
+  restMs >= 0 &&
   names.every((name) => allNames.includes(name)) &&
   (servers ?? []).every(({ host, port }) => host !== '' && port >= 1 && port <= 65_535);
 if (!wellFormed) {
   console.error(
-    `usage: npm run bench -- coord [--against zookeeper,${PREVIOUS_RELEASE},DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--no-failover] [--json] [--loads ${allNames.join(',')}]`,
+    `usage: npm run bench -- coord [--against zookeeper,${PREVIOUS_RELEASE},DIRECTORY] [--servers host:port,…] [--rounds N] [--seconds N] [--warm-up SECONDS] [--rest-seconds N] [--no-failover] [--json] [--loads ${allNames.join(',')}]`,
   );
   process.exit(2);
 }
@@ -57,6 +62,7 @@ const given = servers && useExternalServers(servers);
 const ours = given?.name ?? 'ours';
 const contenders: Contender[] = [];
 const comparisons = new Comparisons();
+const idleSinceMs = new Map<Contender, number>();
 const releaseDirectory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
 
 function optionsFor(contender: Contender, progress: string) {
@@ -71,15 +77,13 @@ function optionsFor(contender: Contender, progress: string) {
 try {
   for (const name of values.against?.split(',') ?? []) contenders.push(await startPeer(name));
   contenders.push(given ?? (await startOurs()));
-  for (const contender of contenders) await warmUp(contender, chosen, warmUpSeconds);
-  for (let round = 1; round <= rounds; round++) {
-    const progress = `round ${round} of ${rounds}`;
-    for (const name of chosen)
-      for (const contender of contenders) {
-        await waitUntilIdle(contenders);
-        await measureLoad(contender, name, round, optionsFor(contender, progress));
-      }
+  for (const contender of contenders) {
+    await warmUp(contender, chosen, warmUpSeconds);
+    idleSinceMs.set(contender, performance.now());
   }
+  for (let round = 1; round <= rounds; round++)
+    for (const name of chosen)
+      for (const contender of contenders) await measureRound(contender, name, round);
   for (const contender of contenders) measureMemory(contender, optionsFor(contender, ''));
   for (let round = 1; round <= rounds && names.includes(LISTING); round++)
     for (const contender of contenders)
@@ -104,6 +108,23 @@ if (values.json)
   );
 else printComparisons(comparisons.all, ours);
 process.exit(0);
+
+async function measureRound(contender: Contender, name: LoadName, round: number): Promise<void> {
+  const options = optionsFor(contender, `round ${round} of ${rounds}`);
+  const measure = async (figure: typeof options.figure) => {
+    await waitUntilIdle(contenders);
+    return measureLoad(contender, name, round, { ...options, figure });
+  };
+  await sleep(Math.max(0, idleSinceMs.get(contender)! + restMs - performance.now()));
+  const restedRate = restMs > 0 ? await measure(() => undefined) : undefined;
+  const warmRate = await measure(options.figure);
+  idleSinceMs.set(contender, performance.now());
+  if (restedRate !== undefined)
+    options.figure(
+      { what: `${loads[name].title}: rested ÷ warm`, unit: '' },
+      restedRate / warmRate,
+    );
+}
 
 async function startPeer(name: string): Promise<Contender> {
   if (name === 'zookeeper') return startZookeeper();

@@ -16,6 +16,7 @@ const goals: Readonly<Partial<Record<LoadName, { rate?: Goal; p50?: Goal; p99?: 
   create: { rate: { ratioAtLeast: 4 } },
   get: { rate: { ratioAtLeast: 10 } },
   mixed: { rate: { ratioAtLeast: 8 } },
+  'java-set': { rate: { ratioAtLeast: 1.5 } },
   'one-set': { p50: { ratioAtMost: 1 } },
   'one-get': { p50: { ratioAtMost: 1 } },
   'set-1k': { rate: { ratioAtLeast: 3 } },
@@ -65,14 +66,15 @@ export function readCpuMs(contender: Contender): number {
 
 /**
  * Measures one round of one load. Every round counts: none is repeated or dropped. `round` selects
- * the first server, so that a load with a single connection visits each server in turn.
+ * the first server, so that a load with a single connection visits each server in turn. Returns the
+ * requests per second.
  */
 export async function measureLoad(
   contender: Contender,
   name: LoadName,
   round: number,
   options: MeasureOptions,
-): Promise<void> {
+): Promise<number> {
   const load: Load = loads[name];
   const goal = goals[name] ?? {};
   const { seconds } = options;
@@ -100,6 +102,7 @@ export async function measureLoad(
   report(': p99.9', 'ms', result.p999Ms);
   report(': cpu stolen by the hypervisor', '%', stolenPercent);
   report(': errors', '', result.errors);
+  return result.perSecond;
 }
 
 export function measureMemory(contender: Contender, options: MeasureOptions): void {

@@ -16,14 +16,14 @@ const options = readOptions({
   agents: { type: 'string', default: '200' },
   /** The elements of the array. With 0, only the idle cost is measured. */
   elements: { type: 'string', default: '1000' },
-  'idle-seconds': { type: 'string', default: '12' },
+  'idle-seconds': { type: 'string', default: '25' },
   ...releaseOptions,
 });
 const agentCount = Number(options.agents);
 const elements = Number(options.elements);
 
 /** For the work that follows a start: compiling, collecting garbage, and a scan of the standby. */
-const SETTLE_MS = 23_000;
+const SETTLE_MS = 45_000;
 const SERVERS = { NATS: /^nats/, coords: /^coord-/, masters: /^master-/ };
 
 await compareReleases(options, async (cluster) => {
@@ -146,9 +146,9 @@ async function measureFailover(cluster: MeasuredCluster): Promise<Figure[]> {
   const count = agents.reduce((sum, { total }) => sum + Math.floor(total.cpus / 0.9), 0);
   const file = await submitArray(cluster, 'lasting', count, 'exec sleep 3600');
   await cluster.waitForCandidates(2);
-  await pause(2000);
+  await pause(SETTLE_MS);
   const readServers = startCpuMeter(cluster.listPids(/^(nats|coord|master)/));
-  await pause(4000);
+  await pause(Number(options['idle-seconds']) * 1000);
   const share = readServers();
   const leader = await cluster.findLeaderPid();
   const killedMs = performance.now();

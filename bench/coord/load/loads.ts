@@ -8,16 +8,20 @@ export interface Load {
    * - `batched`: prebuilt frames, and one socket write for all requests that are ready.
    * - `unbatched`: the same frames, but one socket write for each request.
    * - `java`: the asynchronous API of ZooKeeper's own client.
+   * - `node`: the package `node-zookeeper-client`, for `set` and `watch`.
    */
-  readonly client: 'batched' | 'unbatched' | 'java';
+  readonly client: 'batched' | 'unbatched' | 'java' | 'node';
   readonly connections: number;
   /** Requests that each connection keeps in flight. */
   readonly outstanding: number;
   readonly valueBytes: number;
   /** Number of existing znodes, from which each request picks one at random. */
   readonly paths: number;
-  /** `create` adds a new znode with each request. `mixed` is nine gets to one set. */
-  readonly operation: 'get' | 'set' | 'mixed' | 'create';
+  /**
+   * `create` adds a new znode with each request. `mixed` is nine gets to one set. With `watch`, one
+   * connection leaves a watch, a second sets the znode, and the event counts as the reply.
+   */
+  readonly operation: 'get' | 'set' | 'mixed' | 'create' | 'watch';
 }
 
 const random = {
@@ -42,8 +46,16 @@ export const loads = {
   'unbatched-get': { ...unbatched, operation: 'get', title: 'get, a write per request' },
   'java-set': { ...java, operation: 'set', title: 'set, Java client' },
   'java-get': { ...java, operation: 'get', title: 'get, Java client' },
+  'node-set': { ...random, client: 'node', operation: 'set', title: 'set, Node client' },
   'one-set': { ...single, operation: 'set', title: 'one set at a time' },
   'one-get': { ...single, operation: 'get', title: 'one get at a time' },
+  'one-watch': {
+    ...single,
+    client: 'node',
+    connections: 2,
+    operation: 'watch',
+    title: 'one watch event at a time',
+  },
   'set-1k': { ...random, valueBytes: 1024, operation: 'set', title: 'set of 1 KB' },
   create: { ...hot, operation: 'create', title: 'create' },
 } as const satisfies Record<string, Load>;

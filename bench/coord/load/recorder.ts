@@ -1,5 +1,10 @@
 /** Throughput, latency and errors of one measured load. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Histogram } from '../../load/histogram.ts';
+import type { Replied } from './connection.ts';
+
+const WARM_UP_MS = 1000;
 
 export interface Tally {
   readonly perSecond: number;
@@ -20,6 +25,21 @@ export interface DriveOptions {
   readonly seconds: number;
   /** Returns the cpu time that the servers have used so far. */
   readServerCpuMs(): number;
+}
+
+/** Measures a load generator in this process. `start` starts it, and the caller stops it. */
+export async function record(
+  { seconds, readServerCpuMs }: DriveOptions,
+  start: (replied: Replied) => void,
+): Promise<LoadResult> {
+  const recorder = new Recorder(performance.now() + WARM_UP_MS, seconds);
+  start((nowMs, latencyMs, error) => recorder.record(nowMs, latencyMs, error));
+  await sleep(WARM_UP_MS);
+  const [serverBeforeMs, clientBefore] = [readServerCpuMs(), process.cpuUsage()];
+  await sleep(seconds * 1000);
+  const { user, system } = process.cpuUsage(clientBefore);
+  const serverCpuMs = readServerCpuMs() - serverBeforeMs;
+  return { ...recorder.summarize(), serverCpuMs, clientCpuMs: (user + system) / 1000 };
 }
 
 /** Counts replies per second. Only successful replies count as operations. */

@@ -64,6 +64,8 @@ export function generateRequests(load: Load, connection: number): () => Template
   return {
     get: () => get,
     set: () => set,
+    // Only the warm-up sends this load as frames.
+    watch: () => set,
     mixed: () => (count++ % 10 === 0 ? set : get),
     create: () => create,
   }[load.operation];
