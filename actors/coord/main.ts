@@ -9,7 +9,7 @@ import { toSystemDigest } from '#protocol/auth/keyring.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { openSasl } from '#runtime/auth/sasl.ts';
 import { followKeyring } from '#runtime/auth/secrets-file.ts';
-import { systemClock } from '#runtime/basics/clock.ts';
+import { pauseEventLoop, systemClock } from '#runtime/basics/clock.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
 import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { connectRole } from '#runtime/nats/role-connection.ts';
@@ -23,12 +23,12 @@ import { reduceMajorGcFrequency, tuneForShortLivedObjects } from '#runtime/proce
 import { version } from '#runtime/process/version.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
-import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../ports/actor.ts';
 import { ClusterFilter } from '../shared/cluster-filter.ts';
 import { redactSecrets } from './api/zookeeper/config/properties.ts';
 import { developmentDefaults, withPorts } from './api/zookeeper/config/settings.ts';
 import { parseZooCfg } from './api/zookeeper/config/zoo-cfg.ts';
 import { CoordActor } from './server/coord.ts';
+import type { CoordPorts } from './server/options.ts';
 
 /**
  * Default address of the ZooKeeper port. Remote clients need `--zookeeper-host` or
@@ -101,20 +101,13 @@ void runProcess({
         tcp,
         http,
         gss: sasl?.gss,
+        pauseInput: pauseEventLoop,
       },
       claim: {
         subject: createSubjects(config.cluster).coordClaim(config.member),
         transport: new ClusterFilter({ clock: systemClock, log }, identity).wrap(main.transport),
       },
-      create(
-        ports: Ports & {
-          storage: Storage;
-          bulk: Transport;
-          tcp: Tcp;
-          http: Http;
-          gss: Gss | undefined;
-        },
-      ) {
+      create(ports: CoordPorts) {
         actor = new CoordActor(ports, {
           cluster: config.cluster,
           member: config.member,

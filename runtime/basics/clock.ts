@@ -27,3 +27,10 @@ export const systemClock: Clock = {
     return { cancel: () => clearTimeout(timer) };
   },
 };
+
+const neverNotified = new Int32Array(new SharedArrayBuffer(4));
+
+/** Blocks the event loop, after the pending microtasks have started their socket and file writes. */
+export function pauseEventLoop(durationMs: number): void {
+  queueMicrotask(() => process.nextTick(() => Atomics.wait(neverNotified, 0, 0, durationMs)));
+}

@@ -13,7 +13,7 @@ vi.mock('node:v8', () => ({
 /**
  * Each call simulates a period of work, and returns the seconds from its end to the next major GC.
  */
-function processThatWorks() {
+function processThatWorks(keepCodeFromMs?: number) {
   vi.useFakeTimers();
   onTestFinished(() => {
     vi.useRealTimers();
@@ -25,7 +25,7 @@ function processThatWorks() {
     system: 0,
   }));
   vi.spyOn(process.memoryUsage, 'rss').mockImplementation(() => residentBytes);
-  startIdleGc();
+  startIdleGc(keepCodeFromMs);
   return (cpuMs: number) => {
     collections.length = 0;
     usedUs += 1000 * cpuMs;
@@ -47,4 +47,16 @@ it('collects soon after light work, later after more, and about a minute after a
   expect(secondsAfter(2000)).toBe(20);
   expect(secondsAfter(100_000)).toBe(65);
   expect(secondsAfter(400)).toBe(5);
+});
+
+it('keeps the compiled code of a process that has once been busy', () => {
+  const work = processThatWorks(3000);
+  const listCollectionsAfter = (cpuMs: number) => {
+    work(cpuMs);
+    return collections;
+  };
+  expect(listCollectionsAfter(2000)).toMatchObject([{ flavor: 'last-resort' }]);
+  expect(listCollectionsAfter(2000)).toMatchObject([{ flavor: 'last-resort' }]);
+  expect(listCollectionsAfter(4000)).toMatchObject([{ flavor: 'regular' }]);
+  expect(listCollectionsAfter(400)).toMatchObject([{ flavor: 'regular' }]);
 });

@@ -11,10 +11,7 @@ import { runInNewContext } from 'node:vm';
 const CHECK_INTERVAL_MS = { afterWork: 5_000, atRest: 15_000 };
 /** The process is idle if it has used less than this share of one CPU since the last check. */
 const IDLE_CPU_SHARE = 0.02;
-/**
- * A major GC also discards compiled code, so the next burst runs at half speed for a second or two.
- * The required idle time is therefore this multiple of the preceding CPU time, up to a limit.
- */
+/** A GC slows the next burst, so it waits for this multiple of the preceding CPU time. */
 const IDLE_TIME_FACTOR = 10;
 const IDLE_MS_MAX = 60_000;
 /**
@@ -32,7 +29,12 @@ const SWEEP_MS = 200;
 let collect: ((options: object) => void) | undefined;
 let trim: (() => void) | undefined;
 
-export function startIdleGc(): void {
+/**
+ * The most thorough GC discards compiled code, which costs the next bursts a quarter of their speed.
+ * A process keeps its code once a burst has taken `keepCodeFromMs` of CPU time.
+ */
+export function startIdleGc(keepCodeFromMs = Number.POSITIVE_INFINITY): void {
+  let flavor = 'last-resort';
   let cpu = process.cpuUsage();
   let rssAfterMajorGc = 0;
   let rssAfterMinorGc = 0;
@@ -60,6 +62,7 @@ export function startIdleGc(): void {
     scheduleCheck(CHECK_INTERVAL_MS.atRest);
     idleMs += elapsedMs;
     if (idleMs < Math.min(IDLE_TIME_FACTOR * workMs, IDLE_MS_MAX)) return;
+    if (workMs >= keepCodeFromMs) flavor = 'regular';
     workMs = 0;
     const bytes = process.memoryUsage.rss();
     if (
@@ -68,7 +71,7 @@ export function startIdleGc(): void {
     ) {
       trim ??= loadTrim();
       if (getHeapStatistics().used_heap_size <= HEAP_BYTES_MAX)
-        collectGarbage({ type: 'major', flavor: 'last-resort' });
+        collectGarbage({ type: 'major', flavor });
       setTimeout(finishMajorGc, SWEEP_MS).unref();
     } else if (bytes - rssAfterMinorGc >= MINOR_GC_GROWTH_BYTES) {
       collectGarbage({ type: 'minor' });

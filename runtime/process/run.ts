@@ -23,6 +23,8 @@ import { createWhenReady, startReadyFile } from './ready-file.ts';
 import { getSystemStats } from './system-stats.ts';
 import { version } from './version.ts';
 
+const BUSY_COORD_CPU_MS = 3000;
+
 export interface PreparedProcess<P extends HostedPorts> {
   readonly ports: P;
   /** Where a coord or master claims its identity. The transport must drop other clusters' messages. */
@@ -92,7 +94,7 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
     );
     host.start((ports) => prepared.create(ports));
     log.info('started', { version });
-    startIdleGc();
+    startIdleGc(options.kind === 'coord' ? BUSY_COORD_CPU_MS : undefined);
     const { readyFile, startedFile } = config;
     if (startedFile !== undefined) createWhenReady(startedFile, () => prepared.isReady());
     const stopReadyFile =

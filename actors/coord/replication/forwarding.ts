@@ -172,8 +172,8 @@ export class Outbox {
     for (const pending of this.unsent) pending.lastSequence = 0;
   }
 
-  hasUnsent(): boolean {
-    return this.unsent.length > 0;
+  get unsentCount(): number {
+    return this.unsent.length;
   }
 
   /** Returns the unsent operations as messages within the size limit. */

@@ -44,6 +44,10 @@ export class ReadIndex {
     this.nextId = deps.firstId;
   }
 
+  get hasUnsent(): boolean {
+    return this.unsent.length > 0;
+  }
+
   request(callback: () => void): void {
     this.unsent.push(callback);
   }

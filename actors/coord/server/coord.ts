@@ -21,6 +21,7 @@ import type { Paxos, PaxosOutput, PaxosStatus } from '../paxos/model/contract.ts
 import { encodeQuorumMessage } from '../paxos/model/messages.ts';
 import { PeerTransport } from '../peers/peer-transport.ts';
 import type { OperationDone } from '../replication/forwarding.ts';
+import { InputCoalescer } from '../timing/input-coalescing.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 import { znodeStates } from '../znodes/state-machine.ts';
 import { Applier } from './applier.ts';
@@ -49,6 +50,7 @@ export class CoordActor implements Actor {
   private readonly subjects: Subjects;
   private readonly filter: ClusterFilter;
   private readonly peers: PeerTransport;
+  private readonly coalescer = new InputCoalescer();
   private state: ZnodeState | undefined;
   /** Undefined before the start and after the stop. */
   private running: Running | undefined;
@@ -227,6 +229,7 @@ export class CoordActor implements Actor {
   endTurn(): void {
     const components = this.running;
     if (components === undefined) return;
+    this.coalesceInput(components);
     components.membership.endTurn();
     if (components.pings.takeUnreported() || components.reports.isUrgent)
       components.housekeeper.reportSessions();
@@ -247,6 +250,14 @@ export class CoordActor implements Actor {
     for (const api of components.clientApis) api.flush();
     components.scheduler.endTurn();
     this.finishShutdownIfDrained(components);
+  }
+
+  private coalesceInput({ outbox, scheduler, readIndex, applier }: Running): void {
+    const hasOtherWork =
+      scheduler.spendCount > outbox.unsentCount || readIndex.hasUnsent || applier.hasMore;
+    const pauseMs = this.coalescer.nextPauseMs(outbox.unsentCount, outbox.size, hasOtherWork);
+    // Without a leader, the same writes stay unsent in every turn.
+    if (pauseMs > 0 && this.isReady()) this.ports.pauseInput?.(pauseMs);
   }
 
   /** Handles one output of the Paxos core. Returns whether that may have created new work. */

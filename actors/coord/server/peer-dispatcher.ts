@@ -68,7 +68,7 @@ export class PeerDispatcher {
 
   /** Forwards this member's unsent operations to the leader. */
   forward(): void {
-    if (!this.components.outbox.hasUnsent()) return;
+    if (this.components.outbox.unsentCount === 0) return;
     const { leader, leaderBallot } = this.components.paxos.status();
     if (leader === undefined || leaderBallot !== this.leaderTracker.streamBallot) return;
     for (const forward of this.components.outbox.takeForwards()) this.sendTo(leader, forward);

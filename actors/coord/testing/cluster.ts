@@ -56,6 +56,8 @@ export class Cluster {
   readonly world: World;
   readonly logOracle: LogOracle;
   readonly members: Member[] = [];
+  /** The input pauses that the members have asked for. */
+  readonly pausesMs: number[] = [];
   private readonly options: ClusterOptions;
   private readonly size: number;
   private clients = 0;
@@ -160,7 +162,7 @@ export class Cluster {
         listens: options.hasGateway ?? false,
         isExpectedFailure: isDiskFailure,
         create: (ports) =>
-          new CoordActor(ports as CoordPorts, {
+          new CoordActor({ ...ports, pauseInput: (ms) => this.pausesMs.push(ms) } as CoordPorts, {
             cluster: CLUSTER,
             member: id,
             initialClusterVersion: options.clusterVersion,

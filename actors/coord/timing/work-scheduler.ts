@@ -17,10 +17,11 @@ const SPENDS_PER_CLOCK_READING = 16;
 export class WorkScheduler {
   /** Set by the applier while it has paused within an operation. */
   isWriting = false;
+  /** Requests and steps in this slice. Accepting a write counts at most once. */
+  spendCount = 0;
   private readonly clock: Clock;
   private readonly sliceUs: number;
   private spentUs = 0;
-  private spendCount = 0;
   /** The first reading of the clock in this slice. */
   private startedMs: number | undefined;
   private reader: Steps | undefined;
