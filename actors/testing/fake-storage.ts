@@ -7,7 +7,7 @@ import { SeededRandom } from '#simulation/core/random.ts';
 import { Scheduler } from '#simulation/core/scheduler.ts';
 import { SimulatedDisk } from '#simulation/world/disk.ts';
 import type { Operation } from '#simulation/world/disk-operation.ts';
-import { createInMemoryAtomicFile } from '../core/in-memory-atomic-file.ts';
+import { createInMemoryAtomicFile } from '#simulation/world/in-memory-atomic-file.ts';
 import type { AtomicFileWriter, Clock, Storage } from '../ports/actor.ts';
 
 export class FakeStorage extends SimulatedDisk implements Storage {

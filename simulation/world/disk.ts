@@ -5,13 +5,13 @@
  * bit rot (`rot`).
  */
 
-import { createInMemoryAtomicFile } from '#actors/core/in-memory-atomic-file.ts';
 import type { SaveCallback, Storage, StorageFailure } from '#actors/ports/actor.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import { Scheduler } from '../core/scheduler.ts';
 import { checkName, listFileNames, type Operation } from './disk-operation.ts';
+import { createInMemoryAtomicFile } from './in-memory-atomic-file.ts';
 
 interface File {
   content: Uint8Array;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { MemberId } from '#protocol/core/ids.ts';
-import { CoordinatorChartValue, runCoordinatorChart } from './lifecycle.ts';
+import { runCoordinatorChart } from './lifecycle.ts';
+import { CoordinatorChartValue } from './testing/chart-value.ts';
 
 const clock = {
   monotonicMs: () => 0,

@@ -2,10 +2,11 @@
 import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
 import { PaxosCore } from '../core.ts';
-import { CoordinatorChartValue, type CoordinatorRole } from '../lifecycle.ts';
+import type { CoordinatorRole } from '../lifecycle.ts';
 import type { PaxosOptions, Recovered, Value } from '../model/contract.ts';
 import type { QuorumMessage } from '../model/messages.ts';
 import type { PaxosState } from '../model/state.ts';
+import { CoordinatorChartValue } from './chart-value.ts';
 import { SessionLayer } from './explore-leases.ts';
 import {
   applyRecords,

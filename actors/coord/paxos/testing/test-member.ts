@@ -7,8 +7,8 @@ import { assert } from '#protocol/core/errors.ts';
 import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
 import { PaxosCore } from '../core.ts';
-import { CoordinatorChartValue } from '../lifecycle.ts';
 import type { LogRecord, PaxosOptions, PaxosOutput, Recovered, Value } from '../model/contract.ts';
+import { CoordinatorChartValue } from './chart-value.ts';
 
 export interface TestMemberOptions {
   readonly id: MemberId;

@@ -1,4 +1,4 @@
-import type { AtomicFileWriter, SaveCallback, Storage } from '../ports/actor.ts';
+import type { AtomicFileWriter, SaveCallback, Storage } from '#actors/ports/actor.ts';
 
 /**
  * An AtomicFileWriter for fake storage: chunks are buffered in memory, where a crash loses them.
