@@ -65,11 +65,9 @@ describe('a lifecycle', () => {
     expect(() => lifecycle.send({ type: 'BROKEN' })).toThrow('door.1: BROKEN failed: stuck');
   });
 
-  test('resumes from a persisted snapshot', () => {
-    const clock = new FakeClock();
-    const first = new Lifecycle(door, { id: 'door.1', clock });
-    first.send({ type: 'OPENED' });
-    const second = new Lifecycle(door, { id: 'door.1', clock, snapshot: first.persist() });
-    expect(second.state()).toBe('open');
+  test('resumes from a snapshot', () => {
+    const snapshot = door.resolveState({ value: 'open' });
+    const lifecycle = new Lifecycle(door, { id: 'door.1', clock: new FakeClock(), snapshot });
+    expect(lifecycle.state()).toBe('open');
   });
 });

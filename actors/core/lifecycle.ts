@@ -30,7 +30,7 @@ export interface LifecycleOptions<Machine extends AnyStateMachine> {
   readonly clock: Clock;
   readonly inspection?: Inspection | undefined;
   readonly input?: InputFrom<Machine>;
-  /** A persisted snapshot (`persist()`) to resume from. */
+  /** A snapshot (`machine.resolveState()`) to resume from. */
   readonly snapshot?: Snapshot<unknown>;
 }
 
@@ -95,10 +95,6 @@ export class Lifecycle<Machine extends AnyStateMachine> {
 
   isDone(): boolean {
     return this.snapshot().status === 'done';
-  }
-
-  persist(): Snapshot<unknown> {
-    return this.actor.getPersistedSnapshot();
   }
 
   stop(): void {

@@ -57,15 +57,11 @@ export class OfferManager {
    * unsolicited offers separate from requested ones.
    */
   sendOffers(placements: readonly Placement[]): readonly Offer[] {
-    const groups = new Map<string, Placement[]>();
-    for (const placement of placements) {
+    const groups = Map.groupBy(placements, (placement) => {
       const { pool, account } = placement.allocation;
       const answers = placement.request === undefined ? 'anything' : 'requests';
-      const key = `${placement.frameworkId} ${pool.agentId} ${answers} ${account.role.name}`;
-      const group = groups.get(key);
-      if (group === undefined) groups.set(key, [placement]);
-      else group.push(placement);
-    }
+      return `${placement.frameworkId} ${pool.agentId} ${answers} ${account.role.name}`;
+    });
     const made: Offer[] = [];
     const messages = new Map<Framework, OfferMessage[]>();
     for (const placed of groups.values()) {

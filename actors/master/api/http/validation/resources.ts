@@ -4,11 +4,9 @@
  */
 import type { Mesos } from '#protocol/mesos/messages.ts';
 import { validateMesosId, validateMesosRoleName } from '#protocol/mesos/name-validation.ts';
+import { roundScalar } from '#protocol/resources/resources.ts';
 
 type Resource = Mesos<'Resource'>;
-
-/** Scalars have three decimals. */
-const rounded = (value: number) => Math.round(value * 1000) / 1000;
 
 /** Validates each resource on its own. */
 export function validateResources(resources: readonly Resource[]): string | undefined {
@@ -49,7 +47,7 @@ export function validateRevocableMix(
 export function sumAmount(resources: readonly Resource[], name: string): number | undefined {
   let sum = 0;
   for (const one of resources) if (one.name === name) sum += one.scalar?.value ?? 0;
-  return rounded(sum) || undefined;
+  return roundScalar(sum) || undefined;
 }
 
 function validateValue({ name, type, scalar, ranges, set, disk }: Resource): string | undefined {
@@ -60,7 +58,7 @@ function validateValue({ name, type, scalar, ranges, set, disk }: Resource): str
     return `Invalid ${type.toLowerCase()} resource`;
   const value = scalar?.value ?? 0;
   if (!Number.isFinite(value)) return 'Invalid scalar resource: infinite value';
-  if (value !== 0 && rounded(value) <= 0) return 'Invalid scalar resource: value <= 0';
+  if (value !== 0 && roundScalar(value) <= 0) return 'Invalid scalar resource: value <= 0';
   const ordered = ranges?.range?.toSorted((a, b) => a.begin - b.begin) ?? [];
   if (ordered.some(({ begin, end }) => begin > end)) return 'Invalid ranges resource: begin > end';
   if (ordered.some(({ begin }, at) => at > 0 && begin <= ordered[at - 1]!.end))
@@ -109,6 +107,6 @@ function formatResource({
   const allocated = allocation_info ? `(allocated: ${allocation_info.role ?? ''})` : '';
   const head = `${name}${allocated}${revocable ? '{REV}' : ''}`;
   if (type === 'SET') return `${head}:{${set?.item?.join(', ') ?? ''}}`;
-  if (type !== 'RANGES') return `${head}:${rounded(scalar?.value ?? 0)}`;
+  if (type !== 'RANGES') return `${head}:${roundScalar(scalar?.value ?? 0)}`;
   return `${head}:[${ranges?.range?.map(({ begin, end }) => `${begin}-${end}`).join(', ') ?? ''}]`;
 }
