@@ -5,11 +5,45 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { completionScripts, shells } from '../completion/scripts.ts';
-import { freePlaceholders, sources } from '../completion/sources.ts';
+import { sources } from '../completion/sources.ts';
 import { getPlaceholder, visibleCommands } from '../completion/target.ts';
 import { createProgram } from '../program.ts';
 import { FakeCluster, taskView } from '../testing/fake-cluster.ts';
 import { addDown, addUp } from '../up/commands.ts';
+
+/** Placeholders for free-form values, which have no completion. */
+const freePlaceholders: readonly string[] = [
+  ...['words', 'mode', 'directories', 'program', 'path[:target', 'port[/udp'],
+  ...['arguments', 'variable', 'amounts', 'value', 'values', 'index', 'prefix', 'SIGNAL@TIME'],
+  ...[
+    'acl',
+    'address',
+    'addresses',
+    'amount',
+    'uri',
+    'attempts',
+    'codes',
+    'factor',
+    'position',
+    'count',
+    'data',
+    'expression',
+    'indices',
+    'key',
+    'line',
+    'n',
+    'name',
+    'NAME=AMOUNT',
+    'NAME=VALUE',
+    'names',
+    'number',
+    'owner',
+    'port',
+    'rule',
+    'size',
+  ],
+  ...['server', 'time', 'url', 'user:password', 'new-context'],
+];
 
 let home: string;
 let cluster: FakeCluster;

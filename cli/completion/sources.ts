@@ -63,40 +63,6 @@ export const sources: Readonly<Record<string, Source>> = {
   command: 'commands',
 };
 
-/** Placeholders for free-form values, which have no completion. */
-export const freePlaceholders: readonly string[] = [
-  ...['words', 'mode', 'directories', 'program', 'path[:target', 'port[/udp'],
-  ...['arguments', 'variable', 'amounts', 'value', 'values', 'index', 'prefix', 'SIGNAL@TIME'],
-  ...[
-    'acl',
-    'address',
-    'addresses',
-    'amount',
-    'uri',
-    'attempts',
-    'codes',
-    'factor',
-    'position',
-    'count',
-    'data',
-    'expression',
-    'indices',
-    'key',
-    'line',
-    'n',
-    'name',
-    'NAME=AMOUNT',
-    'NAME=VALUE',
-    'names',
-    'number',
-    'owner',
-    'port',
-    'rule',
-    'size',
-  ],
-  ...['server', 'time', 'url', 'user:password', 'new-context'],
-];
-
 function toCandidates(values: readonly string[]): SourceResult {
   return { candidates: values.map((value) => ({ value })) };
 }
