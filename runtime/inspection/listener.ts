@@ -20,7 +20,7 @@ import {
 } from '#protocol/cluster/inspection-api.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { toValidationError } from '#protocol/core/validation.ts';
+import { parseRequest } from '#protocol/core/validation.ts';
 import {
   ANY_HOST,
   createSubjects,
@@ -150,7 +150,9 @@ export class InspectionListener {
   }
 
   private handleReply(payload: Uint8Array): void {
-    const value = this.tryParse('an answer', () => validate(replySchema, decode(payload).value));
+    const value = this.tryParse('an answer', () =>
+      parseRequest(replySchema, decode(payload).value),
+    );
     if (value === undefined) return;
     if ('error' in value) {
       this.reportError(`${value.error.code}: ${value.error.message}`);
@@ -280,17 +282,8 @@ export class InspectionListener {
 function parseEvent(payload: Uint8Array): InspectionEvent {
   const { format, value } = decode(payload);
   if (format !== 'json') throw new MesozooError('BAD_REQUEST', 'expected JSON');
-  validate(inspectionEventSchema, value);
+  parseRequest(inspectionEventSchema, value);
   return value as unknown as InspectionEvent;
-}
-
-function validate<Schema extends z.ZodType>(
-  schema: Schema,
-  value: Record<string, unknown>,
-): z.output<Schema> {
-  const read = schema.safeParse(value);
-  if (!read.success) throw toValidationError(read.error, value);
-  return read.data;
 }
 
 function toTargetKey({ kind, id, detail }: InspectStartInput): string {

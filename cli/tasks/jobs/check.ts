@@ -6,6 +6,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { SubmitEnvironment } from '../options/submit-environment.ts';
+import { badArgument } from './document.ts';
 import type { Job, JobDependency, JobTask } from './job.ts';
 
 /**
@@ -75,8 +76,4 @@ function checkElements(task: JobTask, { elements }: JobDependency, other: JobTas
   for (const index of parseIndices(elements) ?? indicesOf(task))
     if (available.positionOf(index) === undefined)
       throw badArgument(`dependsOn: "${other.name}" has no element ${index}`);
-}
-
-function badArgument(message: string): MesozooError {
-  return new MesozooError('BAD_ARGUMENT', message);
 }

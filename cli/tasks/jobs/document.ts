@@ -83,6 +83,6 @@ function parseYamlOrJson(text: string, source: string, remedy: string): unknown 
   }
 }
 
-function badArgument(message: string, cause?: unknown): MesozooError {
+export function badArgument(message: string, cause?: unknown): MesozooError {
   return new MesozooError('BAD_ARGUMENT', message, { cause });
 }

@@ -3,11 +3,10 @@
  * file by name. The tasks are sorted topologically; submit.ts submits them.
  */
 import { z } from 'zod';
-import { MesozooError } from '#protocol/core/errors.ts';
 import { buildJobFileSchema, jobDependencies, jobSecrets } from '#protocol/tasks/job-file.ts';
 import { type Dependency, type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
-import { formatIssue, parseFields, readText } from './document.ts';
+import { badArgument, formatIssue, parseFields, readText } from './document.ts';
 
 export interface JobDependency extends Partial<Omit<Dependency, 'taskId'>> {
   /** The name of another task of the job. */
@@ -120,8 +119,4 @@ function formatCycle(stack: readonly string[], name: string): string {
 
 function formatIssues(error: z.ZodError): string {
   return error.issues.map(formatIssue).join('; ');
-}
-
-function badArgument(message: string): MesozooError {
-  return new MesozooError('BAD_ARGUMENT', message);
 }
