@@ -10,6 +10,7 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { succeeds, tryRead } from '#runtime/basics/try-read.ts';
 
 /** Returns false if the directory is not writable. */
 export function makeLink(program: string, link: string, mayMakeDirectory: boolean): boolean {
@@ -27,21 +28,12 @@ export function makeLink(program: string, link: string, mayMakeDirectory: boolea
 
 /** Like a shell, skips a directory of the PATH that is closed, as a home on NFS is to root. */
 export function pathExists(path: string): boolean {
-  try {
-    lstatSync(path);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => lstatSync(path));
 }
 
 /** Returns undefined for a dangling link. */
 export function resolveLink(path: string): string | undefined {
-  try {
-    return realpathSync(path);
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => realpathSync(path));
 }
 
 /**

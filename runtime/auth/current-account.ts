@@ -1,4 +1,5 @@
 import { homedir, userInfo } from 'node:os';
+import { tryRead } from '../basics/try-read.ts';
 
 /** Remembered, because the lookup blocks while a name service is slow. */
 let known: { readonly uid: number; readonly username: string } | undefined;
@@ -18,9 +19,5 @@ export function getCurrentAccount(): string {
 
 /** Returns `/`, as Docker does, if HOME is not set and the uid has no account. */
 export function getHomeDirectory(): string {
-  try {
-    return homedir();
-  } catch {
-    return '/';
-  }
+  return tryRead(homedir) ?? '/';
 }

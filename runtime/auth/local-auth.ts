@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { getLoginOwner, type Login, toAccountLoginName } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
+import { succeeds, tryRead } from '../basics/try-read.ts';
 import { getCurrentAccount } from './current-account.ts';
 import { type Membership, parseMembership } from './membership.ts';
 
@@ -122,12 +123,7 @@ function isOwnLogin(login: Login, requestedOwner: string | undefined): boolean {
 
 /** Fails in a sandbox that has its own /tmp. */
 function createProof(path: string): boolean {
-  try {
-    mkdirSync(path, PROOF_MODE);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => mkdirSync(path, PROOF_MODE));
 }
 
 export function send(socket: Socket, message: object): void {
@@ -161,10 +157,6 @@ export function createMessageReader(
     }
     const line = text.slice(0, text.indexOf('\n'));
     text = text.slice(line.length + 1);
-    try {
-      return { ...JSON.parse(line) };
-    } catch {
-      return undefined;
-    }
+    return tryRead(() => ({ ...JSON.parse(line) }));
   };
 }

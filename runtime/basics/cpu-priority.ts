@@ -5,11 +5,14 @@
  *
  * Linux keeps a nice value for each thread, and one for each session's autogroup. Outside cpu
  * cgroups, only the autogroup's counts against other sessions (sched(7)).
+ *
+ * Priorities are best effort: the right may be missing, and the process may have exited.
  */
 import { readdirSync, writeFileSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { readStat } from './process-stat.ts';
+import { succeeds } from './try-read.ts';
 
 /** Ten nice levels are a factor of about nine in cpu weight. */
 const DEFAULT_LEVELS = 10;
@@ -73,14 +76,4 @@ function setNice(pid: number, nice: number): boolean {
 
 function isSessionLeader(pid: number): boolean {
   return readStat(pid)?.session === pid;
-}
-
-/** Priorities are best effort: the right may be missing, and the process may have exited. */
-function succeeds(action: () => void): boolean {
-  try {
-    action();
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -20,6 +20,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { decodeIdentity } from '#actors/coord/log/identity.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 import {
   createClusterRecord,
   DataDirectory,
@@ -123,10 +124,6 @@ export function inheritOwner(path: string): void {
 }
 
 function readClusterId(identityPath: string): string | [] {
-  try {
-    return decodeIdentity(readFileSync(identityPath)).clusterId || [];
-  } catch {
-    // Reading this coord's state reports the damage.
-    return [];
-  }
+  // Reading this coord's state reports any damage.
+  return tryRead(() => decodeIdentity(readFileSync(identityPath)).clusterId) || [];
 }

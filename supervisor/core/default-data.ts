@@ -2,10 +2,11 @@
  * Finds the data directory of a command without `--data`. Imports little: every command loads this
  * file.
  */
-import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { tryReadText } from '#runtime/basics/try-read.ts';
 import { isPackage } from '#runtime/process/version.ts';
 import { DEFAULT_DATA_DIRECTORY } from './paths.ts';
 
@@ -77,9 +78,6 @@ export function findOtherHost(path: string): string | undefined {
 
 /** Returns the host that last ran a data directory. The recorded pids are valid only there. */
 export function readOwner(path: string): string | undefined {
-  try {
-    return readFileSync(join(path, HOSTNAME_FILE), 'utf8').trim();
-  } catch {
-    return undefined; // No host has claimed the directory.
-  }
+  // The file is missing until a host has claimed the directory.
+  return tryReadText(join(path, HOSTNAME_FILE))?.trim();
 }

@@ -3,6 +3,7 @@ import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { succeeds } from '#runtime/basics/try-read.ts';
 import { isPackage } from '#runtime/process/version.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
@@ -37,12 +38,5 @@ export function which(program: string): string | undefined {
   return directories
     .filter((directory) => directory !== '')
     .map((directory) => join(directory, program))
-    .find((path) => {
-      try {
-        accessSync(path, constants.X_OK);
-        return true;
-      } catch {
-        return false;
-      }
-    });
+    .find((path) => succeeds(() => accessSync(path, constants.X_OK)));
 }

@@ -5,6 +5,7 @@
 
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { tryRead } from '#runtime/basics/try-read.ts';
 import { type NatsAddress, readAddress } from '#runtime/nats/login/address.ts';
 import type { ProcessesRecord } from '#supervisor/config/data-directory.ts';
 import { findDefaultData, findOtherHost } from '#supervisor/core/default-data.ts';
@@ -15,12 +16,9 @@ import type { Config } from './config-schema.ts';
 
 /** Returns undefined for the default address. Skips schema validation, which would slow every command. */
 export async function findLocalAddress(workingDirectory: string): Promise<NatsAddress | undefined> {
-  let directory: string;
-  try {
-    directory = findDefaultData(workingDirectory);
-  } catch {
-    return undefined; // The working directory was deleted, or the home cannot be read.
-  }
+  const directory = tryRead(() => findDefaultData(workingDirectory));
+  // The working directory was deleted, or the home cannot be read.
+  if (directory === undefined) return undefined;
   const { supervisor, natsUrl, portOffset } =
     readOwnFile<ProcessesRecord>(directory, 'processes.json') ?? {};
   if (!supervisor || typeof natsUrl !== 'string') return undefined;

@@ -9,6 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { succeeds } from '../../basics/try-read.ts';
 
 const buffer = Buffer.alloc(16 * 1024);
 
@@ -85,12 +86,7 @@ export function write(path: string, value: string | number): void {
 }
 
 export function tryToWrite(path: string, value: string | number): boolean {
-  try {
-    write(path, value);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => write(path, value));
 }
 
 export function listChildCgroups(directory: string): string[] {

@@ -10,6 +10,7 @@ import { basename, dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { tryRead } from '../../basics/try-read.ts';
 import { read } from './files.ts';
 
 export const CGROUP_MOUNT = '/sys/fs/cgroup';
@@ -219,12 +220,8 @@ function startSessionHolder(from: Unit): (slice: string | undefined) => void {
 }
 
 function isLingering(): boolean {
-  try {
-    return existsSync(join('/var/lib/systemd/linger', userInfo().username));
-  } catch {
-    // This uid has no account.
-    return false;
-  }
+  // `userInfo` throws if this uid has no account.
+  return tryRead(() => existsSync(join('/var/lib/systemd/linger', userInfo().username))) ?? false;
 }
 
 function readCgroup(pid: number | 'self'): string {

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { readlinkSync } from 'node:fs';
 import { Duplex } from 'node:stream';
 import { getSystemErrorName } from 'node:util';
+import { tryRead } from '../../basics/try-read.ts';
 import { findProgram } from './programs.ts';
 
 /** Writes the errno of `connect` to descriptor 3, and then copies both ways until one side ends. */
@@ -24,11 +25,7 @@ export const NOT_ENTERED = "nsenter cannot enter the container's network";
 
 /** Returns undefined if the process has exited, or the agent has no power over it. */
 export function readNamespace(pid: number, kind: 'mnt' | 'user'): string | undefined {
-  try {
-    return readlinkSync(`/proc/${pid}/ns/${kind}`);
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readlinkSync(`/proc/${pid}/ns/${kind}`));
 }
 
 /** Never true for root, because the owner of a namespace could control a process that enters it. */

@@ -16,6 +16,7 @@ import {
   requireValid,
 } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { tryRead } from '../../../basics/try-read.ts';
 
 /** An engine that creates fifty containers at once can take half a minute to respond. */
 const IDLE_TIMEOUT_MS = 120_000;
@@ -158,11 +159,7 @@ async function readError(response: IncomingMessage): Promise<EngineError> {
 
 /** Extracts the message from the body of an error response. */
 export function parseErrorMessage(body: string): string {
-  try {
-    return String(JSON.parse(body).message);
-  } catch {
-    return body.trim();
-  }
+  return tryRead(() => String(JSON.parse(body).message)) ?? body.trim();
 }
 
 /** Encodes the `filters` query parameter. */

@@ -4,7 +4,7 @@ import { accessSync, constants, existsSync, globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { anyText, parseChecked, record } from '#protocol/core/checks.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
-import { tryReadText } from '#runtime/basics/try-read.ts';
+import { succeeds, tryReadText } from '#runtime/basics/try-read.ts';
 import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
 import { readMissingLimits } from '../../cgroups/missing-limits.ts';
 import { CLOSED_VOLUMES } from '../../host/closed-volumes.ts';
@@ -85,10 +85,5 @@ function isOwn(path: string): boolean {
 }
 
 function isWritable(path: string): boolean {
-  try {
-    accessSync(path, constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => accessSync(path, constants.W_OK));
 }

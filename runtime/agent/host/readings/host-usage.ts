@@ -1,6 +1,7 @@
 /** Implements the HostUsage port on Linux. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import type { HostReading, HostUsage } from '#actors/ports/host-usage.ts';
+import { tryRead } from '../../../basics/try-read.ts';
 import type { Nvidia } from './nvidia.ts';
 import { TimedProgram, toReasonLine } from './timed-program.ts';
 
@@ -83,13 +84,9 @@ function readListeningPorts(): Set<number> {
 }
 
 function* readLines(path: string): Generator<string> {
-  let descriptor: number;
-  try {
-    descriptor = openSync(path, 'r');
-  } catch {
-    // A kernel without IPv6 has no such table.
-    return;
-  }
+  const descriptor = tryRead(() => openSync(path, 'r'));
+  // A kernel without IPv6 has no such table.
+  if (descriptor === undefined) return;
   try {
     const bytes = Buffer.alloc(4096);
     let rest = '';
