@@ -108,6 +108,15 @@ test('a dry run lists the agents that lack the directory; without agents the tas
   });
 });
 
+test('a task is not called too large for an agent that only lacks its directory', () => {
+  agent('head', '1:2:3');
+  cluster.agent('gpu1', master, { gpus: 2 });
+  cluster.run(4_000);
+  const plan = (gpus: number) => cluster.ask('task.plan', { ...request, resources: { gpus } });
+  expect(plan(1).summary).toContain('any allowed agent has: its directory');
+  expect(plan(3).summary).toContain('any agent has');
+});
+
 test('one agent is probed on behalf of all that recently had the directory', () => {
   const all = ['a1', 'a2', 'a3'].map((id) => agent(id, '1:2:3'));
   cluster.run(4_000);

@@ -288,8 +288,10 @@ export class Explainer {
       };
     if (isShort('account', 'constraint', 'tooSmall'))
       return {
-        summary: 'it asks for more than any agent has: it waits for a large enough agent',
-        remedy: 'ask for less, or start a larger agent',
+        summary: isShort('tooSmall')
+          ? 'it asks for more than any agent has: it waits for a large enough agent'
+          : 'it asks for more than any allowed agent has: its directory, account or constraints rule out the larger ones',
+        remedy: `ask for less, or ${isShort('tooSmall') ? 'start' : 'let it use'} a larger agent`,
         waitingFor: 'resources',
         tooLarge: true,
         ...common,
