@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { systemClock } from './clock.ts';
+import { pauseEventLoop, systemClock } from './clock.ts';
 
 const YEAR_MS = 365 * 24 * 3600 * 1000;
 
@@ -20,4 +20,15 @@ test('a timer can wait for a year, and can be cancelled at any time', () => {
   vi.advanceTimersByTime(1);
   expect(waited).toHaveBeenCalledOnce();
   expect(cancelled).not.toHaveBeenCalled();
+});
+
+test('a pause begins after all pending microtasks, and before the next input', async () => {
+  vi.useRealTimers();
+  using wait = vi.spyOn(Atomics, 'wait');
+  pauseEventLoop(1.5);
+  for (let microtasks = 0; microtasks < 10; microtasks++) await undefined;
+  expect(wait).not.toHaveBeenCalled();
+  await new Promise(setImmediate);
+  expect(wait).toHaveBeenCalledExactlyOnceWith(expect.anything(), 0, 0, 1.5);
+  expect(wait).toHaveReturnedWith('timed-out');
 });

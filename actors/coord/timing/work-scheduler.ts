@@ -17,7 +17,7 @@ const SPENDS_PER_CLOCK_READING = 16;
 export class WorkScheduler {
   /** Set by the applier while it has paused within an operation. */
   isWriting = false;
-  /** Requests and steps in this slice. Accepting a write counts at most once. */
+  /** Requests and steps in this slice. Accepting a write counts at most once, except a `multi`. */
   spendCount = 0;
   private readonly clock: Clock;
   private readonly sliceUs: number;
