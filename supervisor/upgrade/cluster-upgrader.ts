@@ -156,12 +156,12 @@ export class ClusterUpgrader {
     for (let first = 0; first < hosts.length; first += HOSTS_PER_ORDER_MAX) {
       const batch = hosts.slice(first, first + HOSTS_PER_ORDER_MAX);
       const order = { id: randomUUID(), hosts: batch.map(({ key }) => key), action, timeoutMs };
-      await this.update(() => ({ order }));
+      await this.writeOrder(order);
       try {
         await this.waitUntil(() => this.findSilentHosts(batch, order.id), waitMs);
       } finally {
         // A host that returns much later must not restart without a health check.
-        await this.update(() => ({ order: undefined }));
+        await this.writeOrder(undefined);
       }
     }
   }
@@ -185,6 +185,11 @@ export class ClusterUpgrader {
         `the cluster is ${problem.status} (${problem.message}): repair it, or add --force`
       );
     });
+  }
+
+  /** Waits for the quorum, which may be electing a leader after a restart. */
+  private writeOrder(order: UpgradeRecord['order']): Promise<void> {
+    return this.waitUntil(() => this.update(() => ({ order })).then(() => undefined));
   }
 
   private async findSilentHosts(hosts: readonly UpgradeHost[], orderId: string) {

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { formatVersions, listIncompatibleFormats } from '#protocol/core/formats.ts';
 import { isOlderRelease, releaseVersion } from '#runtime/process/version.ts';
 import { DataDirectory } from '../config/data-directory.ts';
@@ -66,13 +67,13 @@ function createCluster(rollout: object = { state: 'upgraded', target }) {
       }
     },
   };
-  const connect = () =>
+  const connect = (timeoutMs = 0) =>
     Object.assign(
       new ClusterUpgrader({
         store,
         hasHosts: true,
         reporter: { success: () => undefined },
-        timeoutMs: 0,
+        timeoutMs,
       } as never),
       {
         waitUntilHealthy: async () => void steps.push('health'),
@@ -89,6 +90,16 @@ test('a rollback restarts the leader last, and checks health around each host', 
     'health, rollback worker, health, rollback follower, health, rollback leader, health',
   );
   expect(await connect().read()).toMatchObject({ state: 'idle', target: undefined });
+});
+
+test('an order is given and withdrawn although the quorum is away for a while', async () => {
+  const upgrader = createCluster().connect(60_000);
+  const { update } = upgrader.store;
+  let writes = 0;
+  upgrader.store.update = (change) =>
+    ++writes % 2 === 1 ? Promise.reject(new MesozooError('TIMEOUT')) : update(change);
+  expect(await upgrader.queryHosts()).toMatchObject(Array(3).fill({ version: target.version }));
+  expect((await upgrader.read()).order).toBeUndefined();
 });
 
 test('finalizing needs the release on every host, and then lets hosts join', async () => {
