@@ -21,6 +21,8 @@ const SERVICES = [
 
 export class DrillCluster {
   readonly lab: Lab;
+  /** Where colleagues log in by their account. */
+  loginHosts: readonly string[] = HOSTS;
   private readonly random: SeededRandom;
   private readonly avoided = new Set<string>();
   /** Settles when all commands that were started on a host have ended. */
@@ -33,11 +35,16 @@ export class DrillCluster {
 
   async start(): Promise<void> {
     const { lab } = this;
-    const head = await lab.startCluster();
+    await lab.startCluster();
     for (const name of SERVERS.slice(1))
       await lab.join(await lab.addHost(name), '--coord --master');
     await lab.join(await lab.addHost(GPU_HOST, { gpus: 2 }), '--trust-accounts');
     await this.waitUntilHealthy();
+    await this.deployServices();
+  }
+
+  async deployServices(): Promise<void> {
+    const head = this.getHost('head');
     const deployments = SERVICES.map(({ owner, ...fields }) => {
       const service = {
         ...fields,
@@ -70,7 +77,7 @@ export class DrillCluster {
 
   /** Root is an operator only on the servers. */
   async run(script: string, account: Account = 'root'): Promise<CommandResult & { host: string }> {
-    const host = this.pickSoundHost(account === 'root' ? SERVERS : HOSTS);
+    const host = this.pickSoundHost(account === 'root' ? SERVERS : this.loginHosts);
     const result = this.getHost(host).run(script, account);
     this.commands.set(host, Promise.all([this.commands.get(host), result]));
     return { ...(await result), host };
@@ -111,9 +118,9 @@ export class DrillCluster {
     });
   }
 
-  async waitForServices(): Promise<void> {
+  async waitForServices(hosts = HOSTS): Promise<void> {
     for (const { name, listen } of SERVICES)
-      for (const host of HOSTS)
+      for (const host of hosts)
         await waitFor(`${name} answers on ${host}`, async () => {
           const { all } = await this.getHost(host).run(`curl -sS -m 10 127.0.0.1:${listen}`);
           return all === `${name}\n` ? [] : [all];

@@ -32,9 +32,7 @@ export async function runDrill(seed: number, entries: readonly string[]): Promis
       .run(rounds)
       .catch((error) => timeline.fail(error));
     if (timeline.failures.length === 0) return;
-    const directory = mkdtempSync(join(tmpdir(), `mesozoo-drill-${seed}-`));
-    writeFileSync(join(directory, 'timeline.txt'), timeline.text);
-    await saveEvidence(lab, directory);
+    const directory = await saveEvidence(lab, timeline, `drill-${seed}`);
     const settings = `DRILL_SEED=${seed} DRILL_FAULTS=${entries}`;
     throw new Error([`${settings} has failed; see ${directory}`, ...timeline.failures].join('\n'));
   } finally {
@@ -172,7 +170,10 @@ function mayOverlap(rounds: readonly Round[]): boolean {
   );
 }
 
-async function saveEvidence(lab: Lab, directory: string): Promise<void> {
+/** Returns a new directory with the timeline, the homes and all logs. */
+export async function saveEvidence(lab: Lab, timeline: Timeline, label: string): Promise<string> {
+  const directory = mkdtempSync(join(tmpdir(), `mesozoo-${label}-`));
+  writeFileSync(join(directory, 'timeline.txt'), timeline.text);
   await lab.saveLogs(directory);
   for (const name of ['jobs.log', 'exports/home'])
     cpSync(join(lab.outside, name), join(directory, name), { recursive: true });
@@ -180,4 +181,5 @@ async function saveEvidence(lab: Lab, directory: string): Promise<void> {
     const { all } = await host.run('ps -ef --forest; mesozoo status; mesozoo host ls');
     writeFileSync(join(directory, host.name, 'state.txt'), all);
   }
+  return directory;
 }

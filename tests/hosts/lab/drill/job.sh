@@ -10,11 +10,11 @@ exec 9>>"/mnt/locks/$SLURM_JOB_ID.$part"
 flock --nonblock 9 || record overlap
 record start
 
-if [ "$kind" = steps ]; then
+[ "$kind" = steps ] || while [ -e "/mnt/held/$SLURM_JOB_NAME" ]; do sleep 0.5; done
+if [[ $kind = steps || $kind = late-steps ]]; then
   hosts=$(srun /mnt/job.sh rank "$seconds")
   [ "$(sort -u <<<"$hosts" | wc -l)" = 2 ]
 else
-  while [ -e "/mnt/held/$SLURM_JOB_NAME" ]; do sleep 0.5; done
   sleep "$seconds"
 fi
 case $kind in

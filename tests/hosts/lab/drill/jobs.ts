@@ -16,8 +16,8 @@ import { type Timeline, waitFor } from './timeline.ts';
 export interface Submission {
   readonly name: string;
   readonly owner: Colleague;
-  /** See job.sh. */
-  readonly kind: 'plain' | 'gpu' | 'steps' | 'chain';
+  /** See job.sh. `steps` is held inside its step, and `late-steps` before it. */
+  readonly kind: 'plain' | 'gpu' | 'steps' | 'late-steps' | 'chain';
   readonly seconds: number;
   readonly elements?: number;
   readonly hosts?: readonly string[];
@@ -77,9 +77,9 @@ export class Jobs {
     ).length;
   }
 
-  waitUntilEnded(): Promise<void> {
+  waitUntilEnded(jobs: Iterable<{ name: string }> = this.listExpected()): Promise<void> {
     // squeue also lists the instances of services.
-    const names = [...this.listExpected()].map(({ name }) => name);
+    const names = [...jobs].map(({ name }) => name);
     return waitFor('all jobs have ended', async () => {
       const { all } = await this.cluster.run(`squeue -h -n ${names} -o "%i %j %T %R"`);
       return all.split('\n').filter(Boolean);

@@ -1,0 +1,224 @@
+/** Follows docs/guides/upgrading.md on four hosts that the real previous release has installed. */
+import { copyFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
+import { releaseVersion } from '#runtime/process/version.ts';
+import { SeededRandom } from '#simulation/core/random.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
+import { packCheckout } from '#tests/operations/upgrade/release.ts';
+import { DrillCluster, GPU_HOST, HOSTS, SERVERS } from './drill/cluster.ts';
+import { saveEvidence } from './drill/drill.ts';
+import { faults } from './drill/faults.ts';
+import { Jobs, type Submission } from './drill/jobs.ts';
+import { Timeline, waitFor } from './drill/timeline.ts';
+import { DATA } from './host.ts';
+import { Lab } from './lab.ts';
+
+const TIMEOUT_MS = 1_800_000;
+/** Leaves room for short jobs beside the long ones and the services. The unit keeps the variable. */
+const WITH_CPUS = 'MESOZOO_CPUS=5';
+const LINK_SLURM = 'command -v sbatch || ln -s "$(mesozoo slurm path)"/* /usr/local/bin';
+/** They run from before the first upgrade. A chain submits a successor at its end. */
+const LONG_JOBS: Submission[] = [
+  { name: 'long-head', owner: 'ada', kind: 'chain', hosts: ['head'], seconds: 0 },
+  { name: 'long-n1', owner: 'bob', kind: 'chain', hosts: ['n1'], seconds: 0 },
+  { name: 'long-n2', owner: 'ada', kind: 'plain', hosts: ['n2'], seconds: 0 },
+  { name: 'long-gpu-a', owner: 'ada', kind: 'gpu', seconds: 0 },
+  { name: 'long-gpu-b', owner: 'bob', kind: 'gpu', seconds: 0 },
+];
+/** As the guide warns, an upgrade from 1.2 may requeue it although it is in no step. It must complete. */
+const TWO_HOST_JOB: Submission = {
+  name: 'long-steps',
+  owner: 'bob',
+  kind: 'late-steps',
+  hosts: ['head', GPU_HOST],
+  seconds: 0,
+};
+/** The new release starts it, and its step begins after the rollback. */
+const ROLLED_BACK_JOB: Submission = {
+  name: 'rolled-back',
+  owner: 'ada',
+  kind: 'late-steps',
+  hosts: ['n1', 'n2'],
+  seconds: 0,
+};
+
+const timeline = new Timeline();
+const znodes: string[] = [];
+let lab: Lab;
+let cluster: DrillCluster;
+let jobs: Jobs;
+
+beforeAll(async () => {
+  lab = await Lab.open({ packageFile: (await buildEarlierRelease(PREVIOUS_RELEASE)).packageFile });
+  copyFileSync(await packCheckout(), join(lab.outside, 'next.tgz'));
+  cluster = new DrillCluster(lab, new SeededRandom(1));
+  // The previous release cannot trust an agent-only host with its accounts.
+  cluster.loginHosts = SERVERS;
+  jobs = new Jobs(cluster, timeline);
+}, TIMEOUT_MS);
+afterAll(() => lab.close(), TIMEOUT_MS);
+
+test('a busy lab is upgraded, rolled back, upgraded and finalized', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  onTestFailed(
+    async () => timeline.note(`see ${await saveEvidence(lab, timeline, 'upgrade')}`),
+    TIMEOUT_MS,
+  );
+  await installPreviousRelease();
+  await cluster.deployServices();
+  for (const job of [...LONG_JOBS, TWO_HOST_JOB]) await jobs.startHeld(job);
+  await useCluster('installed', PREVIOUS_RELEASE);
+  const instances = await listInstances();
+
+  await run('head', 'head -c 24 /dev/urandom | base64 >passphrase');
+  await run('head', 'mesozoo backup save before.backup --passphrase-file passphrase');
+  await run('head', 'mesozoo upgrade /mnt/next.tgz --dry-run');
+  await runBesideArray('head', 'mesozoo upgrade /mnt/next.tgz');
+  await useCluster('upgraded', releaseVersion);
+
+  await jobs.startHeld(ROLLED_BACK_JOB);
+  await runBesideArray('n1', 'mesozoo upgrade rollback');
+  jobs.release(ROLLED_BACK_JOB);
+  await jobs.waitUntilEnded([ROLLED_BACK_JOB]);
+  await useCluster('rolled-back', PREVIOUS_RELEASE);
+
+  await runBesideArray('n2', 'mesozoo upgrade /mnt/next.tgz');
+  await useCluster('upgraded-again', releaseVersion);
+  expect(listRestartedJobs()).toEqual([]);
+  expect(await listInstances()).toEqual(instances);
+
+  // The host's unit and installation are still those of the previous release.
+  await injectAndHeal('power-cut', 'n2');
+  await useCluster('power-cut', releaseVersion);
+
+  expect(await run('head', 'mesozoo upgrade finalize')).toContain(`version is ${releaseVersion}`);
+  for (const name of HOSTS) await replaceRemainder(name);
+  await run('head', `mesozoo host invite --host ${GPU_HOST} --trust-accounts`);
+  cluster.loginHosts = HOSTS;
+  await useCluster('finalized', releaseVersion);
+
+  for (const name of znodes) expect(jobs.countStarts(buildQueuedJob(name)), name).toBe(0);
+  for (const job of [...LONG_JOBS, TWO_HOST_JOB]) jobs.release(job);
+  await jobs.waitUntilEnded();
+  expect(listRestartedJobs()).toEqual(['long-n2']);
+
+  await injectAndHeal('new-address', GPU_HOST);
+  await injectAndHeal('power-cut', 'head');
+  await lab.join(await lab.addHost('n3'));
+  await useCluster('joined', releaseVersion);
+  expect(await cluster.getHost(GPU_HOST).runOk('srun -w n3 id -un', 'bob')).toBe('bob');
+  await jobs.waitUntilEnded();
+  await jobs.check();
+  expect(timeline.failures).toEqual([]);
+  await run('head', 'mesozoo status');
+});
+
+async function installPreviousRelease(): Promise<void> {
+  const head = await lab.addInstalledHost('head');
+  await run('head', `${WITH_CPUS} mesozoo up --at-boot --no-example --data ${DATA}`);
+  for (const name of HOSTS.slice(1)) {
+    const isServer = SERVERS.includes(name);
+    const host = await lab.addHost(name, { gpus: isServer ? 0 : 2 });
+    const command = await head.runOk(`mesozoo host invite ${isServer ? '--coord --master' : ''}`);
+    await host.runOk(`${WITH_CPUS} ${command} --at-boot`);
+  }
+  for (const name of SERVERS) await run(name, LINK_SLURM);
+  await cluster.waitUntilHealthy();
+}
+
+/** The guide's "Afterwards", and the changelog's steps for each host. */
+async function replaceRemainder(name: string): Promise<void> {
+  const install =
+    name === 'head'
+      ? 'npm install -g --prefix /usr/local --offline --omit=optional /mnt/next.tgz'
+      : `${await cluster.runOk('mesozoo host invite')} --install-only`;
+  await cluster.getHost(name).runOk(install);
+  expect(listReleases(await run(name, 'mesozoo --version'))).toEqual([releaseVersion]);
+  await run(name, LINK_SLURM);
+  await run(name, `kill $(cat ${DATA}/proxy/proxy.pid)`);
+  await run(name, 'mesozoo up --unset address');
+  await run(name, `${WITH_CPUS} mesozoo up --at-boot`);
+}
+
+/** Checks the health, releases, services and earlier znodes. Leaves a znode and a queued job. */
+async function useCluster(stage: string, release: string): Promise<void> {
+  const hosts = lab.hosts.map(({ name }) => name);
+  await cluster.waitUntilHealthy();
+  await cluster.waitForServices(hosts);
+  expect(listReleases(await run('head', 'mesozoo status'))).toEqual([release]);
+  const rows = (await run('head', 'mesozoo upgrade status')).split('\n');
+  for (const name of hosts)
+    expect(listReleases(rows.find((row) => row.startsWith(`${name} `))), name).toEqual([release]);
+
+  for (const name of znodes) expect(await cluster.runOk(`mesozoo zk get /${name}`)).toBe(name);
+  await cluster.runOk(`mesozoo zk create /${stage} ${stage}`);
+  znodes.push(stage);
+
+  await jobs.submit(buildQueuedJob(stage));
+  const { out, all } = await cluster.run(`srun -N ${hosts.length} hostname`, 'ada');
+  expect(out.trim().split('\n').sort(), all).toEqual(hosts.sort());
+}
+
+/** It waits until the long jobs free the GPUs. */
+function buildQueuedJob(stage: string): Submission {
+  return {
+    name: `queued-${stage}`,
+    owner: 'cy@ad.example.org',
+    kind: 'gpu',
+    elements: 2,
+    seconds: 0,
+  };
+}
+
+/** Short jobs start and end while the command restarts the hosts. */
+async function runBesideArray(host: string, command: string): Promise<void> {
+  const array: Submission = {
+    name: `short-${host}`,
+    owner: 'bob',
+    kind: 'plain',
+    elements: 20,
+    seconds: 15,
+  };
+  await jobs.submit(array);
+  await run(host, `${command} --timeout 10m`);
+  await jobs.waitUntilEnded([array]);
+  expect(jobs.countStarts(array)).toBe(array.elements);
+}
+
+async function injectAndHeal(kind: 'power-cut' | 'new-address', name: string): Promise<void> {
+  timeline.note(`${kind}@${name}`);
+  await cluster.avoid(name);
+  const heal = await faults[kind].inject(cluster.getHost(name), cluster);
+  await waitFor(`${name} is down`, async () => {
+    const { all } = await cluster.run('mesozoo host ls');
+    return new RegExp(`^${name} +\\S+ +(away|down) `, 'm').test(all) ? [] : [all];
+  });
+  await heal();
+  await cluster.waitUntilRecovered(name, true);
+  cluster.useAgain(name);
+}
+
+async function run(host: string, script: string): Promise<string> {
+  const output = await cluster.getHost(host).runOk(`exec 2>&1; ${script}`, 'root', TIMEOUT_MS);
+  timeline.note(`root on ${host}: ${script}\n${output}`);
+  return output;
+}
+
+const listRestartedJobs = () =>
+  [...LONG_JOBS, ROLLED_BACK_JOB]
+    .filter((job) => jobs.countStarts(job) !== 1)
+    .map(({ name }) => name);
+
+/** Returns the host and pid of each instance of the services. */
+async function listInstances(): Promise<string[]> {
+  const script = String.raw`pgrep -f '^python3 -m http\.server' | sed "s/^/$HOSTNAME:/"`;
+  const outputs = await Promise.all(lab.hosts.map((host) => host.runOk(script)));
+  const instances = outputs.flatMap((output) => output.split('\n')).filter(Boolean);
+  expect(instances).toHaveLength(3);
+  return instances;
+}
+
+/** Returns the distinct versions in a command's output, without their commits. */
+const listReleases = (text = '') => [...new Set(text.match(/\d+\.\d+\.\d+(-dev)?(?=\+)/g))];
