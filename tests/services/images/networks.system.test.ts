@@ -58,7 +58,7 @@ const getStatus = (name: string) => host.request<ServiceStatus>('service.status'
 const listNetworks = async (prefix: string) =>
   (await host.docker('network', 'ls', '-q', `--filter=name=mesozoo-${prefix}`)).match(/\w+/g) ?? [];
 
-function apply(file: { name: string }): Promise<string> {
+function apply(file: { name: string; services: object }): Promise<string> {
   const directory = host.write(file.name, { 'app.json': JSON.stringify(file) });
   return host.shell(`mesozoo service apply ${directory}/app.json 2>&1`);
 }
@@ -139,6 +139,10 @@ test('the networks of a removed application go, and a pruned one returns', async
 });
 
 test('an address outlasts kill -9 of the agents and a restart of the engine', async () => {
+  // Otherwise the application moves, to another subnet, if the other agent finds the engine first.
+  const { agentId } = (await getStatus('blog-db')).instances[0]!;
+  const db = { ...common, constraints: [{ attribute: 'agentId', equals: agentId }] };
+  await apply({ ...blog, services: { db } });
   const address = await getAddress('blog-db');
   const { children } = new DataDirectory(`${host.directory}/.mesozoo`).readProcesses();
   const agents = children.filter(({ name }) => name.startsWith('agent'));
