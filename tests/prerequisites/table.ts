@@ -5,8 +5,10 @@
 import { join } from 'node:path';
 import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { ensurePythonTools, ensureSubmitit } from '../cluster/slurm/python-tools.ts';
+import { installOnce } from '../hosts/lab/packages.ts';
 import { ensureLatestNats } from '../hosts/latest-nats.ts';
 import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients/install.ts';
+import { packCheckout } from '../operations/upgrade/release.ts';
 import { findBrowser } from '../support/browser.ts';
 import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
 import { findGo } from '../support/go.ts';
@@ -209,6 +211,8 @@ const table = {
       libwrap0: library('libwrap'),
     },
     unpacked: { 'openssh-server': 'sshd' },
+    // Otherwise each file installs it, and the first lab that runs starves the other installs.
+    download: ["the lab's installation of mesozoo", () => packCheckout().then(installOnce)],
   },
   Apptainer: {
     suites: ['tests/hosts/lab/guides.'],
