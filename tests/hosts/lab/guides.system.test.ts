@@ -222,7 +222,8 @@ test('a job whose step loses its home on another node runs again', { timeout }, 
 
 test('status names the full disk of the only server', { timeout }, async () => {
   await head.fillDisk();
-  const writeAndAsk = 'timeout 5 mesozoo submit --detach -- true; mesozoo status';
+  // The coords go on until they have filled the preallocated part of their logs.
+  const writeAndAsk = 'seq 100000 | timeout 20 mesozoo zk create -s /filler- -; mesozoo status';
   await expect
     .poll(async () => (await head.run(writeAndAsk)).all, { timeout: 120_000 })
     .toContain('on this host, the disk of /var/lib/mesozoo is full');
