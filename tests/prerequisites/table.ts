@@ -211,7 +211,7 @@ const table = {
       libwrap0: library('libwrap'),
     },
     unpacked: { 'openssh-server': 'sshd' },
-    // Otherwise each file installs it, and the first lab that runs starves the other installs.
+    // Test files must not install the package: a lab that already runs would starve npm.
     download: ["the lab's installation of mesozoo", () => packCheckout().then(installOnce)],
   },
   Apptainer: {

@@ -24,13 +24,13 @@ exec 3>&1 >&2
 ip link set lo up
 mount -t tmpfs -o mode=755 none /mnt
 mkdir /mnt/bin /mnt/work
-# Without .mesozoo, a package that runs as root would keep its data in /var/lib.
-mkdir -m 711 /mnt/work/.mesozoo
 cp -rL "$1" /mnt/mesozoo
 cp "$2" /mnt/bin/nats-server
 echo 00000000-0000-4000-8000-000000000000 >/mnt/boot_id
 mount --bind /mnt/boot_id /proc/sys/kernel/random/boot_id
 cd /mnt/work
+# Without .mesozoo, a package that runs as root would keep its data in /var/lib.
+mkdir -m 711 .mesozoo
 
 mesozoo() {
   env -i PATH=/mnt/bin:/usr/bin:/bin XDG_CONFIG_HOME=/mnt/config MESOZOO_HISTORY_DAYS=3650 \

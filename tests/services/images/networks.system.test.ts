@@ -139,7 +139,7 @@ test('the networks of a removed application go, and a pruned one returns', async
 });
 
 test('an address outlasts kill -9 of the agents and a restart of the engine', async () => {
-  // Otherwise the application moves, to another subnet, if the other agent finds the engine first.
+  // An unpinned application moves to the other agent's subnet if that agent finds the engine first.
   const { agentId } = (await getStatus('blog-db')).instances[0]!;
   const db = { ...common, constraints: [{ attribute: 'agentId', equals: agentId }] };
   await apply({ ...blog, services: { db } });
