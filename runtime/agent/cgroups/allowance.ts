@@ -19,7 +19,7 @@ export function listAncestry(directory: string): string[] {
 
 /** Returns the lowest limits of these cgroups. */
 export function readAllowance(directories: readonly string[]): Allowance {
-  const all = directories.map(readLimits);
+  const all = [...new Set(directories)].map(readLimits);
   const findLowest = (name: keyof Allowance) => Math.min(...all.map((limits) => limits[name]));
   return {
     cpus: findLowest('cpus'),
@@ -29,7 +29,9 @@ export function readAllowance(directories: readonly string[]): Allowance {
 }
 
 function readLimits(directory: string): Allowance {
-  const readFile = (name: string) => read(join(directory, name)).trim();
+  // Most of these files are missing, and an exception costs far more than this check.
+  const readFile = (name: string) =>
+    existsSync(`${directory}/${name}`) ? read(`${directory}/${name}`).trim() : '';
   const [quota, period] = (
     readFile('cpu.max') || `${readFile('cpu.cfs_quota_us')} ${readFile('cpu.cfs_period_us')}`
   ).split(' ');
