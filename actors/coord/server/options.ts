@@ -21,8 +21,8 @@ export type CoordPorts = Ports & {
   readonly http?: Http;
   /** Absent if Kerberos authentication is disabled. */
   readonly gss?: Gss | undefined;
-  /** Delays all input after this turn, once the turn's output is sent. Absent in virtual time. */
-  readonly pauseInput?: (durationMs: number) => void;
+  /** Delays all input after this turn, once the turn's output is sent. Undefined in virtual time. */
+  readonly pauseInput: ((durationMs: number) => void) | undefined;
 };
 
 export interface CoordOptions {
