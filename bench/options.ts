@@ -7,7 +7,12 @@ export function readOptions<const Options extends ParseArgsOptionsConfig>(option
     process.exit(0);
   }
   try {
-    return parseArgs({ options }).values;
+    const { values } = parseArgs({ options });
+    // The help prints a repeatable option's values with commas, so users type them that way.
+    for (const [name, value] of Object.entries(values))
+      if (Array.isArray(value))
+        Object.assign(values, { [name]: value.flatMap((list) => list.split(',')) });
+    return values;
   } catch (error) {
     console.error(`${(error as Error).message}\n${formatOptions(options)}`);
     process.exit(2);

@@ -31,8 +31,11 @@ test('compares the ensembles within each round', () => {
   expect(tableOf(comparisons.all, 'ours')[1]?.[3]).toBe('3.00×');
 });
 
-test('reports the median and the range of all rounds', () => {
-  const comparisons = new Comparisons();
-  for (const value of [300, 100, 200]) comparisons.add('ours', { what: 'set', unit: '/s' }, value);
-  expect(tableOf(comparisons.all, 'ours')[1]?.[1]).toBe('200 /s (100 to 300)');
-});
+test.each([{ rounds: [300, 100, 200] }, { rounds: [300, 100] }])(
+  'reports the median and the range of the rounds $rounds',
+  ({ rounds }) => {
+    const comparisons = new Comparisons();
+    for (const value of rounds) comparisons.add('ours', { what: 'set', unit: '/s' }, value);
+    expect(tableOf(comparisons.all, 'ours')[1]?.[1]).toBe('200 /s (100 to 300)');
+  },
+);

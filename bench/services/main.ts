@@ -36,7 +36,7 @@ const options = readOptions({
   system: { type: 'string', multiple: true, default: Object.keys(systems) },
 });
 const rounds = Number(options.rounds);
-const only = options.only.flatMap((names) => names.split(','));
+const { only } = options;
 if (
   !(Number.isInteger(rounds) && rounds >= 1) ||
   !only.every((name) => scenarioNames.includes(name)) ||
