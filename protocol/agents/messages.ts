@@ -178,6 +178,7 @@ const masterMessages = {
   registered: {
     /** Counts the registrations with this leader, from 1. */
     serial: optional(numberIn(1, Number.MAX_SAFE_INTEGER)),
+    round: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
     pingIntervalMs: milliseconds,
     pingTimeoutMs: numberIn(1, 86_400_000),
     abandon: list(attemptId),
@@ -447,6 +448,8 @@ const agentMessages = {
     attempts: list(attemptReport),
     /** The `serial` of this leader's last `registered`, or 0. */
     afterSerial: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
+    /** The same in a registration and its retries. A master of 1.3 echoes it in `registered`. */
+    round: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
     /** No master has accepted this incarnation yet: the host has rebooted, or is a copy. */
     isNewcomer: optional(flag),
   },

@@ -162,6 +162,22 @@ describe('registration', () => {
     expect(world.processes.launches).toHaveLength(1);
   });
 
+  it('is not completed by a delayed reply to an earlier one, which a stale launch follows', () => {
+    const world = AgentWorld.registered();
+    const { round } = world.messages('register')[0]!;
+    world.answers = false;
+    world.run(20_000);
+    const timing = { pingIntervalMs: 1000, pingTimeoutMs: 5000 };
+    world.sendFromMaster({ type: 'registered', round, abandon: [], ...timing });
+    world.launch('a.1');
+    expect(world.processes.launches).toEqual([]);
+
+    world.answers = true;
+    world.run(5000);
+    world.launch('b.1');
+    expect(world.processes.launches).toMatchObject([{ sandbox: 'b.1' }]);
+  });
+
   it.each([
     ['never, if it was abandoned', true, 0],
     ['after it, where it is still wanted', false, 1],

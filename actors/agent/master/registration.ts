@@ -95,6 +95,8 @@ export class Registration {
    */
   private isRejected = false;
   private attemptCount = 0;
+  /** Counts how often the agent has become registered. */
+  private round = 0;
   /** Set if the leader has announced the end of its recovery. */
   private spreadMs: number | undefined;
   private lastMessageAtMs = 0;
@@ -318,13 +320,13 @@ export class Registration {
   // ── Statechart actions ──────────────────────────────────────────────────────────────────────────────────
 
   private register(): void {
-    const { leader } = this;
+    const { leader, round, isNewcomer } = this;
     if (leader === undefined) return;
     const info = { ...this.deps.info(), protocolVersion: formatVersions.agentProtocol };
     const attempts = this.deps.reports();
     const { epoch } = leader;
     const afterSerial = this.lastReply?.epoch === epoch ? this.lastReply.serial : 0;
-    const fields = { info, epoch, afterSerial, ...(this.isNewcomer && { isNewcomer: true }) };
+    const fields = { info, epoch, afterSerial, round, ...(isNewcomer && { isNewcomer }) };
     try {
       this.send(leader.masterId, { type: 'register', ...fields, attempts });
       this.sentAllUpdates = true;
@@ -347,9 +349,14 @@ export class Registration {
     });
   }
 
-  private onEpochStored({ epoch, abandon, serial }: MasterMessages['registered']): void {
+  private onEpochStored({ epoch, abandon, serial, round }: MasterMessages['registered']): void {
     const { leader } = this;
     if (leader?.epoch !== epoch) return;
+    if (this.lifecycle.matches('registering')) {
+      // Launches that the master has abandoned since may follow the reply to an earlier round.
+      if (round !== undefined && round !== this.round) return;
+      this.round += 1;
+    }
     const first = this.registeredEpoch !== epoch || !this.lifecycle.matches('registered');
     this.registeredEpoch = epoch;
     this.spreadMs = undefined;

@@ -239,6 +239,7 @@ export class AgentWorld {
         pingIntervalMs: 1000,
         pingTimeoutMs: 5000,
         abandon: this.abandon,
+        round: message.round,
       });
       if (!this.acknowledges) return;
       for (const { unacknowledged } of message.attempts)

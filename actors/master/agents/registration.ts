@@ -16,7 +16,7 @@
  * retries rarely, but it is not added to the registry.
  */
 
-import type { AgentMessages, AttemptReport } from '#protocol/agents/messages.ts';
+import type { AgentMessages, AttemptReport, MasterMessages } from '#protocol/agents/messages.ts';
 import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
 import { NOTHING, subtractResources } from '#protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
@@ -69,6 +69,8 @@ const ORPHAN_OWNER = { frameworkId: 'orphans' as FrameworkId, role: DEFAULT_ROLE
 /** With more agents than this, a new leader logs reregistrations at debug level. */
 const AGENTS_LOGGED_MAX = 1000;
 
+type Reply = Pick<MasterMessages['registered'], 'abandon' | 'serial' | 'round' | 'isRejected'>;
+
 export class RegistrationHandler {
   private readonly deps: RegistrationHandlerDeps;
   /** The number of the latest registration of any agent. */
@@ -117,7 +119,7 @@ export class RegistrationHandler {
     this.reconcileMissing(agent, attempts, afterSerial);
     this.scheduleReportRequest(agent);
     this.deps.hosts.recordPresence(agent);
-    this.confirm(agentId, abandon);
+    this.confirm(agentId, { abandon, serial: this.serial, round: message.round });
   }
 
   /**
@@ -133,11 +135,8 @@ export class RegistrationHandler {
     });
     for (const { unacknowledged } of attempts)
       for (const update of unacknowledged) this.deps.updates.receive(agentId, update);
-    this.confirm(
-      agentId,
-      attempts.map(({ attemptId }) => attemptId),
-      true,
-    );
+    const abandon = attempts.map(({ attemptId }) => attemptId);
+    this.confirm(agentId, { abandon, isRejected: true });
   }
 
   /** The agent has stored this leader's epoch, so it can be activated. */
@@ -268,9 +267,8 @@ export class RegistrationHandler {
     });
   }
 
-  private confirm(agentId: AgentId, abandon: readonly AttemptId[], isRejected = false): void {
+  private confirm(agentId: AgentId, reply: Reply): void {
     const { pingIntervalMs, pingTimeoutMs } = this.deps.timing;
-    const { serial } = this;
     const getIncarnation = () => this.deps.agents.get(agentId)?.incarnation;
     const incarnation = getIncarnation();
     // The state that makes these attempts orphans must be committed before the agent kills them.
@@ -280,8 +278,7 @@ export class RegistrationHandler {
         type: 'registered',
         pingIntervalMs,
         pingTimeoutMs,
-        abandon,
-        ...(isRejected ? { isRejected } : { serial }),
+        ...reply,
         hasUsers: !this.deps.users.isEmpty,
         clusterVersion: this.deps.clusterVersion.current,
       });

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { unpack } from '#protocol/core/codec.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
@@ -65,6 +66,18 @@ describe('agents that become unreachable', () => {
     cluster.run(15_000);
     expect(agent.abandoned).toContain(orphan);
     expect(agent.started).toHaveLength(2);
+  });
+
+  test('one that registers again can tell which of its registrations a reply answers', () => {
+    const { cluster, agents } = withUnreachableAgents(1, 0);
+    const agent = agents[0]!;
+    const received: unknown[] = [];
+    agent.ports.transport.subscribe(`mz.agent.to.${agent.agentId}`, ({ payload }) => {
+      received.push(unpack(payload));
+    });
+    agent.register(undefined, 7);
+    cluster.run(100);
+    expect(received).toContainEqual(expect.objectContaining({ type: 'registered', round: 7 }));
   });
 
   test.each([

@@ -143,10 +143,11 @@ export class FakeAgent {
     );
   }
 
-  register(afterSerial?: number): void {
+  register(afterSerial?: number, round?: number): void {
     this.send({
       type: 'register',
       afterSerial,
+      round,
       epoch: this.leaderEpoch,
       info: {
         hostname: `${this.agentId}.host`,
