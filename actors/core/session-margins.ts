@@ -8,7 +8,7 @@
  * | ours | timeout − `clientMarginMs` | timeout |
  * | ZooKeeper's | `localReplyWindowMs` + `zookeeperReadTimeoutMs` | timeout + `expiryGraceMs` |
  *
- * The leader does not count its own pauses, and a new leader counts from its election. Both only
+ * The leader discounts its own pauses, and a new leader counts from its election. Both only
  * lengthen the wait.
  *
  * `reportIntervalMs` is how often coords report active sessions to the leader. Our client learns it

@@ -61,14 +61,17 @@ describe('session expiry', () => {
       expiry.touch(idOf(1), fromMs + 200, 700);
       return expired;
     });
-    expect(due[0]).toEqual([idOf(0), 7700]);
+    expect(due[0]).toEqual([idOf(0), 6000]);
     expect(due.map(([id]) => id)).not.toContain(idOf(1));
   });
 
-  it('happens under a leader that checks only once between its pauses', () => {
+  it.each([
+    { pauses: 'short pauses, which count in part', periodMs: 1500, expiryMs: 7500 },
+    { pauses: 'long pauses, which do not count', periodMs: 3000, expiryMs: 33_000 },
+  ])('happens under a leader that checks only once between $pauses', ({ periodMs, expiryMs }) => {
     const { run } = world(1);
-    const times = Array.from({ length: 13 }, (_, round) => round * 1500);
-    expect(times.flatMap((atMs) => run(atMs, atMs))).toEqual([[idOf(0), 16_500]]);
+    const times = Array.from({ length: 13 }, (_, round) => round * periodMs);
+    expect(times.flatMap((atMs) => run(atMs, atMs))).toEqual([[idOf(0), expiryMs]]);
   });
 
   it('happens soon after the timeout of a silent session, and never before', () => {
@@ -140,10 +143,10 @@ describe('session expiry', () => {
     expect(run(1200, 4000)).toHaveLength(1);
   });
 
-  it('does not count a pause, and adds nothing else', () => {
+  it.each([1600, 4000])('does not count a single pause of %i ms, and adds nothing else', (ms) => {
     const { run } = world(1);
     run(0, 1000);
-    expect(run(5200, 9000)).toEqual([[idOf(0), 6200]]);
+    expect(run(1200 + ms, 9000)).toEqual([[idOf(0), 2200 + ms]]);
   });
 
   it.each([0, 4100])('counts from a pause if a report of %i ms ago follows it', (agoMs) => {

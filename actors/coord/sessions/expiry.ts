@@ -24,6 +24,11 @@ const BUCKET_MS = 25;
 const PROBE_LEAD_MS = 400;
 /** Most sessions examined in one call; all of them can time out together. */
 const CHECKS_MAX = 1000;
+/**
+ * Busy followers tolerate a leader that keeps pausing for up to `lengthMaxMs`. Its sessions must
+ * still expire, so a share of each pause that follows another `withinMs` counts as running time.
+ */
+const REPEATED_PAUSE = { withinMs: 1000, lengthMaxMs: 2000, countedShare: 0.25 } as const;
 
 type KnownSessions = Pick<ZnodeState, 'session' | 'sessions'>;
 
@@ -163,7 +168,11 @@ export class SessionExpiry {
   /** Converts the current monotonic time. A report may be the first input after a pause. */
   private readRunningTime(nowMs: number): number {
     if (nowMs > this.checkDueMs) {
-      this.pausedTotalMs += nowMs - this.checkDueMs;
+      const { withinMs, lengthMaxMs, countedShare } = REPEATED_PAUSE;
+      const pauseMs = nowMs - this.checkDueMs;
+      const isRepeated = this.checkDueMs - this.pausedTotalMs - this.lastPauseMs < withinMs;
+      const countedMs = isRepeated && pauseMs <= lengthMaxMs ? countedShare * pauseMs : 0;
+      this.pausedTotalMs += pauseMs - countedMs;
       this.checkDueMs = nowMs;
       this.lastPauseMs = nowMs - this.pausedTotalMs;
     }
