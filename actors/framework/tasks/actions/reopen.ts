@@ -50,5 +50,9 @@ function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): void {
   if (request.requeue === false) throw createError('was submitted with --no-requeue');
   if (taskStore.get(id) !== task) throw createError('has been archived');
   if (element?.array.chart.state === 'TASK_KILLING') throw createError('its array is being killed');
+  // Only an element that was created ahead of its turn can have ended in a blocked array.
+  const array = element?.isEarly && task.attempts === 0 ? element.array : undefined;
+  if (array?.chart.isFinal && array.request.dependsOn.length > 0)
+    throw createError('never ran, so the dependencies of its array may not be met');
   validateTimes(request, clock.wallMs());
 }

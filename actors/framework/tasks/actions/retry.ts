@@ -20,13 +20,14 @@ import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import {
   type Dependency,
+  normalizeDependencies,
   SAME_ELEMENT,
   type TaskChanges,
   type TaskRequest,
 } from '#protocol/tasks/task-request.ts';
 import { finalTaskStates, isFinal } from '#protocol/tasks/task-states.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { findProducers, inheritArtifacts } from '../files/files.ts';
+import { inheritArtifacts } from '../files/files.ts';
 import type { LeaseTracker } from '../lifecycle/lease-tracker.ts';
 import type { ArrayProgress } from '../model/array-progress.ts';
 import { Condition } from '../model/condition.ts';
@@ -333,11 +334,8 @@ function remapDependencies(
   task: Task,
   array: TaskRequest['array'],
 ): Dependency[] {
-  const inherited = task.element
-    ? findProducers(taskStore, task.element.array).filter(
-        ({ elements }) => elements !== SAME_ELEMENT,
-      )
-    : [];
+  const ofArray = task.element ? normalizeDependencies(task.element.array.request) : [];
+  const inherited = ofArray.filter(({ elements }) => elements !== SAME_ELEMENT);
   return resolveConditions(taskStore, {
     dependsOn: [...task.request.dependsOn, ...inherited],
   }).flatMap(({ on, dependency }) => {

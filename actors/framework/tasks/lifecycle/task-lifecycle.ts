@@ -161,7 +161,7 @@ export class TaskLifecycle implements TaskTransitions {
     this.inspected?.added(task);
     this.armTimers(task);
     const details = { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' } as const;
-    // An array that has elements has already waited for its dependencies.
+    // An array is reopened only if it has already waited for its dependencies (actions/reopen.ts).
     if (array === undefined) this.dependencies.track(task, details);
     else this.unblock(task, details);
     if (task.chart.state === 'TASK_BLOCKED') this.recordState(task, details);
