@@ -143,6 +143,18 @@ export const agentMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'older-reply-completes-registration',
+    description: 'After a delayed reply, an agent starts a launch that its master has given up.',
+    fix: '211b1d06',
+    edits: [
+      {
+        file: 'actors/agent/master/registration.ts',
+        find: 'if (round !== undefined && round !== this.round) return;',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'stopping-agent-loses-tasks',
     description:
       'A stopping agent reports the launches that it refuses as lost, so they are not requeued.',

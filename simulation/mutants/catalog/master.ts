@@ -268,6 +268,18 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'reopened-element-skips-dependencies',
+    description: 'Requeuing an element unblocks an array whose dependencies were never met.',
+    fix: '3fa16653',
+    edits: [
+      {
+        file: 'actors/framework/tasks/actions/reopen.ts',
+        find: 'array.request.dependsOn.length > 0',
+        replace: 'false',
+      },
+    ],
+  },
+  {
     name: 'release-holds-array',
     description: 'A repeated release holds its array until its last slice.',
     edits: [
