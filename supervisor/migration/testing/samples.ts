@@ -24,6 +24,8 @@ export interface Reported {
 
 export function unpackSample(name: (typeof SAMPLES)[number], directory: string): Reported {
   mkdirSync(directory, { recursive: true });
-  extractSync({ file: join(import.meta.dirname, `${name}.tar.gz`), cwd: directory });
+  // The tutorial uses this one, so it must be in the package.
+  const location = name === 'plain-3.10' ? '../../../examples/zookeeper' : '.';
+  extractSync({ file: join(import.meta.dirname, location, `${name}.tar.gz`), cwd: directory });
   return JSON.parse(readFileSync(join(directory, 'expected.json'), 'utf8'));
 }
