@@ -95,8 +95,8 @@ export class Registration {
    */
   private isRejected = false;
   private attemptCount = 0;
-  /** Counts how often the agent has become registered. */
-  private round = 0;
+  /** Rises with each completed registration, from a value that differs between restarts. */
+  private round: number;
   /** Set if the leader has announced the end of its recovery. */
   private spreadMs: number | undefined;
   private lastMessageAtMs = 0;
@@ -110,6 +110,7 @@ export class Registration {
     this.deps = deps;
     this.identity = deps.identity;
     this.highestEpoch = deps.identity.epoch;
+    this.round = deps.clock.wallMs();
     const machine = agentMachine.provide({
       actions: {
         register: () => this.register(),
