@@ -72,25 +72,38 @@ test('a task that was killed while it waited waits for all its dependencies agai
   expect(cluster.get(taskId).attempts).toBe(1);
 });
 
-test.each(['dependency', 'array'] as const)(
-  "an element does not run without its array's dependency, after a kill of the %s",
-  (killed) => {
-    const { submit } = start();
-    const dependency = submit({ held: true });
-    const array = submit({ array: { indices: '1-3' }, dependsOn: [dependency] });
-    const taskId = `${array}_2`;
-    // This makes the element a task of its own while the array is still blocked.
-    cluster.ask('task.hold', { taskId });
-    cluster.ask('task.release', { taskId });
-    cluster.ask('task.kill', { taskId: { dependency, array }[killed] });
-    cluster.run(500);
+function expectUnmetDependencies(taskId: string): void {
+  const refusal = { error: { message: expect.stringContaining('are not met') } };
+  cluster.run(500);
+  expect(requeue(taskId)).toMatchObject(refusal);
+  expect(cluster.ask('task.retry', { taskId })).toMatchObject(refusal);
+}
 
-    expect(requeue(taskId)).toMatchObject({ error: { code: 'TASK_ENDED' } });
-    expect(cluster.ask('task.retry', { taskId })).toMatchObject(
-      killed === 'array' ? { state: 'TASK_BLOCKED' } : { error: { code: 'BAD_REQUEST' } },
-    );
-  },
-);
+test('an element of a blocked array runs again only once the dependency is met', () => {
+  const { submit } = start();
+  const first = submit({ held: true });
+  const id = submit({ array: { indices: '1-3' }, dependsOn: [{ taskId: first, when: 'ended' }] });
+  const taskId = `${id}_2`;
+  // This makes the element a task of its own while the array is still blocked.
+  cluster.ask('task.hold', { taskId });
+  cluster.ask('task.release', { taskId });
+  cluster.ask('task.kill', { taskId: id });
+  expectUnmetDependencies(taskId);
+
+  cluster.ask('task.kill', { taskId: first });
+  requeue(taskId);
+  cluster.run(500);
+  expect(cluster.get(taskId).attempts).toBe(1);
+});
+
+test('a queued element does not run again if its array has got a dependency that fails', () => {
+  const { submit } = start();
+  const first = submit({ held: true });
+  const id = submit({ array: { indices: '1-3' }, resources: { cpus: 64 } });
+  cluster.ask('task.change', { taskId: id, changes: { dependsOn: [first] } });
+  cluster.ask('task.kill', { taskId: first });
+  expectUnmetDependencies(`${id}_1`);
+});
 
 test('elements reopen their array, which finishes when they have', () => {
   const { master, restarts, submit, finish } = start();

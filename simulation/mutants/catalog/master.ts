@@ -274,8 +274,8 @@ export const masterMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/tasks/actions/reopen.ts',
-        find: 'array.request.dependsOn.length > 0',
-        replace: 'false',
+        find: 'if (element?.array.chart.isFinal)',
+        replace: 'if (false)',
       },
     ],
   },

@@ -8,6 +8,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { Archiver } from '../history/archiver.ts';
 import { validateTimes } from '../model/request.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
+import { requireArrayDependencies } from '../store/dependencies.ts';
 import { recordTimeLimit, resolveTimeLimit } from '../submit/time-limits.ts';
 import type { ChangeDeps } from './change.ts';
 import { refuseForService } from './kill.ts';
@@ -50,9 +51,6 @@ function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): void {
   if (request.requeue === false) throw createError('was submitted with --no-requeue');
   if (taskStore.get(id) !== task) throw createError('has been archived');
   if (element?.array.chart.state === 'TASK_KILLING') throw createError('its array is being killed');
-  // Only an element that was created ahead of its turn can have ended in a blocked array.
-  const array = element?.isEarly && task.attempts === 0 ? element.array : undefined;
-  if (array?.chart.isFinal && array.request.dependsOn.length > 0)
-    throw createError('never ran, so the dependencies of its array may not be met');
+  if (element?.array.chart.isFinal) requireArrayDependencies(taskStore, task);
   validateTimes(request, clock.wallMs());
 }

@@ -20,14 +20,13 @@ import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import {
   type Dependency,
-  normalizeDependencies,
   SAME_ELEMENT,
   type TaskChanges,
   type TaskRequest,
 } from '#protocol/tasks/task-request.ts';
 import { finalTaskStates, isFinal } from '#protocol/tasks/task-states.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { inheritArtifacts } from '../files/files.ts';
+import { findProducers, inheritArtifacts } from '../files/files.ts';
 import type { LeaseTracker } from '../lifecycle/lease-tracker.ts';
 import type { ArrayProgress } from '../model/array-progress.ts';
 import { Condition } from '../model/condition.ts';
@@ -38,7 +37,7 @@ import { getSubmittedTask, type Task } from '../model/task.ts';
 import { decodeTaskNode } from '../model/task-codec.ts';
 import { requireControl } from '../queries/authorization.ts';
 import { selectPage } from '../queries/list.ts';
-import { resolveConditions } from '../store/dependencies.ts';
+import { requireArrayDependencies, resolveConditions } from '../store/dependencies.ts';
 import { findTask, type TaskStore } from '../store/task-store.ts';
 import { actOnEach, type BulkRequest, type Target } from './bulk.ts';
 import { refuseForService } from './kill.ts';
@@ -334,8 +333,12 @@ function remapDependencies(
   task: Task,
   array: TaskRequest['array'],
 ): Dependency[] {
-  const ofArray = task.element ? normalizeDependencies(task.element.array.request) : [];
-  const inherited = ofArray.filter(({ elements }) => elements !== SAME_ELEMENT);
+  requireArrayDependencies(taskStore, task);
+  const inherited = task.element
+    ? findProducers(taskStore, task.element.array).filter(
+        ({ elements }) => elements !== SAME_ELEMENT,
+      )
+    : [];
   return resolveConditions(taskStore, {
     dependsOn: [...task.request.dependsOn, ...inherited],
   }).flatMap(({ on, dependency }) => {

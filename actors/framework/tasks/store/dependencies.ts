@@ -25,6 +25,17 @@ export function resolveConditions(
   });
 }
 
+/** Throws BAD_REQUEST for an element that never ran, unless its array's dependencies are met. */
+export function requireArrayDependencies(taskStore: TaskStore, { element, attempts }: Task): void {
+  if (element === undefined || attempts > 0) return;
+  const { id, request } = element.array;
+  if (evaluateAll(resolveConditions(taskStore, request), request.dependsOnAny).verdict !== 'met')
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `the dependencies of the array ${id} are not met: wait for them, or retry the array`,
+    );
+}
+
 /** The maximum number of elements in all dependencies of one request. */
 const ELEMENTS_MAX = 4_000_000;
 
