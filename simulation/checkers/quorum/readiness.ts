@@ -23,8 +23,12 @@ export class ReadinessChecker implements TrafficListener {
   /** How long each coord has been ready since its last contact. */
   private readonly silentMs = new Map<CoordNode, number>();
   private readonly resigned = new Set<CoordNode>();
+  /** A quiescent coord has frequent turns too, while it writes a snapshot. */
+  private readonly quiescentUntilMs = new Map<CoordNode, number>();
+  private readonly world: World;
 
   constructor(world: World, coords: readonly CoordNode[]) {
+    this.world = world;
     const { electionTimeoutMs } = { ...defaultTiming, ...world.tuning.coordTiming };
     for (const node of coords) {
       let lastTurnMs = 0;
@@ -32,6 +36,7 @@ export class ReadinessChecker implements TrafficListener {
         const gapMs = world.nowMs - lastTurnMs;
         lastTurnMs = world.nowMs;
         if (gapMs > TURN_GAP_MS_MAX || !needsContact(node)) return;
+        if (world.nowMs < (this.quiescentUntilMs.get(node) ?? 0)) return;
         const silentMs = (this.silentMs.get(node) ?? 0) + gapMs;
         this.silentMs.set(node, silentMs);
         const timeouts = TIMEOUTS_MAX[this.resigned.has(node) ? 'afterResigning' : 'usual'];
@@ -44,12 +49,19 @@ export class ReadinessChecker implements TrafficListener {
     }
   }
 
-  sent(sender: CoordNode, { type }: CoordMessage): void {
-    if (type === 'leaving') this.resigned.add(sender);
+  sent(sender: CoordNode, message: CoordMessage): void {
+    if (message.type === 'leaving') this.resigned.add(sender);
+    this.recordQuiescence(sender, message);
   }
 
-  received(receiver: CoordNode, { type }: CoordMessage): void {
-    if (CONTACTS.includes(type)) this.silentMs.set(receiver, 0);
+  received(receiver: CoordNode, message: CoordMessage): void {
+    if (CONTACTS.includes(message.type)) this.silentMs.set(receiver, 0);
+    this.recordQuiescence(receiver, message);
+  }
+
+  private recordQuiescence(node: CoordNode, message: CoordMessage): void {
+    if (message.type === 'quiesce')
+      this.quiescentUntilMs.set(node, this.world.nowMs + message.intervalMs);
   }
 }
 
