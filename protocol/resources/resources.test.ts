@@ -17,6 +17,11 @@ import {
 
 const some = (fields: Partial<StandardResources>): Resources => ({ ...NOTHING, ...fields });
 
+test.each(['cpus', 'mem', 'licence'])('releasing %s with four decimals leaves no rest', (name) => {
+  const amount = { ...NOTHING, [name]: 0.0015 };
+  expect(subtractResources(addResources(NOTHING, amount), amount)).toEqual(NOTHING);
+});
+
 describe('takeRequested', () => {
   const agent = some({
     cpus: 2,

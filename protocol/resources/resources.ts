@@ -87,12 +87,13 @@ export function roundScalar(value: number): number {
   return Math.round(value * 1000) / 1000;
 }
 
+/** Rounds `b` first, as `subtractResources` does, so that each exactly undoes the other. */
 export function addResources(a: Resources, b: Resources): Resources {
   const standard = {
-    cpus: roundScalar(a.cpus + b.cpus),
-    mem: roundScalar(a.mem + b.mem),
-    disk: roundScalar(a.disk + b.disk),
-    gpus: roundScalar(a.gpus + b.gpus),
+    cpus: roundScalar(a.cpus + roundScalar(b.cpus)),
+    mem: roundScalar(a.mem + roundScalar(b.mem)),
+    disk: roundScalar(a.disk + roundScalar(b.disk)),
+    gpus: roundScalar(a.gpus + roundScalar(b.gpus)),
     ports: mergePorts(a.ports, b.ports),
   };
   return withCustomSums(standard, a, b, 1);
@@ -103,10 +104,10 @@ export function addResources(a: Resources, b: Resources): Resources {
  */
 export function subtractResources(a: Resources, b: Resources): Resources {
   const standard = {
-    cpus: roundScalar(a.cpus - b.cpus),
-    mem: roundScalar(a.mem - b.mem),
-    disk: roundScalar(a.disk - b.disk),
-    gpus: roundScalar(a.gpus - b.gpus),
+    cpus: roundScalar(a.cpus - roundScalar(b.cpus)),
+    mem: roundScalar(a.mem - roundScalar(b.mem)),
+    disk: roundScalar(a.disk - roundScalar(b.disk)),
+    gpus: roundScalar(a.gpus - roundScalar(b.gpus)),
     ports: subtractPorts(a.ports, b.ports),
   };
   return withCustomSums(standard, a, b, -1);
@@ -206,7 +207,7 @@ function withCustomSums(standard: StandardResources, a: Resources, b: Resources,
   const ofA = listCustomNames(a);
   const ofB = listCustomNames(b);
   if (ofA.length === 0 && ofB.length === 0) return standard as Resources;
-  const sum = (name: string) => getAmount(a, name) + sign * getAmount(b, name);
+  const sum = (name: string) => getAmount(a, name) + sign * roundScalar(getAmount(b, name));
   return withCustom(standard, new Set([...ofA, ...ofB]), sum);
 }
 
