@@ -75,3 +75,8 @@ it.each([
 ])('the rules %j are rejected', (rules, message) => {
   expect(() => parseNameRules(rules)).toThrow(message);
 });
+
+it('a pattern that is too large is rejected with the rules, and not at a login', () => {
+  const rules = `RULE:[1:$1]s/${'a'.repeat(100_000)}/b/`;
+  expect(() => parseNameRules(rules)).toThrow(expect.objectContaining({ code: 'BAD_ARGUMENT' }));
+});

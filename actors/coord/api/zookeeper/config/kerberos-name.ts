@@ -85,7 +85,10 @@ function expandReplacement(to: string, match: readonly unknown[]): string {
 
 function compilePattern(source: string, flags = ''): RegExp {
   try {
-    return new RegExp(source, flags);
+    const pattern = new RegExp(source, flags);
+    // V8 compiles a pattern at its first use, and only then refuses one that is too large.
+    pattern.test('');
+    return pattern;
   } catch (cause) {
     throw invalid((cause as Error).message, cause);
   }
