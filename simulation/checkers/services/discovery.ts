@@ -84,6 +84,8 @@ export class DiscoveryChecker {
     const process = this.findProcess(taskId);
     if (process === undefined || !isServing(process)) return;
     const task = this.oracle.getTask(process);
+    // A removed service leaves discovery at once, while its instances are retired in slices.
+    if (this.oracle.getService(task.service)?.chart.value === 'removing') return;
     if (!isRetired(task) && !hasEnded(task) && !wasUnreachable(task))
       this.world.violations.report(
         'discovery-accurate',
