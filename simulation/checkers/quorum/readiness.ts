@@ -25,6 +25,8 @@ export class ReadinessChecker implements TrafficListener {
   private readonly resigned = new Set<CoordNode>();
   /** A quiescent coord has frequent turns too, while it writes a snapshot. */
   private readonly quiescentUntilMs = new Map<CoordNode, number>();
+  /** Only one round counts after each contact, so an isolated leader cannot exempt itself. */
+  private readonly mayQuiesce = new Set<CoordNode>();
   private readonly world: World;
 
   constructor(world: World, coords: readonly CoordNode[]) {
@@ -55,12 +57,15 @@ export class ReadinessChecker implements TrafficListener {
   }
 
   received(receiver: CoordNode, message: CoordMessage): void {
-    if (CONTACTS.includes(message.type)) this.silentMs.set(receiver, 0);
+    if (CONTACTS.includes(message.type)) {
+      this.silentMs.set(receiver, 0);
+      this.mayQuiesce.add(receiver);
+    }
     this.recordQuiescence(receiver, message);
   }
 
   private recordQuiescence(node: CoordNode, message: CoordMessage): void {
-    if (message.type === 'quiesce')
+    if (message.type === 'quiesce' && this.mayQuiesce.delete(node))
       this.quiescentUntilMs.set(node, this.world.nowMs + message.intervalMs);
   }
 }
