@@ -178,6 +178,15 @@ describe('registration', () => {
     expect(world.processes.launches).toMatchObject([{ sandbox: 'b.1' }]);
   });
 
+  it('does not reuse a round after a restart, because a reply to it may still be in flight', () => {
+    const world = AgentWorld.registered();
+    world.crash();
+    world.start();
+    world.run(1000);
+    const [before, after] = world.messages('register');
+    expect(after!.round).not.toBe(before!.round);
+  });
+
   it.each([
     ['never, if it was abandoned', true, 0],
     ['after it, where it is still wanted', false, 1],
