@@ -1,7 +1,7 @@
 /**
  * The leader's timers of sessions. A new leader gives every session a full timeout. The timers use
- * running time: the leader's monotonic clock without its pauses, in which it could hear no client.
- * Public methods take monotonic times, and private ones running times.
+ * running time: the leader's monotonic clock without its pauses, in which it could hear no client
+ * (but see `REPEATED_PAUSE`). Public methods take monotonic times, and private ones running times.
  *
  * As in ZooKeeper's `ExpiryQueue`, each session is in the time bucket of its next check, so only
  * sessions that may have expired are examined.

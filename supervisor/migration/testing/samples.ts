@@ -24,7 +24,7 @@ export interface Reported {
 
 export function unpackSample(name: (typeof SAMPLES)[number], directory: string): Reported {
   mkdirSync(directory, { recursive: true });
-  // The tutorial uses this one, so it must be in the package.
+  // The ZooKeeper tutorial uses the plain sample, and the package omits this directory.
   const location = name === 'plain-3.10' ? '../../../examples/zookeeper' : '.';
   extractSync({ file: join(import.meta.dirname, location, `${name}.tar.gz`), cwd: directory });
   return JSON.parse(readFileSync(join(directory, 'expected.json'), 'utf8'));
