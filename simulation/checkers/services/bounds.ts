@@ -75,7 +75,8 @@ export class BoundsChecker {
     const counted = live.filter((one) => !replaceable.includes(oracle.getTask(one).instanceId));
     // Without a `maxSurge` in the file, the drains of up to `count` instances overlap.
     const retired = counted.filter((one) => isRetired(oracle.getTask(one)));
-    const lingering = maxSurge === undefined ? Math.min(retired.length, this.processesMax - 1) : 0;
+    const lingeringMax = maxSurge === undefined ? Math.max(0, this.processesMax - 1) : 0;
+    const lingering = Math.min(retired.length, lingeringMax);
     if (counted.length - lingering > this.processesMax)
       violations.report(
         'service-surge',
