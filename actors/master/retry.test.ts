@@ -94,6 +94,19 @@ test('a failed chain is retried once, in dependency order', () => {
   ]);
 });
 
+test('a task that needs any dependency is retried, although one and its retry have failed', () => {
+  const { cluster } = started();
+  const failed = cluster.submit({ name: 'failed' });
+  const finished = cluster.submit({ name: 'finished', array: { indices: '2' } });
+  const last = cluster.submit({ name: 'last', dependsOn: [failed, finished], dependsOnAny: true });
+  cluster.run(1000);
+  cluster.ask('task.retry', { taskId: failed });
+  cluster.run(1000);
+  const { taskId } = cluster.ask('task.retry', { taskId: last }) as { taskId: string };
+  cluster.run(1000);
+  expect(cluster.get(taskId).attempts).toBe(1);
+});
+
 test('a retry applies changes to the new task, singly and in bulk, and rejects unsuitable ones', () => {
   const { cluster } = started();
   const resources = { cpus: 0.5, mem: 50 };

@@ -346,11 +346,12 @@ function remapDependencies(
     if (needed === '') return [];
     const condition = new Condition(on, { ...dependency, elements: needed });
     if (dependency.when !== 'finished' || condition.evaluate() !== 'never') return dependency;
-    if (task.request.dependsOnAny && findSuccessor(taskStore, on) === undefined) return dependency;
     let last = on;
     for (let next = findSuccessor(taskStore, on); next; next = findSuccessor(taskStore, next))
       last = next;
-    if (last.chart.state !== 'TASK_FINISHED' && (last === on || last.chart.isFinal))
+    const hasFailed = last.chart.state !== 'TASK_FINISHED' && (last === on || last.chart.isFinal);
+    if (hasFailed && task.request.dependsOnAny) return dependency;
+    if (hasFailed)
       throw new MesozooError(
         'BAD_REQUEST',
         `task ${task.id} cannot run: ${condition.describeFailure()}; retry ${last.id} first`,
