@@ -41,7 +41,8 @@ describe('a leader is detected as slow', () => {
   it.each<[string, number, (member: number, round: number) => number | undefined, boolean]>([
     ['when it takes far longer than the other one', 3, (m) => (m === 1 ? 100 : 1), true],
     ['and not when both take as long', 3, () => 100, false],
-    ['nor when it takes a few times as long', 3, (m) => (m === 1 ? 300 : 50), false],
+    ['nor when it takes a few times as long', 3, (m) => (m === 1 ? 180 : 30), false],
+    ['unless that is 200 ms longer', 3, (m) => (m === 1 ? 350 : 150), true],
     ['nor when it is quick, if not so quick as the other', 3, (m) => (m === 1 ? 15 : 0.2), false],
     ['when it does not answer at all', 3, (m) => (m === 1 ? undefined : 1), true],
     ['and not when no member replies', 3, () => undefined, false],

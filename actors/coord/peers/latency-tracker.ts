@@ -23,6 +23,8 @@ const SLOW_ROUNDS_MIN = 11;
  */
 const SLOW_FACTOR = 8;
 const SLOW_LATENCY_MIN_MS = 20;
+/** This much longer is also slow: beside busy or distant peers, no latency reaches the factor. */
+const SLOW_EXCESS_MS = 200;
 /** A missing reply counts as this latency. */
 const REPLY_TIMEOUT_MS = 1000;
 /** More than the open and the compared rounds together. */
@@ -93,9 +95,8 @@ export class LatencyTracker {
     const withoutLeader = new Map<MemberId, number>([[this.member, 0]]);
     for (const [member, ms] of latencyMs) if (member !== leader) withoutLeader.set(member, -ms);
     const othersMs = -reachedByMajority(configuration, withoutLeader);
-    return (
-      (latencyMs.get(leader) ?? REPLY_TIMEOUT_MS) >=
-      Math.max(SLOW_LATENCY_MIN_MS, SLOW_FACTOR * othersMs)
-    );
+    const leaderMs = latencyMs.get(leader) ?? REPLY_TIMEOUT_MS;
+    const thresholdMs = Math.min(SLOW_FACTOR * othersMs, othersMs + SLOW_EXCESS_MS);
+    return leaderMs >= Math.max(SLOW_LATENCY_MIN_MS, thresholdMs);
   }
 }

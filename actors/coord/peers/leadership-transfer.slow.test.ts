@@ -100,6 +100,20 @@ describe.each(scaleCases([1, 2, 3]))('seed %i', (seed) => {
     expect(cluster.leader()).not.toBe(leader);
   });
 
+  it('a leader that keeps pausing is replaced by followers that are busy and distant', () => {
+    const { cluster, leader } = setUp(seed);
+    const others = cluster.members.filter((member) => member !== leader);
+    for (const member of others) {
+      cluster.world.server.delay(member.process.name, 35_000);
+      stallPeriodically(cluster, member, 400, [180, 200]);
+    }
+    // After their own pauses, the followers' election timeout exceeds the leader's pauses.
+    cluster.run(2000);
+    stallPeriodically(cluster, leader, 5, 1000);
+    cluster.run(15_000);
+    expect(others.map(({ id }) => id)).toContain(cluster.leader()?.id);
+  });
+
   it('a leader with a slow disk stays, because no write waits for its vote', () => {
     const { cluster, client, leader, session, goodMs } = setUp(seed);
     slowDisk(leader);
@@ -124,6 +138,7 @@ describe.each(scaleCases([1, 2, 3]))('seed %i', (seed) => {
       (c, member) => stallPeriodically(c, member, 1, 90 + 3 * member.id),
     ],
     ['have little of a processor', (c, member) => stallPeriodically(c, member, 5, [5, 150])],
+    ['pause for up to 0.6 s', (c, member) => stallPeriodically(c, member, 5, [5, 600])],
     ['are far away', (c, member) => c.world.server.delay(member.process.name, 50_000)],
     ['have slow disks', (_, member) => slowDisk(member)],
   ])('members that all %s keep their leader', (_, slow) => {
