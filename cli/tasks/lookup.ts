@@ -230,7 +230,8 @@ async function getTask(connection: Connection, taskId: string): Promise<TaskView
   const [, number, element] = /^([1-9]\d{0,14})(_\d+)?$/.exec(taskId) ?? [];
   if (number !== undefined) {
     const [task] = await listTasks(connection, { numbers: [Number(number)] });
-    return task && element !== undefined ? getTask(connection, task.taskId + element) : task;
+    // A list does not fail for a number in a missing part of the history, but `task.get` does.
+    if (task) return element === undefined ? task : getTask(connection, task.taskId + element);
   }
   try {
     return await connection.call('task.get', { taskId });

@@ -102,6 +102,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const archiverDeps = { bundled: deps, taskStore, replica, retention, metrics };
     this.archiver = new Archiver(archiverDeps);
     this.health = new HistoryHealth(archiverDeps, this.archiver);
+    taskStore.requireCompleteHistory = () => this.health.requireComplete();
     this.subjects = createSubjects(deps.cluster);
     this.requests = new ResourceRequests(deps.launches, clock);
     this.imageTasks = new ImageTasks(deps.serviceHost);

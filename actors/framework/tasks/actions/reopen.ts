@@ -8,7 +8,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { Archiver } from '../history/archiver.ts';
 import { validateTimes } from '../model/request.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
-import { requireArrayDependencies } from '../store/dependencies.ts';
+import { requireArrayDependencies, requireKnownDependencies } from '../store/dependencies.ts';
 import { recordTimeLimit, resolveTimeLimit } from '../submit/time-limits.ts';
 import type { ChangeDeps } from './change.ts';
 import { refuseForService } from './kill.ts';
@@ -20,7 +20,10 @@ export interface ReopenDeps
   readonly archiver: Pick<Archiver, 'exclude'>;
 }
 
-/** Calls `done` once the task is waiting again. Fails with TASK_ENDED, LEASE_ENDED or BAD_REQUEST. */
+/**
+ * Calls `done` once the task is waiting again. Fails with TASK_ENDED, LEASE_ENDED or BAD_REQUEST,
+ * and as `requireKnownDependencies`.
+ */
 export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void {
   refuseForService(task, 'requeued');
   validateReopening(deps, task);
@@ -51,6 +54,7 @@ function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): void {
   if (request.requeue === false) throw createError('was submitted with --no-requeue');
   if (taskStore.get(id) !== task) throw createError('has been archived');
   if (element?.array.chart.state === 'TASK_KILLING') throw createError('its array is being killed');
+  requireKnownDependencies(taskStore, task);
   if (element?.array.chart.isFinal) requireArrayDependencies(taskStore, task);
   validateTimes(request, clock.wallMs());
 }

@@ -37,7 +37,11 @@ import { getSubmittedTask, type Task } from '../model/task.ts';
 import { decodeTaskNode } from '../model/task-codec.ts';
 import { requireControl } from '../queries/authorization.ts';
 import { selectPage } from '../queries/list.ts';
-import { requireArrayDependencies, resolveConditions } from '../store/dependencies.ts';
+import {
+  requireArrayDependencies,
+  requireKnownDependencies,
+  resolveConditions,
+} from '../store/dependencies.ts';
 import { findTask, type TaskStore } from '../store/task-store.ts';
 import { actOnEach, type BulkRequest, type Target } from './bulk.ts';
 import { refuseForService } from './kill.ts';
@@ -69,7 +73,7 @@ type Payloads = ReadonlyMap<Task, SealedPayload | undefined>;
 
 /**
  * Fails with BAD_REQUEST if the task has not ended, has nothing left to run, or has a dependency
- * that cannot be met, and with LEASE_ENDED.
+ * that cannot be met, with LEASE_ENDED, and as `requireKnownDependencies`.
  */
 export function retryTask(
   deps: RetryDeps,
@@ -333,6 +337,7 @@ function remapDependencies(
   task: Task,
   array: TaskRequest['array'],
 ): Dependency[] {
+  requireKnownDependencies(taskStore, task);
   requireArrayDependencies(taskStore, task);
   const inherited = task.element
     ? findProducers(taskStore, task.element.array).filter(

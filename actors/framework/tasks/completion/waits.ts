@@ -47,7 +47,7 @@ export class WaitRegistry {
     this.taskStore = taskStore;
   }
 
-  /** Replies exactly once, immediately or later. Throws NO_TASK or TOO_MANY_REQUESTS. */
+  /** Replies exactly once, immediately or later. Throws TOO_MANY_REQUESTS, and as `findTask`. */
   add(
     { taskIds, any, timeoutSeconds }: z.output<typeof taskRequests.wait>,
     caller: Caller,
@@ -57,7 +57,7 @@ export class WaitRegistry {
     const tasks = new Map<string, TaskSummary>();
     const budget = new ResultBudget();
     for (const id of new Set(taskIds)) {
-      const summary = this.getSummary(id, caller);
+      const summary = this.getSummary(id, caller, this.taskStore.findForRequest(id));
       if (summary === undefined) throw new MesozooError('NO_TASK', `there is no task ${id}`);
       tasks.set(id, budget.admit(summary));
     }
@@ -136,8 +136,8 @@ export class WaitRegistry {
     }
   }
 
-  private getSummary(taskId: string, caller: Caller): TaskSummary | undefined {
-    const task = this.taskStore.findIfReadable(taskId as TaskId);
+  private getSummary(taskId: string, caller: Caller, found?: Task): TaskSummary | undefined {
+    const task = found ?? this.taskStore.findIfReadable(taskId as TaskId);
     return task === undefined
       ? this.getElementSummary(taskId, caller)
       : toSummaryWithResult(toAuthorizedView(caller, task));

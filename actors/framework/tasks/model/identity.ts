@@ -10,6 +10,9 @@ import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { Task } from './task.ts';
 
+/** Matches a task's number or id, and an optional index of an element. */
+export const TASK_REFERENCE = /^(\d+|.+-[0-9a-f]{10}|key-[0-9a-f]{16})(?:_(\d+))?$/;
+
 /**
  * Derives a task id from owner and key, deterministically on every leader. 64 bits suffice for the
  * retained tasks; a collision is reported as an idempotency conflict.

@@ -8,6 +8,7 @@ import {
   SAME_ELEMENT,
   type TaskRequest,
 } from '#protocol/tasks/task-request.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import { Condition, evaluateAll } from '../model/condition.ts';
 import { listElementWise } from '../model/request.ts';
@@ -23,6 +24,22 @@ export function resolveConditions(
     const on = taskStore.findIfReadable(dependency.taskId as TaskId);
     return on === undefined ? [] : [new Condition(on, dependency)];
   });
+}
+
+/**
+ * Throws NO_DEPENDENCY, UNAVAILABLE or NO_HISTORY if an ended task may not have met a dependency
+ * that the leader does not find. Another run would skip that dependency.
+ */
+export function requireKnownDependencies(taskStore: TaskStore, task: Task): void {
+  const last = task.history.findLast(({ state }) => !isFinal(state) && state !== 'TASK_KILLING');
+  const wasBlocked = last === undefined || last.state === 'TASK_BLOCKED';
+  for (const { taskId, elements } of normalizeDependencies(task.request))
+    if ((wasBlocked || elements === SAME_ELEMENT) && !taskStore.findForRequest(taskId))
+      throw new MesozooError(
+        'NO_DEPENDENCY',
+        `task ${task.id} depends on ${taskId}, which is no longer in the history: submit a new task`,
+      );
+  if (task.element && task.attempts === 0) requireKnownDependencies(taskStore, task.element.array);
 }
 
 /** Throws BAD_REQUEST for an element that never ran, unless its array's dependencies are met. */
@@ -46,7 +63,7 @@ const ELEMENTS_MAX = 4_000_000;
 export function validateDependencies(taskStore: TaskStore, request: TaskRequest): void {
   let count = 0;
   for (const { taskId, elements, partial, only } of normalizeDependencies(request)) {
-    const task = taskStore.find(taskId as TaskId);
+    const task = taskStore.findForRequest(taskId);
     if (task === undefined)
       throw new MesozooError('NO_DEPENDENCY', `dependsOn: there is no task ${taskId}`);
     if (only !== undefined && elements !== SAME_ELEMENT)

@@ -10,6 +10,7 @@ import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { countUncreated } from '../model/array-progress.ts';
+import { TASK_REFERENCE } from '../model/identity.ts';
 import { withoutContent } from '../model/submission.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
 import { buildDeleteWrites, buildWrites, type StateEncoder } from '../model/task-codec.ts';
@@ -54,6 +55,8 @@ export class TaskStore {
   readonly writeListeners: ((task: Task) => void)[] = [];
   /** The tasks that have moved to the history. */
   archived: ArchivedTasks | undefined;
+  /** Throws UNAVAILABLE or NO_HISTORY if the leader lacks a part of the history. */
+  requireCompleteHistory: (() => void) | undefined;
 
   get size(): number {
     return this.tasks.size;
@@ -75,6 +78,22 @@ export class TaskStore {
   /** Like `get`, but falls back to the history. Throws NO_HISTORY. */
   find(id: TaskId): Task | undefined {
     return this.tasks.get(id) ?? this.archived?.get(id);
+  }
+
+  /**
+   * Like `find`, for a reply that says whether the task exists: throws UNAVAILABLE or NO_HISTORY if
+   * it may be in a part of the history that the leader lacks.
+   */
+  findForRequest(id: string): Task | undefined {
+    const task = this.find(id as TaskId);
+    if (task !== undefined) return task;
+    // Commands also ask for names, and for elements that are not created yet.
+    const [, submittedId, index] = TASK_REFERENCE.exec(id) ?? [];
+    if (submittedId === undefined) return undefined;
+    const submitted = this.tasks.get(submittedId as TaskId);
+    if (submitted === undefined || submitted.array?.hasFinished(Number(index)) !== undefined)
+      this.requireCompleteHistory?.();
+    return undefined;
   }
 
   /** Like `find`, but returns undefined if the history cannot be read. */
@@ -322,9 +341,9 @@ function namesOtherTasks({ element, request }: Task): boolean {
   return element === undefined && (dependsOn.length > 0 || lease?.taskId !== undefined);
 }
 
-/** Looks up a task in memory or in the history. Throws NO_TASK or NO_HISTORY. */
+/** Looks up a task in memory or in the history. Throws NO_TASK, UNAVAILABLE or NO_HISTORY. */
 export function findTask(taskStore: TaskStore, id: string): Task {
-  const task = taskStore.find(id as TaskId);
+  const task = taskStore.findForRequest(id);
   if (task !== undefined) return task;
   const state = taskStore.archived?.history.get(id)?.state;
   throw new MesozooError(

@@ -1,0 +1,75 @@
+/** Requests to a leader whose history lacks a task, because only the former leader's disk has it. */
+import { afterEach, expect, test } from 'vitest';
+import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+
+let cluster: SmallCluster;
+afterEach(() => expect(cluster.crashes).toEqual([]));
+
+const array = { indices: '1-2' };
+const acceptLoss = () => cluster.ask('task.history', { acceptLoss: true });
+
+/** Returns the missing array, which has failed, and an ended task that depends on it. */
+function start(condition = {}, request: Partial<SubmitInput> = {}) {
+  cluster = new SmallCluster();
+  const master = cluster.master('m1', { retention: { count: 0 } });
+  cluster.lead(master);
+  const agent = cluster.agent('a1', master);
+  agent.onLaunch = ({ attemptId }) => {
+    agent.run(attemptId);
+    agent.status(attemptId, 'TASK_FAILED', { exitCode: 1 });
+  };
+  const missing = cluster.submit({ name: 'first', array });
+  cluster.world.runUntil(() => cluster.stateInTree(missing) === undefined);
+  const dependsOn = [{ taskId: missing, ...condition }];
+  const taskId = cluster.submit({ name: 'second', dependsOn, ...request });
+  cluster.run(100);
+  cluster.failOver(master);
+  return { missing, taskId };
+}
+
+test('the leader denies that the task exists only once the loss is accepted', () => {
+  const { missing } = start();
+  const listCodes = () =>
+    new Set(
+      [missing, `${missing}_1`, '1'].flatMap((taskId) => [
+        cluster.refusal('task.get', { taskId }).code,
+        cluster.refusal('task.wait', { taskIds: [taskId] }).code,
+        cluster.refusal('task.submit', { name: 'n', command: 'true', dependsOn: [taskId] }).code,
+      ]),
+    );
+  expect(listCodes()).toEqual(new Set(['UNAVAILABLE']));
+  cluster.run(31_000);
+  expect(listCodes()).toEqual(new Set(['NO_HISTORY']));
+  acceptLoss();
+  expect(listCodes()).toEqual(new Set(['NO_TASK', 'NO_DEPENDENCY']));
+});
+
+test('a name, and an element that is not created yet, are still no tasks', () => {
+  start();
+  const held = cluster.submit({ name: 'sweep', array, held: true });
+  for (const taskId of ['sweep', 'sweep_1', `${held}_1`])
+    expect(cluster.refusal('task.get', { taskId }).code).toBe('NO_TASK');
+});
+
+test('a task that never met the missing dependency does not run without it', () => {
+  const { taskId } = start();
+  const listCodes = () => [
+    cluster.refusal('task.retry', { taskId }).code,
+    cluster.refusal('task.requeue', { taskId, evenIfEnded: true }).code,
+  ];
+  expect(listCodes()).toEqual(['UNAVAILABLE', 'UNAVAILABLE']);
+  acceptLoss();
+  expect(listCodes()).toEqual(['NO_DEPENDENCY', 'NO_DEPENDENCY']);
+});
+
+test.each([{}, { elements: 'same' }])('nor does an array with the condition %j', (condition) => {
+  const { taskId } = start(condition, { array });
+  acceptLoss();
+  expect(cluster.refusal('task.retry', { taskId }).code).toBe('NO_DEPENDENCY');
+});
+
+test.each([{}, { array }])('a task with %j that had met it is retried', (request) => {
+  const { taskId } = start({ when: 'ended' }, request);
+  expect(cluster.ask('task.retry', { taskId })).toHaveProperty('taskId');
+});
