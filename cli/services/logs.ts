@@ -135,7 +135,8 @@ export async function readLines(
       },
     );
   } catch (error) {
-    if (!(error instanceof MesozooError && error.code === 'NO_TASK')) throw error;
+    if (!(error instanceof MesozooError && ['NO_TASK', 'NO_HISTORY'].includes(error.code)))
+      throw error;
     missed = error;
   }
   if (missed)

@@ -36,6 +36,15 @@ function createCluster(): FakeCluster {
 }
 
 describe('task lookup', () => {
+  test('an incomplete history is reported for an unknown number, and hides no name', async () => {
+    const cluster = createCluster();
+    cluster.replies['task.get'] = () => {
+      throw new MesozooError('NO_HISTORY', 'a part is missing');
+    };
+    expect((await cluster.run('explain', '21')).stderr).toMatch(/part is missing/);
+    expect((await cluster.run('explain', 'fetch')).stdout).toContain('9 fetch');
+  });
+
   test.each([
     [OLD_REPORT, '7 report'],
     ['7', '7 report'],

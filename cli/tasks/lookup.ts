@@ -236,8 +236,10 @@ async function getTask(connection: Connection, taskId: string): Promise<TaskView
   try {
     return await connection.call('task.get', { taskId });
   } catch (error) {
-    if (error instanceof MesozooError && ['NO_TASK', 'BAD_REQUEST'].includes(error.code))
-      return undefined;
+    const code = error instanceof MesozooError && error.code;
+    if (code === 'NO_TASK' || code === 'BAD_REQUEST') return undefined;
+    // A name such as `backup-1767225600` has the form of an id.
+    if (code === 'NO_HISTORY' && (await findNewestByName(connection, taskId))) return undefined;
     throw error;
   }
 }

@@ -264,6 +264,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   tick(): void {
     this.lifecycle.tick();
+    this.lifecycle.arrays.tick();
     this.output.tick();
     this.schedules.tick();
     this.waits.tick();

@@ -101,13 +101,15 @@ test('a rejection stops the submission; the error names the task and counts the 
   expect(master.requests.length).toBeLessThan(500);
 });
 
-test('a chain is pipelined, and resumes where a task was rejected', async () => {
+const overtakingCodes = ['NO_DEPENDENCY', 'NO_HISTORY'] as const;
+
+test.each(overtakingCodes)('a pipelined chain resumes after a rejection and %s', async (code) => {
   const names = Array.from({ length: 1000 }, (_, index) => `t${index}`);
   const chain = names.map((name, at) => (at === 0 ? task(name) : task(name, names[at - 1]!)));
   const master = new Master();
   master.reject = ({ name }) => {
     if (name === 't300' && master.pauses === 0) return new MesozooError('TOO_MANY_REQUESTS');
-    return name === names[master.accepted.length] ? undefined : new MesozooError('NO_DEPENDENCY');
+    return name === names[master.accepted.length] ? undefined : new MesozooError(code);
   };
   await submitJob(createJob(...chain.reverse()), 'run', master);
   expect(master.accepted).toEqual(names);

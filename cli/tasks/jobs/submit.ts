@@ -130,9 +130,9 @@ class JobSubmission {
       if (error instanceof MesozooError && !error.definite)
         this.uncertain.set(task.name, error.idempotencyKey);
       const code = error instanceof MesozooError && error.code;
-      // NO_DEPENDENCY is transient if this task overtook a dependency that was rejected or lost in
-      // a failover.
-      if (code === 'TOO_MANY_REQUESTS' || (code === 'NO_DEPENDENCY' && isAhead)) this.paused = true;
+      // This task may have overtaken a dependency that was rejected or lost in a failover.
+      const isTooEarly = isAhead && (code === 'NO_DEPENDENCY' || code === 'NO_HISTORY');
+      if (code === 'TOO_MANY_REQUESTS' || isTooEarly) this.paused = true;
       else this.failure ??= { task, error };
     }
     this.outstanding -= 1;

@@ -57,7 +57,7 @@ export class WaitRegistry {
     const tasks = new Map<string, TaskSummary>();
     const budget = new ResultBudget();
     for (const id of new Set(taskIds)) {
-      const summary = this.getSummary(id, caller, this.taskStore.findForRequest(id));
+      const summary = this.getSummary(id, caller, this.taskStore.findStrictly(id));
       if (summary === undefined) throw new MesozooError('NO_TASK', `there is no task ${id}`);
       tasks.set(id, budget.admit(summary));
     }

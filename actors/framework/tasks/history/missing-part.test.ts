@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { MemoryHistory } from './memory-store.ts';
 
 let cluster: SmallCluster;
 afterEach(() => expect(cluster.crashes).toEqual([]));
@@ -9,10 +10,11 @@ afterEach(() => expect(cluster.crashes).toEqual([]));
 const array = { indices: '1-2' };
 const acceptLoss = () => cluster.ask('task.history', { acceptLoss: true });
 
-/** Returns the missing array, which has failed, and an ended task that depends on it. */
+/** Returns the missing array, which has failed, and a task that depends on it. */
 function start(condition = {}, request: Partial<SubmitInput> = {}) {
   cluster = new SmallCluster();
-  const master = cluster.master('m1', { retention: { count: 0 } });
+  const history = new MemoryHistory((run) => cluster.world.clock.after(0, run));
+  const master = cluster.master('m1', { history, retention: { count: 0 } });
   cluster.lead(master);
   const agent = cluster.agent('a1', master);
   agent.onLaunch = ({ attemptId }) => {
@@ -25,7 +27,7 @@ function start(condition = {}, request: Partial<SubmitInput> = {}) {
   const taskId = cluster.submit({ name: 'second', dependsOn, ...request });
   cluster.run(100);
   cluster.failOver(master);
-  return { missing, taskId };
+  return { missing, taskId, history };
 }
 
 test('the leader denies that the task exists only once the loss is accepted', () => {
@@ -70,6 +72,18 @@ test.each([{}, { elements: 'same' }])('nor does an array with the condition %j',
 });
 
 test.each([{}, { array }])('a task with %j that had met it is retried', (request) => {
-  const { taskId } = start({ when: 'ended' }, request);
+  const { taskId } = start({ when: 'failed' }, request);
+  acceptLoss();
   expect(cluster.ask('task.retry', { taskId })).toHaveProperty('taskId');
+});
+
+test('an array waits for its element-wise dependency until a master brings it back', () => {
+  const { taskId, history } = start({ when: 'failed', elements: 'same' }, { array, held: true });
+  expect(cluster.refusal('task.hold', { taskId: `${taskId}_2` }).code).toBe('UNAVAILABLE');
+  cluster.ask('task.release', { taskId });
+  cluster.run(5000);
+  expect(cluster.get(taskId).state).toBe('TASK_QUEUED');
+  cluster.master('m2', { history });
+  cluster.run(5000);
+  expect([1, 2].map((index) => cluster.get(`${taskId}_${index}`).attempts)).toEqual([1, 1]);
 });

@@ -17,7 +17,7 @@ import { sumSpent } from '../model/earlier-attempts.ts';
 import { applyChanges, buildElementRequest } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
 import type { TaskTransitions } from '../model/transitions.ts';
-import { createRunnableFilter } from '../store/dependencies.ts';
+import { createRunnableFilter, requireKnownDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { ResourceRequests } from './resource-requests.ts';
 
@@ -40,6 +40,8 @@ export class ArrayController {
   private readonly deps: ArrayControllerDeps;
   /** The arrays whose elements are being killed because of `maxFails`. */
   private readonly aborting = new WeakSet<Task>();
+  /** The arrays with an element-wise dependency that the leader cannot read from the history yet. */
+  private readonly awaitingHistory = new Set<Task>();
 
   constructor(deps: ArrayControllerDeps) {
     this.deps = deps;
@@ -59,6 +61,13 @@ export class ArrayController {
     this.createElements(array);
     this.deps.lifecycle.onElementsEnded(array);
     this.endIfDone(array);
+  }
+
+  tick(): void {
+    for (const array of [...this.awaitingHistory]) {
+      this.awaitingHistory.delete(array);
+      if (!array.chart.isFinal) this.advance(array);
+    }
   }
 
   /** Updates an array from a recovered element, whose znode may be newer than the array's. */
@@ -240,7 +249,7 @@ export class ArrayController {
 
   /**
    * Creates the element with this index ahead of its turn, if it is waiting and not a task yet.
-   * Throws TOO_MANY_REQUESTS.
+   * Throws TOO_MANY_REQUESTS, and as `requireKnownDependencies`.
    */
   createEarly(array: Task, index: number): void {
     const progress = array.array;
@@ -251,6 +260,7 @@ export class ArrayController {
         'TOO_MANY_REQUESTS',
         `task ${array.id} has ${PARKED_ELEMENTS_MAX} elements that are held or changed individually: select the whole array`,
       );
+    requireKnownDependencies(this.deps.taskStore, array);
     progress.early.add(position);
     this.deps.taskStore.changed(array, array.chart.state);
     this.createElement(array, position, index, true);
@@ -301,10 +311,16 @@ export class ArrayController {
       live.size - parked.size < atOnce &&
       live.size - parked.size - progress.started < QUEUED_ELEMENTS_MAX
     ) {
+      try {
+        canRun ??= createRunnableFilter(taskStore, array.request);
+      } catch (error) {
+        if (!(error instanceof MesozooError)) throw error;
+        this.awaitingHistory.add(array);
+        break;
+      }
       const position = progress.next++;
       if (live.has(position)) this.unparkElements(array);
       if (progress.unsuccessful.has(position) || progress.early.has(position)) continue;
-      canRun ??= createRunnableFilter(taskStore, array.request);
       const index = elements.at(position);
       if (canRun(index)) this.createElement(array, position, index);
       // Up to a million elements may fail at once here, so no task is created for them.

@@ -27,19 +27,26 @@ export function resolveConditions(
 }
 
 /**
- * Throws NO_DEPENDENCY, UNAVAILABLE or NO_HISTORY if an ended task may not have met a dependency
- * that the leader does not find. Another run would skip that dependency.
+ * Guards another run of a task, or of an array's element, which would skip the dependencies that
+ * the leader does not find. Throws as `findStrictly`, and NO_DEPENDENCY if one that is gone may
+ * have ended in the wrong state.
  */
 export function requireKnownDependencies(taskStore: TaskStore, task: Task): void {
-  const last = task.history.findLast(({ state }) => !isFinal(state) && state !== 'TASK_KILLING');
-  const wasBlocked = last === undefined || last.state === 'TASK_BLOCKED';
-  for (const { taskId, elements } of normalizeDependencies(task.request))
-    if ((wasBlocked || elements === SAME_ELEMENT) && !taskStore.findForRequest(taskId))
+  for (const { taskId, when, elements } of normalizeDependencies(task.request)) {
+    if (taskStore.findStrictly(taskId) || when === 'ended' || when === 'started') continue;
+    if (elements === SAME_ELEMENT || hasEndedWhileBlocked(task))
       throw new MesozooError(
         'NO_DEPENDENCY',
         `task ${task.id} depends on ${taskId}, which is no longer in the history: submit a new task`,
       );
+  }
   if (task.element && task.attempts === 0) requireKnownDependencies(taskStore, task.element.array);
+}
+
+function hasEndedWhileBlocked({ chart, history, reason }: Task): boolean {
+  if (!chart.isFinal) return false;
+  const last = history.findLast(({ state }) => !isFinal(state) && state !== 'TASK_KILLING');
+  return !last || last.state === 'TASK_BLOCKED' || reason === 'REASON_DEPENDENCY_FAILED';
 }
 
 /** Throws BAD_REQUEST for an element that never ran, unless its array's dependencies are met. */
@@ -58,12 +65,12 @@ const ELEMENTS_MAX = 4_000_000;
 
 /**
  * Throws NO_DEPENDENCY for an unknown task or element, and BAD_REQUEST for elements of a task that
- * is not an array.
+ * is not an array, and as `findStrictly`.
  */
 export function validateDependencies(taskStore: TaskStore, request: TaskRequest): void {
   let count = 0;
   for (const { taskId, elements, partial, only } of normalizeDependencies(request)) {
-    const task = taskStore.findForRequest(taskId);
+    const task = taskStore.findStrictly(taskId);
     if (task === undefined)
       throw new MesozooError('NO_DEPENDENCY', `dependsOn: there is no task ${taskId}`);
     if (only !== undefined && elements !== SAME_ELEMENT)
@@ -144,14 +151,14 @@ export function validateAcyclic(taskStore: TaskStore, task: Task, request: TaskR
 
 /**
  * Returns a predicate that is false for an element whose element-wise dependency ended in the wrong
- * state or is no longer in the history.
+ * state or is no longer in the history. Throws as `findStrictly`.
  */
 export function createRunnableFilter(
   taskStore: TaskStore,
   request: TaskRequest,
 ): (index: number) => boolean {
   const others = listElementWise(request).map(({ dependency: { taskId, when }, only }) => ({
-    on: taskStore.findIfReadable(taskId as TaskId),
+    on: taskStore.findStrictly(taskId),
     when,
     only,
   }));

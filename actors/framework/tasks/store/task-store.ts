@@ -81,10 +81,10 @@ export class TaskStore {
   }
 
   /**
-   * Like `find`, for a reply that says whether the task exists: throws UNAVAILABLE or NO_HISTORY if
+   * Like `find`, for a caller that acts on the task's absence: throws UNAVAILABLE or NO_HISTORY if
    * it may be in a part of the history that the leader lacks.
    */
-  findForRequest(id: string): Task | undefined {
+  findStrictly(id: string): Task | undefined {
     const task = this.find(id as TaskId);
     if (task !== undefined) return task;
     // Commands also ask for names, and for elements that are not created yet.
@@ -343,7 +343,7 @@ function namesOtherTasks({ element, request }: Task): boolean {
 
 /** Looks up a task in memory or in the history. Throws NO_TASK, UNAVAILABLE or NO_HISTORY. */
 export function findTask(taskStore: TaskStore, id: string): Task {
-  const task = taskStore.findForRequest(id);
+  const task = taskStore.findStrictly(id);
   if (task !== undefined) return task;
   const state = taskStore.archived?.history.get(id)?.state;
   throw new MesozooError(
