@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 
 /** Release 1.2.0 has 221,999 lines by this count. */
-const PRODUCT_LINES_MAX = 227_730;
+const PRODUCT_LINES_MAX = 227_810;
 const PRODUCT_FILES =
   '{actors,cli,machines,protocol,runtime,supervisor,web}/**/*.{ts,js,cjs,mjs,pl,py,sh,css}';
 
