@@ -129,4 +129,16 @@ export const coordMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'pausing-leader-stays',
+    description: 'Followers that are busy or distant never find their leader slow.',
+    fix: '01b7ff9f',
+    edits: [
+      {
+        file: 'actors/coord/peers/latency-tracker.ts',
+        find: 'othersMs + SLOW_EXCESS_MS',
+        replace: 'Infinity',
+      },
+    ],
+  },
 ];

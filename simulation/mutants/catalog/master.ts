@@ -374,4 +374,16 @@ export const masterMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'missing-history-denies-task',
+    description: 'A leader that lacks a part of the history denies that its tasks exist.',
+    fix: '6de4f791',
+    edits: [
+      {
+        file: 'actors/framework/tasks/tasks-framework.ts',
+        find: '() => this.health.requireComplete()',
+        replace: 'undefined',
+      },
+    ],
+  },
 ];
