@@ -43,7 +43,8 @@ export const sources: Readonly<Record<string, Source>> = {
   queue: completeQueues,
   role: completeRoles,
   user: completeUsers,
-  permission: () => toCandidates(['submit', 'manage', 'docker', 'operate']),
+  permission: () =>
+    toCandidates(['submit', 'manage', 'docker', 'route', 'exceed-share', 'operate']),
   volume: completeVolumes,
   schedule: completeSchedules,
   service: completeServices,

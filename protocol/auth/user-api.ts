@@ -18,10 +18,19 @@ import { LOCAL_USER, USER_NAME } from './owners.ts';
 /**
  * `submit`: create tasks, schedules and frameworks in a role. `manage`: inspect and control those
  * of other users in a role. `docker`: run images, which amounts to root on the agents.
- * `operate`: everything. A grant for a role also covers its descendants.
+ * `route`: choose a service's Traefik rule and priority. `exceed-share`: fill more than half of a
+ * table that all users share. `operate`: everything. A grant for a role also covers its descendants.
  * `image-user`, of release 1.2, allows nothing, and can only be revoked.
  */
-export const permissions = ['submit', 'manage', 'docker', 'operate', 'image-user'] as const;
+export const permissions = [
+  'submit',
+  'manage',
+  'docker',
+  'route',
+  'exceed-share',
+  'operate',
+  'image-user',
+] as const;
 export type Permission = (typeof permissions)[number];
 
 /** The group that contains every user. */
@@ -55,7 +64,14 @@ const grant = z
   .refine(({ right, role }) => right !== 'docker' || role === undefined, {
     path: ['role'],
     message: '"docker" amounts to root on the agents, which no role can limit: omit the role',
-  });
+  })
+  .refine(
+    ({ right, role }) => (right !== 'route' && right !== 'exceed-share') || role === undefined,
+    {
+      path: ['role'],
+      message: 'this permission concerns what all roles share: omit the role',
+    },
+  );
 export type Grant = z.output<typeof grant>;
 
 /** Data of `/mesozoo/grants`. */

@@ -30,9 +30,15 @@ export function hasGrant(grants: readonly Grant[], right: Permission, role?: str
   );
 }
 
+const ACTIONS: Partial<Record<Permission, string>> = {
+  docker: 'run images',
+  route: 'choose a Traefik rule or priority',
+  'exceed-share': "exceed a user's share",
+};
+
 /** Returns the words that follow "may". */
 export function toAction(right: Permission): string {
-  return right === 'docker' ? 'run images' : right;
+  return ACTIONS[right] ?? right;
 }
 
 /** Throws NOT_ALLOWED with the command that would grant the permission. */

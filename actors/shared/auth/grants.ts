@@ -1,22 +1,29 @@
 /** The stored form of the grants, which the leading master writes and the supervisors read. */
-import { EVERYBODY, type Grant, grantsRecord } from '#protocol/auth/user-api.ts';
+import { EVERYBODY, type Grant, grantsRecord, type Permission } from '#protocol/auth/user-api.ts';
 
 /**
- * How `docker` is stored. Release 1.2 would drop all grants if it found an unknown permission, but
- * operators need this one before they finalize an upgrade. That release keeps this form, gives it no
- * effect in any real role, and removes it with its user.
+ * The permissions that are stored as `image-user` in a role that nobody uses. The release before
+ * each of them would drop all grants if it found an unknown permission, but operators need them
+ * before they finalize an upgrade. That release keeps this form, gives it no effect in any real
+ * role, and removes it with its user.
  */
-const STORED_DOCKER = { right: 'image-user', role: 'mesozoo-docker-as-root' } as const;
+const STORED_AS_ROLES = new Map<Permission, string>([
+  ['docker', 'mesozoo-docker-as-root'],
+  ['route', 'mesozoo-route'],
+  ['exceed-share', 'mesozoo-exceed-share'],
+]);
 
 export function toStored(grant: Grant): Grant {
-  return grant.right === 'docker' ? { to: grant.to, ...STORED_DOCKER } : grant;
+  const role = STORED_AS_ROLES.get(grant.right);
+  return role === undefined ? grant : { to: grant.to, right: 'image-user', role };
 }
 
 /** Throws for invalid data. */
 export function parseGrants(stored: unknown): Grant[] {
   return grantsRecord.parse(stored).map((grant) => {
-    const isDocker = grant.right === STORED_DOCKER.right && grant.role === STORED_DOCKER.role;
-    return isDocker ? { to: grant.to, right: 'docker' } : grant;
+    for (const [right, role] of STORED_AS_ROLES)
+      if (grant.right === 'image-user' && grant.role === role) return { to: grant.to, right };
+    return grant;
   });
 }
 
