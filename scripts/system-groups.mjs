@@ -11,7 +11,7 @@ const DEFAULT_GROUP = 'components';
 /** The directories of each group's system tests. The first match counts. */
 const directories = {
   chaos: ['tests/chaos/'],
-  isolation: ['tests/executors/', 'tests/limits/'],
+  isolation: ['tests/executors/', 'tests/limits/', 'tests/trust/'],
   workloads: ['tests/workloads/', 'tests/cluster/slurm/', 'tests/mesos/'],
   cluster: ['tests/cluster/'],
   operations: ['tests/operations/', 'tests/hosts/'],

@@ -358,8 +358,10 @@ export class Host<P extends HostedPorts> {
           spec,
           wrapExecHandlers(handlers, (call) => this.input(call)),
         ),
-      probe: (target, done) => processes.probe(target, (result) => this.input(() => done(result))),
-      connect: (port, handlers) => processes.connect(port, this.wrapPipe(handlers)),
+      probe: (account, target, done) =>
+        processes.probe(account, target, (result) => this.input(() => done(result))),
+      connect: (account, port, handlers) =>
+        processes.connect(account, port, this.wrapPipe(handlers)),
       probeDirectory: (request, seen) =>
         processes.probeDirectory(request, (found) => this.input(() => seen(found))),
       listSandboxes: () => processes.listSandboxes(),

@@ -279,10 +279,20 @@ export interface Processes {
    * streams only if `input` is set.
    */
   execInTask(spec: LaunchSpec, handlers: ExecHandlers): ExecProcess;
-  /** Calls `done` at most once, asynchronously. There is no timeout: the caller cancels. */
-  probe(target: ProbeTarget, done: (result: ProbeResult) => void): { cancel(): void };
-  /** Connects to a port on this host. If nothing listens there, the pipe closes immediately. */
-  connect(port: number, handlers: PipeHandlers): Pipe;
+  /**
+   * Calls `done` at most once, asynchronously. There is no timeout: the caller cancels. The
+   * connection belongs to `account`, which is the task's, or undefined for the agent's own.
+   */
+  probe(
+    account: string | undefined,
+    target: ProbeTarget,
+    done: (result: ProbeResult) => void,
+  ): { cancel(): void };
+  /**
+   * Connects to a port on this host, as `account`. If nothing listens there, the pipe closes
+   * immediately.
+   */
+  connect(account: string | undefined, port: number, handlers: PipeHandlers): Pipe;
   /**
    * Probes a directory or another prerequisite. `done` is called once, asynchronously, also if a
    * file system or the name service hangs.

@@ -2,11 +2,11 @@
  * Adapts a socket, or one end of a named pipe, to the `Pipe` port. A failure closes it, and is
  * reported as one `closed` call.
  */
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { Pipe, PipeHandlers } from '#actors/ports/processes.ts';
 
 /** `socket` must allow half-open connections and have no listeners yet. */
-export function wrapSocketAsPipe(socket: Socket, handlers: PipeHandlers): Pipe {
+export function wrapSocketAsPipe(socket: Duplex, handlers: PipeHandlers): Pipe {
   if (socket.readable)
     socket.on('data', (bytes) => handlers.data(bytes as Buffer)).on('end', () => handlers.ended());
   socket.on('drain', () => handlers.drained());

@@ -225,7 +225,7 @@ export class HostProcesses {
           : undefined,
       // Scripts ignore the terminal size.
       resize: () => undefined,
-      connect: (_port, handlers) => {
+      connect: (_account, _port, handlers) => {
         // No script serves a connection.
         if (lifetime.mayCall()) soon(() => handlers.closed());
         return closedPipe;

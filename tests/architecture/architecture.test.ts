@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
+import { checkAgentAccess } from './agent-access.ts';
 import {
   checkBrowserGlobals,
   checkGlobals,
@@ -40,6 +41,7 @@ const fileRules = [
   checkSimulationGlobals,
   checkBrowserGlobals,
   checkSubjects,
+  checkAgentAccess,
 ];
 const treeRules = [findFileCycles, findDirectoryCycles, findLargeDirectories];
 
@@ -116,6 +118,11 @@ describe('the rules reject', () => {
     ['web/chart/x.ts', 'const box = document.body;', 'uses the browser'],
     ['runtime/x.ts', "publish('mz.task.submit', bytes);", 'subject of its own'],
     ['actors/x.ts', 'publish(`${cluster}.task.submit`, bytes);', 'subject of its own'],
+    ['runtime/agent/x.ts', "import { existsSync, openSync } from 'node:fs';", 'accesses files as'],
+    ['runtime/agent/sandbox/output-file.ts', "import fs from 'node:fs';", 'accesses files as'],
+    ['runtime/agent/x.ts', "import { rm } from 'node:fs/promises';", 'accesses files as'],
+    ['runtime/agent/x.ts', "import { connect } from 'node:net';", 'connects as the agent'],
+    ['runtime/agent/x.ts', "process.getBuiltinModule('node:http');", 'connects as the agent'],
   ])('%s: %s', (path, text, expected) => {
     expect(findViolations([{ path, text }]).join()).toContain(expected);
   });

@@ -175,9 +175,10 @@ export class Prober {
     done: (result: ProbeResult) => void,
   ): { cancel(): void } {
     const { processes } = this.deps;
-    let running = processes.probe(target, (result) => {
+    const account = this.attempt.task!.info.command!.user;
+    let running = processes.probe(account, target, (result) => {
       if (fallbackHost !== undefined && 'refused' in result && result.refused === 'ECONNREFUSED')
-        running = processes.probe({ ...target, host: fallbackHost }, done);
+        running = processes.probe(account, { ...target, host: fallbackHost }, done);
       else done(result);
     });
     return { cancel: () => running.cancel() };

@@ -17,6 +17,7 @@ import type { Processes } from '../../ports/processes.ts';
 import { ByteChannel } from '../../shared/byte-channel.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import { getInputKind } from '../launch/launch-spec.ts';
+import type { AssignedTask } from '../model/task.ts';
 import { AttachSession, type AttachSessionDeps } from './attach-session.ts';
 import { type AdmittedUser, toSessionUser } from './exec-sessions.ts';
 import type { OutputStreamer } from './output-streamer.ts';
@@ -79,7 +80,7 @@ export class AttachManager {
         },
         receive: (message) =>
           message.type === 'connect'
-            ? this.connect(client, message, closedConnections)
+            ? this.connect(client, attempt.task!, message, closedConnections)
             : this.pass(client, message),
         revoked: (reason) => client.send({ type: 'revoked', reason }),
         closed: () => this.forget(client),
@@ -116,12 +117,15 @@ export class AttachManager {
 
   private connect(
     client: AttachSession,
+    task: AssignedTask,
     { channel: number, port }: AttachedClientMessages['connect'],
     closed: Set<number>,
   ): void {
     let channel = client.channels.get(number);
     if (channel === undefined) {
       if (
+        // A custom executor's task has no process and so no account: the agent's would be used.
+        task.executor !== 'process' ||
         closed.has(number) ||
         number === INPUT_CHANNEL ||
         client.channels.size >= CONNECTIONS_MAX
@@ -130,7 +134,7 @@ export class AttachManager {
         return;
       }
       channel = client.openChannel(number, 'both', () => closed.add(number));
-      channel.pipe = this.deps.processes.connect(port, channel.handlers);
+      channel.pipe = this.deps.processes.connect(task.info.command!.user, port, channel.handlers);
     }
     channel.sendAck();
   }

@@ -123,7 +123,7 @@ export class FakeProcesses implements Processes {
     return this.execs.at(-1)!;
   }
 
-  probe(target: ProbeTarget, done: (result: ProbeResult) => void) {
+  probe(_account: string | undefined, target: ProbeTarget, done: (result: ProbeResult) => void) {
     this.probes.push(target);
     return this.clock.after(1, () => {
       const result = this.onProbe(target);
@@ -167,7 +167,7 @@ export class FakeProcesses implements Processes {
     this.sizes.push(`${columns}x${rows}`);
   }
 
-  connect(port: number, handlers: PipeHandlers): Pipe {
+  connect(_account: string | undefined, port: number, handlers: PipeHandlers): Pipe {
     return this.pipe(`port ${port}`, handlers);
   }
 

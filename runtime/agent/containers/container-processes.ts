@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
 import type { Logger } from '#actors/ports/actor.ts';
 import type { ContainerSpec } from '#actors/ports/containers.ts';
-import type { ExecHandlers, ExecProcess, ProbeResult, ProbeTarget } from '#actors/ports/exec.ts';
+import type { ExecHandlers, ExecProcess, ProbeTarget } from '#actors/ports/exec.ts';
 import type {
   FileReplacement,
   LaunchFailure,
@@ -170,8 +170,8 @@ export class ContainerProcesses extends LinuxProcesses {
         .then((message) => done(message === undefined ? {} : { obstacle: { kind, message } }));
   }
 
-  override probe(target: ProbeTarget, done: (result: ProbeResult) => void) {
-    return super.probe(target, done, this.containers.get(target.sandbox ?? '')?.findRootlessPid());
+  protected override findNetworkPid({ sandbox = '' }: ProbeTarget): number | undefined {
+    return this.containers.get(sandbox)?.findRootlessPid();
   }
 
   override find(sandbox: string): ProcessIdentity | undefined {

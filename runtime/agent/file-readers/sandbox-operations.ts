@@ -7,12 +7,7 @@ import { join } from 'node:path';
 import type { FileAccessError, SandboxEntry, SandboxPiece } from '#actors/ports/sandbox-files.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
-
-/**
- * Gets a descriptor without opening the file, so devices and pipes are unaffected. Node has no
- * constant for it.
- */
-const O_PATH = 0o10000000;
+import { O_PATH } from '../sandbox/task-directory.ts';
 
 export function listSandbox(root: string, path: string) {
   return withFileInside<SandboxEntry[]>(root, path, async (fdPath, stats) => {

@@ -6,6 +6,9 @@ const MESSAGE_MAX = 1024;
 /**
  * Removes directories that tasks have written, without crossing mount points. Paths may be relative
  * to `directory`, and must be with `runAsRoot`. Resolves with an error message if something remains.
+ *
+ * Node's own recursive `rm` must not be used there. It goes by paths, so a task that swaps a
+ * directory for a link at the right moment would have root delete files elsewhere.
  */
 export async function removeDirectories(
   paths: readonly string[],

@@ -3,6 +3,7 @@
  * that only the agent can write.
  */
 
+import { randomUUID } from 'node:crypto';
 import {
   chownSync,
   existsSync,
@@ -11,7 +12,6 @@ import {
   readdirSync,
   readlinkSync,
   renameSync,
-  rmSync,
   unlinkSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -27,7 +27,7 @@ export function openVolumeDirectories(directory: string, runAsRoot?: RunAsRoot):
   const root = resolve(directory);
   const users = new UserResolver();
   const getPath = (id: string) => locateVolume(root, id);
-  const isVolume = (name: string) => name !== CLOSED_VOLUMES && existsSync(join(root, name));
+  const isVolume = (name: string) => !name.startsWith('.') && existsSync(join(root, name));
   linkClosedVolumes(root);
   return {
     getPath,
@@ -57,12 +57,11 @@ export function openVolumeDirectories(directory: string, runAsRoot?: RunAsRoot):
 
 /**
  * Renames the directory into place after the chown, so that a crash cannot leave it permanently
- * inaccessible to its task.
+ * inaccessible to its task. The draft that a crash leaves may be the account's, and is not reused.
  */
 function makeDirectory(root: string, id: string, user: User | undefined): void {
-  const [draft, path] = [join(root, '.new'), join(root, id)];
+  const [draft, path] = [join(root, `.new-${randomUUID()}`), join(root, id)];
   makeTraversable(root);
-  rmSync(draft, { recursive: true, force: true });
   mkdirSync(draft, { mode: 0o700 });
   if (user !== undefined && user.uid !== process.getuid?.()) chownSync(draft, user.uid, user.gid);
   // A closed volume whose directory was lost has left its link.

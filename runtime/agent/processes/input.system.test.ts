@@ -242,14 +242,14 @@ describe('a port', () => {
     await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
     const { port } = server.address() as { port: number };
     const { events, handlers } = heard();
-    const pipe = processes.connect(port, handlers);
+    const pipe = processes.connect(undefined, port, handlers);
     pipe.write(text('hello'));
     pipe.end();
     await until(() => events.includes('closed'));
     expect(events).toEqual(['HELLO', 'ended', 'closed']);
     server.close();
     const refused = heard();
-    processes.connect(port, refused.handlers);
+    processes.connect(undefined, port, refused.handlers);
     await until(() => refused.events.length > 0);
     expect(refused.events).toEqual(['closed']);
   });

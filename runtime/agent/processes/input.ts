@@ -4,7 +4,7 @@
  * so that a command never mistakes an agent crash for the end of its input.
  */
 import { closeSync, constants, existsSync, openSync, writeFileSync } from 'node:fs';
-import { connect, Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { NULL_PIPE } from '#actors/ports/exec.ts';
 import type { InputPipe, Pipe, PipeHandlers } from '#actors/ports/processes.ts';
@@ -44,11 +44,6 @@ export function openInput(run: string, handlers: PipeHandlers): InputPipe | unde
   }
   const onWritten = () => claim(run, 'input-ended') && signalEndOfInput(run);
   return new InputWriter({ descriptor, record, earlierBytes, handlers, onWritten });
-}
-
-export function connectTo(port: number, handlers: PipeHandlers): Pipe {
-  const socket = connect({ port, host: 'localhost', noDelay: true, allowHalfOpen: true });
-  return wrapSocketAsPipe(socket, handlers);
 }
 
 function createWriteSocket(fd: number): Socket {

@@ -32,7 +32,7 @@ const LIMITS = [
 export interface RunContext {
   readonly run: string;
   readonly work: string;
-  readonly temporary?: TemporaryDirectory;
+  readonly temporary?: TemporaryDirectory | undefined;
   readonly groups?: CgroupRequest | undefined;
   /** The memory of all tasks together. Defaults to the host's. */
   readonly sharedMiB?: number | undefined;

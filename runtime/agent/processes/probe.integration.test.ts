@@ -1,8 +1,10 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { probe } from './probe.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { ProbeResult, ProbeTarget } from '#actors/ports/exec.ts';
+import { probe as probeWith } from './probe.ts';
+import { connector, OWN_ACCOUNT } from './testing/connector.ts';
 
 const redirects: Record<string, string> = {
   '/moved': '/503',
@@ -26,31 +28,39 @@ const createTarget = (path?: string) => ({
 beforeAll(() => once(server.listen(0, '127.0.0.1'), 'listening'));
 afterAll(() => server.close());
 
-it.each([
-  [undefined, {}],
-  ['/200', { statusCode: 200 }],
-  ['/moved', { statusCode: 503 }],
-  ['/away', { statusCode: 302 }],
-  ['/loop', { refused: 'too many redirects' }],
-])('a probe of %s finds %j', async (path, result) => {
-  expect(await new Promise((done) => probe(createTarget(path), done))).toEqual(result);
-});
+describe.each([
+  ['directly', undefined],
+  ['through a relay', OWN_ACCOUNT],
+])('%s', (_, account) => {
+  const probe = (target: ProbeTarget, done: (result: ProbeResult) => void) =>
+    probeWith(target, () => connector.connect({ account }, target.host, target.port), done);
 
-it.each([
-  [{}, { statusCode: 400 }],
-  [{ Host: 'shop' }, { statusCode: 200 }],
-  [{ Trailer: 'a', Expect: '100-continue' }, { refused: 'ERR_HTTP_TRAILER_INVALID' }],
-  [{ Trailer: 'a' }, { refused: 'ERR_HTTP_TRAILER_INVALID' }],
-])('a probe with the headers %j finds %j, also after a redirect', async (headers, result) => {
-  const target = { ...createTarget(), http: { path: '/to-host', isSecure: false, headers } };
-  expect(await new Promise((done) => probe(target, done))).toEqual(result);
-});
+  it.each([
+    [undefined, {}],
+    ['/200', { statusCode: 200 }],
+    ['/moved', { statusCode: 503 }],
+    ['/away', { statusCode: 302 }],
+    ['/loop', { refused: 'too many redirects' }],
+  ])('a probe of %s finds %j', async (path, result) => {
+    expect(await new Promise((done) => probe(createTarget(path), done))).toEqual(result);
+  });
 
-it('a cancelled probe closes its connection and reports nothing', async () => {
-  const results: unknown[] = [];
-  const running = probe(createTarget('/hangs'), (result) => results.push(result));
-  const [, response] = await once(server, 'request');
-  running.cancel();
-  await once(response, 'close');
-  expect(results).toEqual([]);
+  it.each([
+    [{}, { statusCode: 400 }],
+    [{ Host: 'shop' }, { statusCode: 200 }],
+    [{ Trailer: 'a', Expect: '100-continue' }, { refused: 'ERR_HTTP_TRAILER_INVALID' }],
+    [{ Trailer: 'a' }, { refused: 'ERR_HTTP_TRAILER_INVALID' }],
+  ])('a probe with the headers %j finds %j, also after a redirect', async (headers, result) => {
+    const target = { ...createTarget(), http: { path: '/to-host', isSecure: false, headers } };
+    expect(await new Promise((done) => probe(target, done))).toEqual(result);
+  });
+
+  it('a cancelled probe closes its connection and reports nothing', async () => {
+    const results: unknown[] = [];
+    const running = probe(createTarget('/hangs'), (result) => results.push(result));
+    const [, response] = await once(server, 'request');
+    running.cancel();
+    await once(response, 'close');
+    expect(results).toEqual([]);
+  });
 });

@@ -2,19 +2,19 @@
  * Runs TCP and HTTP health probes. Each uses its own connection, which is closed as soon as the
  * result is known.
  */
-import { connect } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { ProbeResult, ProbeTarget } from '#actors/ports/exec.ts';
-import { connectInside, NOT_ENTERED } from '../linux/namespaces.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 
 const REDIRECTS_MAX = 10;
 /** Errors that mean the agent cannot probe; they say nothing about the task's health. */
-const LOCAL_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', NOT_ENTERED];
+const LOCAL_ERRORS = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS'];
 
-/** See `Processes.probe`. With `insidePid`, connects from the network of that process. */
+/** See `Processes.probe`. `connect` opens a connection to the target (connection.ts). */
 export function probe(
   target: ProbeTarget,
+  connect: () => Duplex,
   done: (result: ProbeResult) => void,
-  insidePid?: number,
 ): { cancel(): void } {
   const { host, port, http } = target;
   let open: { destroy(): void } | undefined;
@@ -28,23 +28,23 @@ export function probe(
     cancel();
     done(result);
   };
-  const failed = ({ code = 'no answer' }: NodeJS.ErrnoException) =>
-    end(LOCAL_ERRORS.includes(code) ? { failure: code } : { refused: code });
-  const connectTcp = () =>
-    insidePid === undefined ? connect({ host, port }) : connectInside(insidePid, host, port);
+  const failed = (error: NodeJS.ErrnoException) => {
+    const { code = 'no answer', message } = error;
+    if (error instanceof MesozooError) end({ failure: message });
+    else end(LOCAL_ERRORS.includes(code) ? { failure: code } : { refused: code });
+  };
   const get = (url: URL, redirects: number) => {
     const client = process.getBuiltinModule(http?.isSecure ? 'node:https' : 'node:http');
+    const socket = connect();
     // The agent of `https` runs TLS over the option `socket`, with the name of the Host header.
-    const socket = insidePid === undefined ? undefined : connectTcp();
-    const transport =
-      socket && !http?.isSecure
-        ? { createConnection: () => socket, defaultPort: 80 }
-        : { agent: false, socket };
+    const transport = http?.isSecure
+      ? { agent: false, socket }
+      : { createConnection: () => socket, defaultPort: 80 };
     const options = { ...transport, rejectUnauthorized: false, headers: http?.headers };
     // For `cancel`, if the request is refused.
-    open = socket?.on('error', () => undefined);
-    open = client
-      .get(url, options, (response) => {
+    open = socket.on('error', () => undefined);
+    const request = client
+      .request(url, options, (response) => {
         const { statusCode = 0, headers } = response;
         response.destroy();
         const next = resolveRedirect(url, statusCode, headers.location);
@@ -53,11 +53,14 @@ export function probe(
         else get(next, redirects + 1);
       })
       .on('error', failed);
+    open = request;
+    // Not `client.get`: if this throws for a header, the request must already have its listener.
+    request.end();
   };
   const name = host.includes(':') ? `[${host}]` : host;
   try {
     if (http === undefined)
-      open = connectTcp()
+      open = connect()
         .on('connect', () => end({}))
         .on('error', failed);
     else get(new URL(`${http.isSecure ? 'https' : 'http'}://${name}:${port}${http.path}`), 0);

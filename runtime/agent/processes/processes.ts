@@ -8,7 +8,7 @@
 import { lstatSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Logger, TcpEnds } from '#actors/ports/actor.ts';
-import type { ExecHandlers, ExecProcess } from '#actors/ports/exec.ts';
+import type { ExecHandlers, ExecProcess, ProbeResult, ProbeTarget } from '#actors/ports/exec.ts';
 import type {
   InputPipe,
   LaunchFailure,
@@ -23,6 +23,7 @@ import type {
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
+import { wrapSocketAsPipe } from '../../net/pipe.ts';
 import { hasPeerEnd } from '../../net/tcp-ends.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
@@ -65,8 +66,9 @@ import { type Job, Wrapper } from '../wrapper/wrapper.ts';
 import { WrapperPool } from '../wrapper/wrapper-pool.ts';
 import { AdoptedProcessPoller } from './adopted.ts';
 import { AutogroupQueue } from './autogroups.ts';
+import { TaskConnector } from './connection.ts';
 import { type ExecRequest, WrapperExecProcess } from './exec.ts';
-import { connectTo, openInput } from './input.ts';
+import { openInput } from './input.ts';
 import { buildWrapperRequest, isOtherAccount, type RunContext } from './launch-request.ts';
 import { LinuxLending } from './lending.ts';
 import { PendingLaunch } from './pending-launch.ts';
@@ -92,6 +94,7 @@ export class LinuxProcesses implements Processes {
   private readonly adopted: AdoptedProcessPoller;
   protected readonly users = new UserResolver();
   protected readonly prober: Prober;
+  private readonly connector = new TaskConnector(this.users);
   /** Keyed by sandbox. */
   private readonly launches = new Map<string, PendingLaunch>();
   private readonly autogroups = new AutogroupQueue();
@@ -270,11 +273,18 @@ export class LinuxProcesses implements Processes {
     return command;
   }
 
-  probe(...args: Parameters<typeof probe>) {
-    return probe(...args);
+  probe(account: string | undefined, target: ProbeTarget, done: (result: ProbeResult) => void) {
+    const origin = { account, insidePid: this.findNetworkPid(target) };
+    return probe(target, () => this.connector.connect(origin, target.host, target.port), done);
   }
 
-  readonly connect = connectTo;
+  /** Returns a process in whose network the target is, unless the host can reach it. */
+  protected findNetworkPid(_target: ProbeTarget): number | undefined {
+    return undefined;
+  }
+
+  readonly connect: Processes['connect'] = (account, port, handlers) =>
+    wrapSocketAsPipe(this.connector.connect({ account }, 'localhost', port), handlers);
 
   probeDirectory(...[request, done]: Parameters<Processes['probeDirectory']>): void {
     void this.prober.probe(request).then(done);
@@ -355,7 +365,7 @@ export class LinuxProcesses implements Processes {
       throw new MesozooError('LAUNCH_FAILED', user.failure);
     const { started, group } = this.getRunningTree(spec.sandbox);
     const [run, work] = [started.run, getWorkOfRun(started.run)];
-    const temporary = this.temporary.choose(run, isOtherAccount(user));
+    const temporary = this.temporary.find(run);
     const entrances = group?.listJoinFiles() ?? [];
     return {
       request: buildWrapperRequest(spec, { run, work, temporary, joinFiles: entrances }, user),

@@ -199,7 +199,7 @@ export class OutputRotator implements OutputRotation {
       env: {
         SANDBOXES: sandboxes,
         CLAIM: `${sandboxes}.rotator`,
-        OPEN_FLAGS: String(constants.O_NOFOLLOW | constants.O_NONBLOCK),
+        O_NOFOLLOW: String(constants.O_NOFOLLOW),
         KEEP_BYTES: String(keepBytes),
         FALLOCATE: String(FALLOCATE[process.arch] ?? FALLOCATE_GENERIC),
       },

@@ -3,7 +3,7 @@
 # tasks are still writing.
 #
 # Environment: SANDBOXES, the directory of all sandboxes; KEEP_BYTES per stream; FALLOCATE, the number of that system
-# call; OPEN_FLAGS, O_NOFOLLOW and O_NONBLOCK; CLAIM, the path of a link that holds the pid of the newest rotator.
+# call; O_NOFOLLOW, the value of that flag; CLAIM, the path of a link that holds the pid of the newest rotator.
 # Commands from the agent (rotation.ts) on standard input:
 #   watch SANDBOX BYTES               start watching; at first retain up to BYTES, since the submitter may be about to read
 #   forget SANDBOX                    stop watching
@@ -17,6 +17,7 @@ use strict;
 
 my ($root, $keep, $claim, $FALLOCATE) = (@ENV{qw(SANDBOXES KEEP_BYTES CLAIM)}, $ENV{FALLOCATE} + 0);
 my ($PUNCH_HOLE_KEEP_SIZE, $F_SETLEASE, $F_RDLCK, $SEEK_DATA, $O_RDONLY, $O_WRONLY) = (3, 1024, 0, 3, 0, 1);
+my ($O_NONBLOCK, $O_PATH, $O_NOFOLLOW) = (04000, 010000000, $ENV{O_NOFOLLOW} + 0);
 my @STREAMS = qw(stdout stderr);
 my $TICK_SECONDS = 0.25;
 # Each tick checks this many sandboxes in rotation, plus those that were rotated in the previous tick.
@@ -128,11 +129,15 @@ sub find_hold {
   return $tick < $watch->{since} + $YOUNG_TICKS ? [0, $watch->{bytes}] : $holds{$sandbox}{$stream};
 }
 
-# The task owns the directory, so links and special files in place of the output are ignored.
+# Opens only a regular file of the task's account, by the same steps as ../sandbox/task-directory.ts, which says why.
 sub open_output {
   my ($sandbox, $stream, $mode) = @_;
-  sysopen my $file, (locate($sandbox, $stream))[0], $mode + $ENV{OPEN_FLAGS} or return;
-  return -f $file && (stat _)[3] == 1 ? $file : undef;
+  my ($path) = locate($sandbox, $stream);
+  my $owner = (lstat $path =~ s{/[^/]*$}{}r)[4] // return;
+  sysopen my $found, $path, $O_PATH | $O_NOFOLLOW or return;
+  return unless -f $found and ((stat _)[4] == $owner or $owner == $>);
+  sysopen my $file, '/proc/self/fd/' . fileno $found, $mode | $O_NONBLOCK or return;
+  return $file;
 }
 
 # A read lease is refused while any process has the file open for writing, whichever executor runs the task.

@@ -1,17 +1,9 @@
-/**
- * Reads a task's stdout or stderr file. The task owns the directory, so links and special files in
- * their place are rejected.
- */
-import {
-  closeSync,
-  constants,
-  fstatSync,
-  lstatSync,
-  openSync,
-  readlinkSync,
-  readSync,
-} from 'node:fs';
+/** Reads a task's stdout, stderr or report. Anything but a file of its account counts as missing. */
+import { constants, fstatSync, lstatSync, readlinkSync, readSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
+import { tryRead } from '../../basics/try-read.ts';
 import { getDroppedRecordPath } from './layout.ts';
+import { TaskDirectory } from './task-directory.ts';
 
 /** If rotation has dropped the bytes at `offset`, the result starts at `from` instead. */
 export function readOutputFile(
@@ -19,7 +11,7 @@ export function readOutputFile(
   offset: number,
   length: number,
 ): { readonly bytes: Uint8Array; readonly size: number; readonly from?: number } | undefined {
-  const chunk = readChunk(path, offset, length);
+  const chunk = tryRead(() => readChunk(path, offset, length));
   const from = chunk === undefined ? 0 : getDroppedBytes(path, chunk.bytes);
   if (from <= offset) return chunk;
   const later = readOutputFile(path, from, length);
@@ -42,26 +34,11 @@ export function getDroppedBytes(path: string, bytes: Uint8Array): number {
   }
 }
 
-function readChunk(
-  path: string,
-  offset: number,
-  length: number,
-): { readonly bytes: Uint8Array; readonly size: number } | undefined {
-  let descriptor: number;
-  try {
-    // O_NONBLOCK: a named pipe in place of the file must not block the agent.
-    descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  } catch {
-    return undefined;
-  }
-  try {
-    const stat = fstatSync(descriptor);
-    if (!stat.isFile()) return undefined;
-    const count = Math.max(0, Math.min(length, stat.size - offset));
-    const bytes = new Uint8Array(count);
-    const read = count === 0 ? 0 : readSync(descriptor, bytes, 0, count, offset);
-    return { bytes: bytes.subarray(0, read), size: stat.size };
-  } finally {
-    closeSync(descriptor);
-  }
+function readChunk(path: string, offset: number, length: number) {
+  using directory = new TaskDirectory(dirname(path));
+  const descriptor = directory.openFile(basename(path), constants.O_RDONLY);
+  const { size } = fstatSync(descriptor);
+  const bytes = new Uint8Array(Math.max(0, Math.min(length, size - offset)));
+  const count = bytes.length === 0 ? 0 : readSync(descriptor, bytes, 0, bytes.length, offset);
+  return { bytes: bytes.subarray(0, count), size };
 }

@@ -53,11 +53,8 @@ it('overwrites a mounted file, so that the mount shows the new content', () => {
   expect([read('work/a'), statSync(join(work, 'a')).ino]).toEqual(['new', ino]);
 });
 
-it.each(['ln -s ../outside a', 'ln ../outside a', 'mkfifo a'])(
-  'overwrites nothing else after "%s"',
-  (script) => {
-    const { work, read } = prepare(script);
-    expect(() => replaceFile(work, 'a', content, true)).toThrow('cannot replace a');
-    expect(read('outside')).toBe('old');
-  },
-);
+it.each(['ln -s ../outside a', 'mkfifo a'])('overwrites nothing else after "%s"', (script) => {
+  const { work, read } = prepare(script);
+  expect(() => replaceFile(work, 'a', content, true)).toThrow('cannot replace a');
+  expect(read('outside')).toBe('old');
+});

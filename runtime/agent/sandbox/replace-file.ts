@@ -1,26 +1,19 @@
-/**
- * Replaces a file in the sandbox of a running task. The agent may be root, and the task can change
- * its directories at any moment, so each step uses the descriptor of the previous one and follows
- * no symbolic link.
- */
+/** Replaces a file in the sandbox of a running task. */
 import { randomUUID } from 'node:crypto';
 import {
-  closeSync,
   constants,
   fchmodSync,
   fchownSync,
   fstatSync,
   ftruncateSync,
-  lstatSync,
-  openSync,
   readSync,
   renameSync,
-  rmSync,
+  unlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
-
-const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_WRONLY } = constants;
+import { tryRead } from '../../basics/try-read.ts';
+import { TaskDirectory } from './task-directory.ts';
 
 /**
  * `work` is the sandbox's working directory, whose owner gets the file. Returns false if the file
@@ -37,34 +30,17 @@ export function replaceFile(
 ): boolean {
   const names = path.split('/');
   if (names.includes('..')) throw new MesozooError('NO_FILE', `${path} is outside the sandbox`);
-  const descriptors: number[] = [];
-  const open = (file: string, flags: number | string) => {
-    descriptors.push(openSync(file, flags, 0o600));
-    return descriptors.at(-1)!;
-  };
-  let draft: string | undefined;
+  const name = names.pop()!;
   try {
-    let directory = open(work, O_DIRECTORY | O_NOFOLLOW);
-    const locate = (name: string) => `/proc/self/fd/${directory}/${name}`;
-    const { uid, gid } = fstatSync(directory);
-    for (const name of names.slice(0, -1)) directory = open(locate(name), O_DIRECTORY | O_NOFOLLOW);
-    const target = locate(names.at(-1)!);
-    const old = lstatSync(target, { throwIfNoEntry: false });
-    if (old?.isFile() && hasContent(open(target, O_NOFOLLOW | O_NONBLOCK), content)) return false;
-    if (isMounted) {
-      overwrite(open(target, O_WRONLY | O_NOFOLLOW | O_NONBLOCK), uid, content);
-      return true;
-    }
-    const draftPath = locate(`.mesozoo-${randomUUID()}`);
-    const file = open(draftPath, 'wx');
-    draft = draftPath;
-    writeFileSync(file, content);
-    fchmodSync(file, old?.isFile() ? old.mode & 0o777 : 0o644);
-    if (uid !== process.getuid!()) fchownSync(file, uid, gid);
-    renameSync(draft, target);
+    using directory = new TaskDirectory(work);
+    for (const parent of names) directory.enter(parent);
+    // Whatever else the task has put under this name is replaced like a missing file.
+    const old = tryRead(() => directory.openFile(name, constants.O_RDONLY));
+    if (old !== undefined && hasContent(old, content)) return false;
+    if (isMounted) overwrite(directory.openFile(name, constants.O_WRONLY), content);
+    else install(directory, name, content, old === undefined ? 0o644 : fstatSync(old).mode & 0o777);
     return true;
   } catch (cause) {
-    if (draft !== undefined) rmSync(draft, { force: true });
     // The rest of Node's message is a path in /proc.
     const [reason] = (cause as Error).message.split(',');
     throw new MesozooError(
@@ -72,16 +48,25 @@ export function replaceFile(
       `cannot replace ${path} (${reason}): repair the sandbox, or restart the service`,
       { cause },
     );
-  } finally {
-    for (const descriptor of descriptors) closeSync(descriptor);
   }
 }
 
-function overwrite(file: number, ownerUid: number, content: Buffer): void {
-  const found = fstatSync(file);
-  // The task could have linked a file that only the agent may write.
-  if (!found.isFile() || found.nlink !== 1 || found.uid !== ownerUid)
-    throw new Error("it is no longer the task's own file");
+function install(directory: TaskDirectory, name: string, content: Buffer, mode: number): void {
+  const { uid, gid } = directory.owner;
+  const draft = `.mesozoo-${randomUUID()}`;
+  const file = directory.createFile(draft);
+  try {
+    writeFileSync(file, content);
+    fchmodSync(file, mode);
+    if (uid !== process.getuid!()) fchownSync(file, uid, gid);
+    renameSync(directory.locate(draft), directory.locate(name));
+  } catch (error) {
+    unlinkSync(directory.locate(draft));
+    throw error;
+  }
+}
+
+function overwrite(file: number, content: Buffer): void {
   // Truncating last means that a reader never finds the file empty.
   writeFileSync(file, content);
   ftruncateSync(file, content.length);

@@ -1,6 +1,8 @@
 /** Chooses a command's TMPDIR. The wrapper creates it, and removes it after the exit. */
-import { hash } from 'node:crypto';
-import { lstatSync, statSync } from 'node:fs';
+import { hash, randomUUID } from 'node:crypto';
+import { existsSync, lstatSync } from 'node:fs';
+import { loadLocalSecret } from '../../auth/secrets-file.ts';
+import { tryRead } from '../../basics/try-read.ts';
 import { findClosedAncestor } from '../../storage/traversable.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
 import { getTemporaryOfRun } from './layout.ts';
@@ -19,12 +21,17 @@ export interface TemporaryDirectory {
 
 export class TemporaryDirectories {
   private readonly isOpenToOthers: boolean;
-  private readonly salt: bigint;
+  /**
+   * Makes the names in /tmp unpredictable. Every user sees a waiting task's id, and could otherwise
+   * create its name first, so that its launch fails.
+   */
+  private readonly secret: string;
 
   /** `root` is the directory of all sandboxes. */
   constructor(root: string) {
     this.isOpenToOthers = findClosedAncestor(root) === undefined;
-    this.salt = statSync(root, { bigint: true }).birthtimeNs;
+    // The agent must start on a full disk too. Its successor then does not know these names.
+    this.secret = tryRead(() => loadLocalSecret(`${root}/.secret`)) ?? randomUUID();
   }
 
   /** Chooses a directory in the sandbox, unless the task's account could not reach it by path. */
@@ -33,6 +40,15 @@ export class TemporaryDirectories {
     const directory = getTemporaryOfRun(run);
     if (Buffer.byteLength(directory) <= PATH_BYTES_MAX) return { directory };
     return { directory, link: this.getExternalPath(run) };
+  }
+
+  /**
+   * Returns the directory of a running command. If that got its name in /tmp from release 1.3 or
+   * under another secret, only the long path is known, or none.
+   */
+  find(run: string): TemporaryDirectory | undefined {
+    const directory = [this.getExternalPath(run), getTemporaryOfRun(run)].find(existsSync);
+    return directory === undefined ? undefined : { directory };
   }
 
   /** Cleans up after a wrapper that was killed. */
@@ -44,6 +60,6 @@ export class TemporaryDirectories {
   }
 
   private getExternalPath(run: string): string {
-    return `/tmp/mesozoo-task-${hash('sha256', `${this.salt} ${run}`).slice(0, 16)}`;
+    return `/tmp/mesozoo-task-${hash('sha256', `${this.secret} ${run}`).slice(0, 16)}`;
   }
 }

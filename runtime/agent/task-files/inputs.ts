@@ -1,8 +1,8 @@
 /** Fetches the artifacts of an attempt's dependencies from the agents that store them. */
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
+import { createReadStream, existsSync, readdirSync } from 'node:fs';
 import { lchown, link, mkdir, readdir, rename, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { Inputs } from '#actors/ports/task-files.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -15,6 +15,7 @@ import {
   isBelow,
 } from '#protocol/tasks/spec/task-files.ts';
 import { toFileError } from '../file-readers/file-errors.ts';
+import { removeDirectories } from '../host/remove-directories.ts';
 import type { User } from '../host/users.ts';
 import { download, type FileRequester, forEachConcurrently } from './client.ts';
 
@@ -43,12 +44,18 @@ type Claims = Map<string, { readonly file: string } | 'several' | 'directory'>;
 export async function fetchInputs(directory: string, options: InputFetchOptions): Promise<Inputs> {
   // Discard what a crash just before the launch left: it was not synced, and the account had access
   // to it.
-  await rm(directory, { recursive: true, force: true });
+  const leftover = existsSync(directory) ? await removeDirectories([directory]) : undefined;
+  if (leftover !== undefined) throw new MesozooError('NO_FILE', leftover);
   await fill(directory + PARTIAL_SUFFIX, options);
   await rename(directory + PARTIAL_SUFFIX, directory);
   const { user } = options;
   if (user !== undefined) await lchown(directory, user.uid, user.gid);
   return getInputPaths(directory);
+}
+
+/** `root` is the directory of all inputs. */
+export function listAttemptsWithInputs(root: string): Set<string> {
+  return new Set(readdirSync(root).map((name) => basename(name, PARTIAL_SUFFIX)));
 }
 
 async function fill(staging: string, { sources, connect, user }: InputFetchOptions): Promise<void> {

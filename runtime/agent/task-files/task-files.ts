@@ -4,8 +4,6 @@
  */
 
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { LOGIN_QUERY_TIMEOUT_MS } from '#actors/agent/exec/exec-sessions.ts';
 import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
@@ -37,6 +35,7 @@ import { Fetcher } from '../fetcher/fetcher.ts';
 import { isFull, toFileError } from '../file-readers/file-errors.ts';
 import { ReaderPool } from '../file-readers/reader-pool.ts';
 import { measureDiskSpace } from '../host/disk-space.ts';
+import { removeDirectories } from '../host/remove-directories.ts';
 import { OutputRotator } from '../rotation/rotation.ts';
 import { adjustReserve } from '../sandbox/disk-reserve.ts';
 import { getWorkDirectory } from '../sandbox/layout.ts';
@@ -49,7 +48,7 @@ import {
   withRetries,
 } from './client.ts';
 import { formatEndReport, getEndReportTimeoutMs } from './end-report.ts';
-import { fetchInputs, PARTIAL_SUFFIX } from './inputs.ts';
+import { fetchInputs, listAttemptsWithInputs, PARTIAL_SUFFIX } from './inputs.ts';
 import { RevocationChecker } from './revocation-checker.ts';
 import { createSandboxFiles } from './sandbox-files.ts';
 import { FileServer, type ServerDeps } from './server.ts';
@@ -168,8 +167,8 @@ export class LocalTaskFiles implements TaskFiles {
     ).unref();
     this.opened = { agentId, server, subscription, pruneTimer };
     this.rotation.recover(attemptIds);
-    const kept = new Set(attemptIds.flatMap((id) => [id, id + PARTIAL_SUFFIX]));
-    for (const name of readdirSync(this.inputs)) if (!kept.has(name)) this.dropInputs(name);
+    for (const attemptId of listAttemptsWithInputs(this.inputs))
+      if (!attemptIds.includes(attemptId)) this.dropInputs(attemptId);
   }
 
   answer(request: Uint8Array, done: (answer: HttpResponse) => void): void {
@@ -242,8 +241,9 @@ export class LocalTaskFiles implements TaskFiles {
   }
 
   dropInputs(attemptId: string): void {
-    for (const name of [attemptId, attemptId + PARTIAL_SUFFIX])
-      rm(join(this.inputs, name), { recursive: true, force: true }).catch(this.warn);
+    void removeDirectories([attemptId, attemptId + PARTIAL_SUFFIX], this.inputs).then(
+      (reason) => reason === undefined || this.warn(new Error(reason)),
+    );
   }
 
   close(): void {

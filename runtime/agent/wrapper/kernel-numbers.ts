@@ -20,6 +20,7 @@ const NUMBERS = {
   setgroups: [116, 159, 81, 206],
   setresgid: [119, 149, 169, 210],
   setresuid: [117, 147, 164, 208],
+  setns: [308, 268, 350, 339],
   bpf: [321, 280, 361, 351],
   sigprocmask: [14, 135, 174, 175],
   sigpending: [127, 136, 175, 176],

@@ -11,6 +11,8 @@
 #                                       a wrapper for one command inside a running task (exec.pl)
 #   program SECONDS DIRECTORY ARGV...   runs a program; replies with stdout and stderr, then NUL and the status
 #   probe OWNER ACTION PATH MARKER      checks a directory (probe.pl)
+#   connection OWNER PID PORT ADDRESS...
+#                                       connects to a port, and relays the connection (connection.pl)
 use strict;
 our (%NUMBER, $HERE, $agent);
 
@@ -31,6 +33,7 @@ sub serve_agent {
   return @details if $kind eq 'wrapper' or $kind eq 'exec';
   eval {
     run_probe(@details) if $kind eq 'probe';
+    run_connection(@details) if $kind eq 'connection';
     $kind eq 'program' ? run_program($path, @details) : become_shell($kind, @details);
   };
   report_failure($@);

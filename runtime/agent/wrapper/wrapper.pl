@@ -24,7 +24,7 @@ my $role = shift;
 my ($boot, @numbers) = @ARGV;
 our %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @numbers;
 our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
-require "$HERE/$_" for qw(launcher.pl cgroups.pl exec.pl probe.pl);
+require "$HERE/$_" for qw(launcher.pl cgroups.pl exec.pl probe.pl connection.pl);
 # Read now, because an upgrade may remove the file while a command runs.
 my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
 my ($AGENT_PATH) = map {/^PATH=(.*)/s} @numbers;

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { probe } from '#runtime/agent/processes/probe.ts';
+import { connector } from '#runtime/agent/processes/testing/connector.ts';
 import { createTask, TestAgent } from '../../../executors/agent.ts';
 import { IMAGE } from '../../../executors/engine.ts';
 import { listGuideSteps } from '../../../guide-steps.ts';
@@ -150,7 +151,9 @@ test('a check inside a network speaks TLS, and tells a closed port from its own 
   await once(server.stdout, 'data');
   const check = (port: number, isSecure?: boolean) => {
     const http = isSecure === undefined ? undefined : { path: '/', isSecure };
-    return new Promise((done) => probe({ host: '127.0.0.1', port, http }, done, server.pid));
+    const connect = () =>
+      connector.connect({ account: undefined, insidePid: server.pid }, '127.0.0.1', port);
+    return new Promise((done) => probe({ host: '127.0.0.1', port, http }, connect, done));
   };
   expect(await check(443, true)).toEqual({ statusCode: 200 });
   for (const isSecure of [undefined, false, true])

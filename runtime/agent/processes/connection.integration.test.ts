@@ -1,0 +1,53 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { buffer, text } from 'node:stream/consumers';
+import { expect, it, onTestFinished } from 'vitest';
+import { connector, OWN_ACCOUNT } from './testing/connector.ts';
+
+async function listen(onConnection?: (socket: Socket) => void) {
+  const server = createServer({ allowHalfOpen: true }, onConnection);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  return { server, port: (server.address() as AddressInfo).port };
+}
+
+const connect = (port: number, account = OWN_ACCOUNT) =>
+  connector.connect({ account }, 'localhost', port);
+
+it('copies more than the buffers hold in both directions at once', async () => {
+  const { port } = await listen((socket) => socket.pipe(socket));
+  const sent = randomBytes(8 << 20);
+  expect((await buffer(connect(port).end(sent))).equals(sent)).toBe(true);
+});
+
+it('delivers the words of a server that speaks first, and ours after it has ended its side', async () => {
+  const { server, port } = await listen((socket) => socket.end('hello'));
+  const accepted = once(server, 'connection');
+  const stream = connect(port);
+  let received = '';
+  await once(
+    stream.on('data', (chunk) => (received += chunk)),
+    'end',
+  );
+  stream.end('goodbye');
+  expect([received, await text((await accepted)[0])]).toEqual(['hello', 'goodbye']);
+});
+
+it('leaves no relay behind at a server that never closes', async () => {
+  const { server, port } = await listen();
+  const stream = connect(port);
+  const [[socket]] = await Promise.all([once(server, 'connection'), once(stream, 'connect')]);
+  stream.destroy();
+  await once(socket.resume(), 'end');
+  // Only a closed socket resets what is written to it.
+  const writer = setInterval(() => socket.write('x'), 10);
+  await once(socket, 'error').finally(() => clearInterval(writer));
+});
+
+it("tells the server's refusal from the agent's own failure", async () => {
+  const { server, port } = await listen();
+  expect(await once(connect(port, 'ghost'), 'error')).toMatchObject([{ code: 'LAUNCH_FAILED' }]);
+  await once(server.close(), 'close');
+  expect(await once(connect(port), 'error')).toMatchObject([{ code: 'ECONNREFUSED' }]);
+});

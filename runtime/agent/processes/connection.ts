@@ -1,0 +1,125 @@
+/**
+ * The only place where the agent connects to a port that a user has chosen: for health checks and
+ * for `mesozoo forward` (decision 154).
+ *
+ * The port need not be the task's. A server or a firewall can ask the kernel which account has made
+ * a connection, and would admit every user if the answer were root. So a small process with the
+ * task's account makes the connection, and relays it (../wrapper/connection.pl).
+ */
+import { lookup } from 'node:dns/promises';
+import { connect, type Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import { getSystemErrorName } from 'node:util';
+import ipaddr from 'ipaddr.js';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { formatOwner, type UserLookupResult, type UserResolver } from '../host/users.ts';
+import { forkAs } from '../wrapper/launcher.ts';
+
+/** The relays are outside the limits of tasks. Each takes less than 1 MiB. */
+const RELAYS_PER_ACCOUNT_MAX = 1024;
+
+export interface ConnectionOrigin {
+  /** The task's account; undefined for the agent's own. */
+  readonly account: string | undefined;
+  /** A process of a rootless container, whose network the host has no route to. */
+  readonly insidePid?: number | undefined;
+}
+
+export class TaskConnector {
+  private readonly users: UserResolver;
+  private readonly relayCounts = new Map<string | undefined, number>();
+
+  constructor(users: UserResolver) {
+    this.users = users;
+  }
+
+  /**
+   * Like `net.connect` with `allowHalfOpen`. The stream fails with a system error, or with
+   * LAUNCH_FAILED if the agent could not even try.
+   */
+  connect(origin: ConnectionOrigin, host: string, port: number): Duplex {
+    const { account, insidePid } = origin;
+    if (account === undefined && insidePid === undefined)
+      return connect({ host, port, noDelay: true, allowHalfOpen: true });
+    const count = (change: number) =>
+      this.relayCounts.set(account, (this.relayCounts.get(account) ?? 0) + change);
+    count(1);
+    return new RelayedSocket(this.startRelay(origin, host, port)).on('close', () => count(-1));
+  }
+
+  private async startRelay({ account, insidePid }: ConnectionOrigin, host: string, port: number) {
+    if (this.relayCounts.get(account)! > RELAYS_PER_ACCOUNT_MAX)
+      throw new MesozooError(
+        'LAUNCH_FAILED',
+        `the tasks of its account have ${RELAYS_PER_ACCOUNT_MAX} connections through this agent: close some`,
+      );
+    const user = await new Promise<UserLookupResult | undefined>((found) =>
+      account === undefined ? found(undefined) : this.users.findKnown(account, found),
+    );
+    if (user !== undefined && 'failure' in user)
+      throw new MesozooError('LAUNCH_FAILED', user.failure);
+    const addresses = (await lookup(host, { all: true })).map(({ address }) =>
+      Buffer.from(ipaddr.parse(address).toByteArray()).toString('hex'),
+    );
+    return forkAs(['connection', formatOwner(user), `${insidePid ?? ''}`, `${port}`, ...addresses]);
+  }
+}
+
+/** Emits `connect` when the relay has reached the server. Writes wait until then. */
+class RelayedSocket extends Duplex {
+  private readonly connected = Promise.withResolvers<Socket>();
+  private relay: Socket | undefined;
+
+  constructor(starting: Promise<Socket>) {
+    super();
+    starting.then(
+      (relay) => this.awaitFirstLine(relay),
+      (error) => this.destroy(error),
+    );
+  }
+
+  override _read(): void {
+    this.relay?.resume();
+  }
+
+  override _write(chunk: Buffer, _: BufferEncoding, done: (error?: Error | null) => void): void {
+    void this.connected.promise.then((relay) => relay.write(chunk, done));
+  }
+
+  override _final(done: () => void): void {
+    void this.connected.promise.then((relay) => relay.end(done));
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.relay?.destroy();
+    done(error);
+  }
+
+  private awaitFirstLine(relay: Socket): void {
+    this.relay = relay;
+    if (this.destroyed) relay.destroy();
+    relay.allowHalfOpen = true;
+    const onEarlyEnd = () => this.fail('failed its relay process was killed');
+    relay.on('end', onEarlyEnd).on('error', (error) => this.destroy(error));
+    // The line arrives in a single write, but the server's first bytes may be behind it.
+    relay.once('data', (bytes: Buffer) => {
+      const line = bytes.toString('utf8', 0, bytes.indexOf('\n'));
+      if (line !== 'connected') return this.fail(line);
+      relay.off('end', onEarlyEnd).on('end', () => this.push(null));
+      relay.on('data', (chunk) => this.push(chunk) || relay.pause());
+      this.connected.resolve(relay);
+      this.emit('connect');
+      this.push(bytes.subarray(line.length + 1));
+    });
+  }
+
+  private fail(line: string): void {
+    const [, errno] = /^refused ([1-9]\d*)$/.exec(line) ?? [];
+    const code = errno && getSystemErrorName(-Number(errno));
+    this.destroy(
+      code
+        ? Object.assign(new Error(code), { code })
+        : new MesozooError('LAUNCH_FAILED', line.replace('failed ', '')),
+    );
+  }
+}
