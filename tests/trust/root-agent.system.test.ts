@@ -127,7 +127,7 @@ describe.each(ACCOUNTS)('for $name', ({ name, uid, otherUid }) => {
       const { tasks } = await user.call('task.wait', { taskIds: [taskId] });
       expect(tasks).toMatchObject([{ state: 'TASK_FINISHED' }]);
       const output = await user.call('task.output', { taskId, stream }).catch(String);
-      expect(JSON.stringify([tasks, output, await run('logs', taskId)])).not.toContain(
+      expect(JSON.stringify([tasks, output, await run('logs', taskId, ...(stream === 'stderr' ? ['--stderr'] : []))])).not.toContain(
         PRIVATE_TEXT,
       );
     },
