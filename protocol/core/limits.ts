@@ -278,6 +278,8 @@ export const limits = {
   valueReferencesPerService: 100,
   /** Tasks that one request retries; their payloads are read first, and held in memory. */
   retriesPerRequest: 5_000,
+  /** The notifications of one user that are sent at once. Further ones wait for their turn. */
+  sendersPerUser: 32,
   /** Elements of one array. Each becomes a task when it runs. */
   arrayElements: 1_000_000,
   /** A request including the values of an array. It must fit into a znode. */

@@ -2,13 +2,16 @@
  * The agent's consoles by container id: those of attempts, and those of nested containers. A nested
  * container is an exec command with a name (decision 44).
  */
+
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { createSenderAccessError } from '#protocol/tasks/notification-senders.ts';
 import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
 import { deriveContainerId } from '../../shared/scheduler/container-status.ts';
 import type { AttemptHistory, AttemptRecord } from '../attempts/attempt-history.ts';
+import { isSenderTask } from '../model/task.ts';
 import { AttemptConsole, type AttemptConsoleDeps } from './attempt-console.ts';
 import { CommandConsole } from './command-console.ts';
 import type { Console, ConsoleEnd } from './console.ts';
@@ -89,7 +92,8 @@ export class ConsoleRegistry {
 
   /**
    * Launches a nested container under an id that is not running. Returns undefined if its parent is
-   * not running. Throws NO_AUTH for an account other than the task's, and TOO_MANY_REQUESTS.
+   * not running. Throws NO_AUTH for an account other than the task's, NOT_ALLOWED in the sender of a
+   * notification, and TOO_MANY_REQUESTS.
    */
   launch(id: Required<ContainerId>, command: NestedCommand): Console | undefined {
     const { attempts, execs, ownAccount } = this.deps;
@@ -97,6 +101,7 @@ export class ConsoleRegistry {
     const attemptId = this.findAttemptId(id.parent);
     const attempt = attemptId && attempts.running(attemptId);
     if (!attempt || above?.console.end !== undefined) return undefined;
+    if (isSenderTask(attempt.task!)) throw createSenderAccessError(attempt.attemptId);
     const account = attempt.task!.info.command!.user ?? ownAccount;
     if ((command.user ?? account) !== account)
       throw new MesozooError(

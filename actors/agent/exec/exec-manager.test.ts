@@ -3,7 +3,8 @@ import { type AttachedClientMessage, CHANNEL_WINDOW_BYTES } from '#protocol/agen
 import { pack } from '#protocol/core/codec.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { AgentWorld } from '../testing/world.ts';
+import { SENDER_HEADER, SENDER_ROLE } from '#protocol/tasks/notification-senders.ts';
+import { AgentWorld, launchMessage } from '../testing/world.ts';
 
 const heartbeat = {
   type: 'clientHeartbeat',
@@ -89,4 +90,16 @@ it("a streamed command gets SIGINT once for each of its client's interrupts", ()
   exec();
   for (const interrupts of [0, 1, 1, 0, 1, 2]) sendFromClient({ ...heartbeat, interrupts });
   expect(execs[0]!.signals).toEqual(['SIGINT', 'SIGINT']);
+});
+
+it('the sender of a notification runs no command, even if an older master asks for one', () => {
+  const { world, exec, answer, execs } = running();
+  const launch = launchMessage('b.1', { info: { command: { value: `${SENDER_HEADER}true` } } });
+  world.sendFromMaster({ ...launch, origin: { role: SENDER_ROLE } });
+  world.run(5);
+  exec({ attemptId: 'b.1', buffered: { stdin: '', timeoutMs: 500 } });
+  expect(answer().failure).toContain('sends a notification');
+  exec({ attemptId: 'b.1', requestId: '2' });
+  expect(answer()).toMatchObject({ requestId: '2', failure: expect.any(String) });
+  expect(execs).toEqual([]);
 });

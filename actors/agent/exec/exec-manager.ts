@@ -6,8 +6,10 @@
 import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { createSenderAccessError } from '#protocol/tasks/notification-senders.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec } from '../../ports/exec.ts';
 import type { Attempt } from '../model/attempt.ts';
+import { isSenderTask } from '../model/task.ts';
 import { toSessionUser } from './exec-sessions.ts';
 import { StreamedExec, type StreamedExecDeps } from './streamed-exec.ts';
 
@@ -40,6 +42,9 @@ export class ExecManager {
     const { size } = buffered ? this.open : this.streamed;
     const sizeMax = buffered ? limits.execsPerAgent : limits.streamedExecsPerAgent;
     if (attempt === undefined) reply({});
+    // During an upgrade, a master of release 1.3 still passes such a request on.
+    else if (isSenderTask(attempt.task!))
+      reply({ failure: createSenderAccessError(attemptId).message });
     else if (size >= sizeMax) reply({ failure: formatTooMany(size) });
     else if (buffered === undefined) this.stream(attempt, message, reply);
     else this.runBuffered(attempt, message, buffered, reply);

@@ -4,6 +4,7 @@ import type { ExecutorName, Membership, Origin } from '#protocol/agents/messages
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { ExecutorProgram } from '#protocol/frameworks/executor-api.ts';
+import { isSender } from '#protocol/tasks/notification-senders.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { AssignedGpus } from './gpus.ts';
 
@@ -31,6 +32,12 @@ export interface AssignedTask {
   readonly bootId?: string | undefined;
   /** Chosen by the agent. Undefined on a host without GPUs. */
   readonly gpus?: AssignedGpus;
+}
+
+/** Whether the task is the helper of a notification, in which no user may run a command. */
+export function isSenderTask({ origin, info }: AssignedTask): boolean {
+  const isSubmitted = origin?.framework === undefined;
+  return isSubmitted && isSender({ queue: origin?.role, command: info.command?.value });
 }
 
 export interface AssignedVolume {

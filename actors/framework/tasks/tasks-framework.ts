@@ -2,8 +2,9 @@
  * The bundled framework `tasks`, which runs what is submitted on `mz.task.submit`. It persists its
  * state (tasks with their launches, dependencies, retries) in the tree.
  *
- * A task's path: api/handlers.ts → submit/submit.ts → lifecycle/task-lifecycle.ts →
- * lifecycle/resource-requests.ts → the master's allocator → lifecycle/attempts.ts.
+ * A task's path: api/handlers.ts → submit/submit.ts and admission.ts →
+ * lifecycle/task-lifecycle.ts → lifecycle/resource-requests.ts → the master's allocator →
+ * lifecycle/attempts.ts.
  */
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -50,12 +51,13 @@ import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
 import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
 import { assertStateConsistent } from './model/task-consistency.ts';
-import { authorizeSubmission } from './queries/authorization.ts';
 import { TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
 import { type Orphan, TaskStore } from './store/task-store.ts';
+import { Admission } from './submit/admission.ts';
 import { TaskDirectories } from './submit/directories.ts';
+import type { Entrance } from './submit/entrances.ts';
 import { collectSecretIds } from './submit/secrets.ts';
 import { submitTask } from './submit/submit.ts';
 
@@ -64,6 +66,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly handlers: EndpointHandlers<BundledEndpoint>;
   readonly deps: BundledDeps;
   readonly taskStore = new TaskStore();
+  readonly admission: Admission;
   readonly metricsCollector: MetricsCollector;
   readonly lifecycle: TaskLifecycle;
   readonly output: TaskIo;
@@ -144,36 +147,22 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.attempts = new AttemptController({ ...deps, ...lifecycleDeps, lifecycle: this.lifecycle });
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
     this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory }, listBuckets);
-    // Scheduled submissions have no client to reject: an oversized gang waits, and `explain` shows
-    // why.
-    const submit = (submission: Submission) =>
-      submitTask(
-        {
-          ...deps.ports,
-          taskStore,
-          lifecycle: this.lifecycle,
-          getRecordBytesMax: deps.getRecordBytesMax,
-          getDefaultMemory: deps.getDefaultMemory,
-          getTimeLimits: deps.getTimeLimits,
-          explainImpossible: () => undefined,
-        },
-        submission,
-      );
-    const authorizeAndSubmit = (submission: Submission) => {
-      authorizeSubmission(deps, taskStore, submission);
-      return submit(submission);
-    };
-    const tasks = createInstanceTasks(this, authorizeAndSubmit);
+    this.admission = new Admission(deps, taskStore);
+    const { admission, lifecycle } = this;
+    const submitDeps = { ...deps, ...deps.ports, admission, taskStore, lifecycle };
+    const submitAs = (entrance: Entrance) => (submission: Submission) =>
+      submitTask(submitDeps, entrance, submission);
+    const tasks = createInstanceTasks(this, submitAs('serviceTask'));
     this.services = new ServicesFramework({ ...deps, tasks });
     taskStore.changeListeners.push(({ id }) => this.services.onTaskChanged(id));
     this.schedules = new CronScheduler({
       ...readerDeps,
       taskStore,
-      submit: authorizeAndSubmit,
-      requireUsableRole: deps.requireUsableRole,
+      admission,
+      submit: submitAs('scheduledRun'),
       kill: (task) => this.lifecycle.kill(task, undefined),
     });
-    this.notifications = new NotificationController(taskStore, submit);
+    this.notifications = new NotificationController(taskStore, submitAs('notification'));
     this.waits = new WaitRegistry(clock, taskStore);
     this.scans = new TimeSlicer(clock);
     this.endRequests = new EndRequests(this);

@@ -83,8 +83,13 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
       'NOT_ALLOWED',
       `${privileged.field}: only operators may use a port up to ${PRIVILEGED_PORT_MAX}: choose a higher one`,
     );
-  deps.tasks.authorize(task, owner);
-  checkRole(deps, caller, task.queue, settings);
+  deps.tasks.admit('service', { request: task, owner }, caller);
+  // Instances are exempt from the role's time limit, but `beforeDeploy` is not.
+  requireWithinLongest(
+    deps.getTimeLimits(task.queue),
+    settings.beforeDeploy?.timeoutSeconds,
+    'beforeDeploy.timeoutSeconds',
+  );
   checkRelativeMounts({ request: task, settings }, service);
   const written: Definition = {
     ...digestPrivateFields(task, deps.seal),
@@ -98,21 +103,6 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
   const definition = markUnresolved(service, { ...written, containerUser });
   const count = spec.count ?? service?.count ?? 1;
   return { service, owner, task, definition, count };
-}
-
-/** Instances are exempt from the role's time limit, but `beforeDeploy` is not. */
-function checkRole(
-  deps: Deps,
-  caller: Caller,
-  role: string,
-  { beforeDeploy }: Definition['settings'],
-): void {
-  deps.requireUsableRole(caller, role);
-  requireWithinLongest(
-    deps.getTimeLimits(role),
-    beforeDeploy?.timeoutSeconds,
-    'beforeDeploy.timeoutSeconds',
-  );
 }
 
 export interface AdmissionOptions {

@@ -205,7 +205,8 @@ function scale(deps: HandlerDeps, service: Service, count: InstanceCount, caller
     count === PER_AGENT || service.count === PER_AGENT
       ? count !== service.count
       : count > service.count;
-  if (mayGrow) deps.requireUsableRole(caller, definition.request.queue);
+  if (mayGrow)
+    deps.tasks.admit('service', { request: definition.request, owner: service.owner }, caller);
   checkCount(definition, count);
   checkVolumeOwnership(deps, { definition, owner: service.owner, count });
   checkVolumeAgents(deps, { definition, owner: service.owner, count });
@@ -241,9 +242,9 @@ function deployOnce(
   if (earlier) return toReply(deps, service, true, caller, earlier);
   const definition = getDefinition(service);
   const { queue } = definition.request;
-  if (!listLiveVersions(service).some((one) => one.request.queue === queue))
-    deps.requireUsableRole(caller, queue);
-  deps.tasks.authorize(definition.request, service.owner);
+  const staysInRole = listLiveVersions(service).some((one) => one.request.queue === queue);
+  const candidate = { request: definition.request, owner: service.owner };
+  deps.tasks.admit(staysInRole ? 'serviceTask' : 'service', candidate, caller);
   requireDeployable(deps, definition, service.owner, service.count, { cause: request.cause });
   deps.deployments.start(service, definition, { ...request, author: caller.name });
   return toReply(deps, service, true, caller);
@@ -293,7 +294,7 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
   const service = deps.store.get(name);
   requireOwner(service, caller, 'ask');
   const version = listLiveVersions(service)[0]!;
-  deps.requireUsableRole(caller, version.request.queue);
+  deps.tasks.admit('service', { request: version.request, owner: service.owner }, caller);
   const task = { owner: service.owner, definition: version };
   // The command may be meant to repair a dependency, or to restore a lost volume.
   const obstacle = version.isUnresolved

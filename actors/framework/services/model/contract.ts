@@ -1,6 +1,7 @@
 /** The dependencies of the services framework. Its instances run as tasks of the `tasks` framework. */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type { RequestedResources } from '#protocol/resources/defaults.ts';
@@ -27,8 +28,12 @@ export type InstanceTask = Pick<
 >;
 
 export interface InstanceTasks {
-  /** Throws NOT_ALLOWED if the owner may not submit the request. */
-  authorize(request: TaskRequest, owner: string): void;
+  /** Throws NOT_ALLOWED if the request may not enter its role (tasks/submit/entrances.ts). */
+  admit(
+    entrance: 'service' | 'serviceTask',
+    candidate: { readonly request: TaskRequest; readonly owner: string },
+    caller: Caller,
+  ): void;
   /**
    * Encrypts the request and stores its secrets, and calls `next`, now or later. An error, also one
    * of `next`, is thrown or passed to `refuse`.

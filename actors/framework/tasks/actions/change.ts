@@ -3,9 +3,11 @@
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';
+import { requireWithinLongest } from '#protocol/cluster/role-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { isSender } from '#protocol/tasks/notification-senders.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import {
   normalizeDependencies,
@@ -25,11 +27,10 @@ import {
 import type { Task } from '../model/task.ts';
 import { validateAcyclic, validateDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
-import { resolveTimeLimit, type TimeLimitDeps } from '../submit/time-limits.ts';
+import { type Admission, createFixedSenderError } from '../submit/admission.ts';
 
-export interface ChangeDeps
-  extends TimeLimitDeps,
-    Pick<BundledDeps, 'requireUsableRole' | 'getDefaultMemory'> {
+export interface ChangeDeps extends Pick<BundledDeps, 'getTimeLimits' | 'getDefaultMemory'> {
+  readonly admission: Admission;
   readonly clock: Clock;
   readonly lifecycle: TaskLifecycle;
   readonly taskStore: TaskStore;
@@ -98,12 +99,13 @@ export function changeTask(deps: ChangeDeps, task: Task, requested: TaskChanges)
 }
 
 function validate(
-  { clock, taskStore, caller, requireUsableRole }: ChangeDeps,
+  { admission, clock, taskStore, caller }: ChangeDeps,
   task: Task,
   changes: TaskChanges,
 ): void {
   const { id, chart, array, request } = task;
   if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
+  if (isSender(request)) throw createFixedSenderError(request);
   validateChanges(id, request, changes);
   const next = applyChanges(request, changes);
   if (array === undefined && chart.isActive) {
@@ -116,9 +118,16 @@ function validate(
     // Backfill has started the task on the strength of its limit.
     if (raisesLimit(request, changes)) requirePermission(caller, 'manage', request.queue);
   }
-  // A task stays in a role that is not configured, but it must not grow there.
-  if ((changes.resources ?? changes.atOnce) !== undefined || raisesLimit(request, changes))
-    requireUsableRole(caller, next.queue);
+  // A task stays in a role that has been closed to the caller, but it must not grow there.
+  const mayGrow =
+    (changes.resources ?? changes.atOnce) !== undefined || raisesLimit(request, changes);
+  if (mayGrow || changes.queue !== undefined) {
+    // A waiting element may have a role of its own, and grows with its array.
+    const waiting = [...(array?.live.values() ?? [])].filter((one) => !one.chart.isActive);
+    const roles = [task, ...waiting].map((one) => changes.queue ?? one.request.queue);
+    for (const queue of new Set(roles))
+      admission.admit('change', { owner: task.owner, request: { ...next, queue } }, caller);
+  }
   validateTimes(next, clock.wallMs());
   if (
     Buffer.byteLength(JSON.stringify({ ...task.changed?.changes.labels, ...changes.labels })) >
@@ -148,11 +157,9 @@ function applyTimeLimits(deps: ChangeDeps, task: Task, changes: TaskChanges): Ta
   for (const { chart, request } of affected) {
     const { queue = request.queue, timeoutSeconds: written = request.timeoutSeconds } = changes;
     if (chart.isActive && queue === request.queue && !raisesLimit(request, changes)) continue;
-    const seconds = resolveTimeLimit(deps, {
-      queue,
-      timeoutSeconds: written === null ? Infinity : written,
-    });
-    if (written === undefined) defaultSeconds = seconds;
+    const timeLimits = deps.getTimeLimits(queue);
+    requireWithinLongest(timeLimits, written === null ? Infinity : written, 'timeoutSeconds');
+    if (written === undefined) defaultSeconds = timeLimits.defaultSeconds;
   }
   if (defaultSeconds === undefined) return changes;
   // The default must neither end running work or a service, nor replace a written limit.

@@ -1,11 +1,11 @@
 /** Kills and requeues tasks. */
 
-import type { Clock } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
-import { recordTimeLimit, type TimeLimitDeps } from '../submit/time-limits.ts';
+import { recordDefaults } from '../submit/admission.ts';
+import type { ChangeDeps } from './change.ts';
 
 /**
  * A waiting task ends immediately; a launched one ends when its attempt has been killed. A repeated
@@ -23,15 +23,11 @@ export function killTask(
 }
 
 /**
- * Does nothing if the task is already waiting. Throws TASK_ENDED, or BAD_REQUEST for an array, a
- * task that is being killed, or one that must not be requeued.
+ * Does nothing if the task is already waiting. Throws TASK_ENDED, NOT_ALLOWED, or BAD_REQUEST for
+ * an array, a task that is being killed, or one that must not be requeued.
  */
 export function requeueTask(
-  {
-    clock,
-    lifecycle,
-    getTimeLimits,
-  }: TimeLimitDeps & { readonly clock: Clock; readonly lifecycle: TaskLifecycle },
+  { admission, caller, clock, lifecycle }: ChangeDeps,
   task: Task,
   { waitsForAgents = false } = {},
 ): Task {
@@ -52,9 +48,7 @@ export function requeueTask(
       `task ${id} is being killed: only running tasks can be requeued`,
     );
   if (chart.value !== 'requeueing') {
-    // A limit above the role's longest stays: a job whose own requeue is refused ends at that limit.
-    const { queue, timeoutSeconds } = task.request;
-    recordTimeLimit(task, timeoutSeconds ?? getTimeLimits(queue).defaultSeconds);
+    recordDefaults(task, admission.admit('requeue', task, caller));
     lifecycle.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
   }
   if (!waitsForAgents) lifecycle.endUnreachableWait(task);

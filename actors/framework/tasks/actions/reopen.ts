@@ -9,20 +9,20 @@ import type { Archiver } from '../history/archiver.ts';
 import { validateTimes } from '../model/request.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { requireArrayDependencies, requireKnownDependencies } from '../store/dependencies.ts';
-import { recordTimeLimit, resolveTimeLimit } from '../submit/time-limits.ts';
+import { recordDefaults } from '../submit/admission.ts';
 import type { ChangeDeps } from './change.ts';
 import { refuseForService } from './kill.ts';
 import { prepareRerun, type RetryDeps } from './retry.ts';
 
 export interface ReopenDeps
-  extends Pick<ChangeDeps, 'clock' | 'lifecycle' | 'getTimeLimits'>,
+  extends Pick<ChangeDeps, 'admission' | 'caller' | 'clock' | 'lifecycle'>,
     Pick<RetryDeps, 'taskStore' | 'client' | 'leases' | 'refuse'> {
   readonly archiver: Pick<Archiver, 'exclude'>;
 }
 
 /**
  * Calls `done` once the task is waiting again. Fails with TASK_ENDED, LEASE_ENDED or BAD_REQUEST,
- * and as `requireKnownDependencies`.
+ * and as `Admission.admit` and `requireKnownDependencies`.
  */
 export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void {
   refuseForService(task, 'requeued');
@@ -32,7 +32,7 @@ export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void
     if (task.chart.isFinal) {
       validateReopening(deps, task);
       deps.leases.requireLive(getSubmittedTask(task));
-      recordTimeLimit(task, resolveTimeLimit(deps, task.request));
+      recordDefaults(task, deps.admission.admit('reopen', task, deps.caller));
       getSubmittedTask(task).payload = payloads.get(task);
       deps.archiver.exclude(task);
       if (task.element === undefined) deps.lifecycle.reopen(task);

@@ -17,6 +17,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
+import { isSender } from '#protocol/tasks/notification-senders.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import {
   type Dependency,
@@ -26,6 +27,7 @@ import {
 } from '#protocol/tasks/task-request.ts';
 import { finalTaskStates, isFinal } from '#protocol/tasks/task-states.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { toSenderRequest } from '../completion/sender.ts';
 import { findProducers, inheritArtifacts } from '../files/files.ts';
 import type { LeaseTracker } from '../lifecycle/lease-tracker.ts';
 import type { ArrayProgress } from '../model/array-progress.ts';
@@ -43,6 +45,8 @@ import {
   resolveConditions,
 } from '../store/dependencies.ts';
 import { findTask, type TaskStore } from '../store/task-store.ts';
+import { createFixedSenderError } from '../submit/admission.ts';
+import type { Entrance } from '../submit/entrances.ts';
 import { actOnEach, type BulkRequest, type Target } from './bulk.ts';
 import { refuseForService } from './kill.ts';
 import { inheritPriority } from './priority.ts';
@@ -57,7 +61,7 @@ export interface RetryDeps {
   readonly leases: Pick<LeaseTracker, 'refresh' | 'requireLive'>;
   readonly client: Pick<CoordClient, 'request'>;
   /** Throws MesozooError. */
-  readonly submit: (submission: Submission) => TaskReplies['submit'];
+  readonly submit: (entrance: Entrance, submission: Submission) => TaskReplies['submit'];
   readonly refuse: (error: MesozooError) => void;
 }
 
@@ -237,8 +241,21 @@ function resubmit(
   const isWhole =
     chart.isFinal &&
     (elements === undefined || array!.indices === listUnsuccessful(task).toString());
+  const identity = {
+    labels: { ...request.labels, retryOf: id, retryKey: idempotencyKey ?? '' },
+    idempotencyKey: isWhole && successor === undefined ? buildSuccessorKey(task) : ownKey,
+  };
+  if (isSender(request)) {
+    if (options.changes !== undefined) throw createFixedSenderError(request);
+    // The request is built anew, because release 1.3 stored senders without limits.
+    return submit('notificationRetry', {
+      owner: task.owner,
+      request: { ...toSenderRequest(request), ...identity },
+      payload: payloads.get(task),
+    });
+  }
   const { priority, priorityMax } = inheritPriority(caller, task, changes);
-  return submit({
+  return submit('retry', {
     owner: task.owner,
     priorityMax,
     request: applyChanges(
@@ -250,8 +267,7 @@ function resubmit(
         deadlineAtMs: undefined,
         array,
         dependsOn: remapDependencies(taskStore, task, array),
-        labels: { ...request.labels, retryOf: id, retryKey: idempotencyKey ?? '' },
-        idempotencyKey: isWhole && successor === undefined ? buildSuccessorKey(task) : ownKey,
+        ...identity,
       },
       changes,
     ),

@@ -13,11 +13,13 @@ import type { MetricsCollector } from '../lifecycle/metrics.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { SearchService } from '../search/search-service.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import type { Admission } from '../submit/admission.ts';
 import type { TaskDirectories } from '../submit/directories.ts';
 
 export interface TaskComponents {
   readonly deps: BundledDeps;
   readonly taskStore: TaskStore;
+  readonly admission: Admission;
   readonly lifecycle: TaskLifecycle;
   readonly metricsCollector: MetricsCollector;
   readonly events: TaskEventPublisher;

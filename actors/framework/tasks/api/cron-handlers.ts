@@ -5,29 +5,23 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { listJobTasks } from '#protocol/tasks/cron-api.ts';
 import type { ScheduledTask } from '../cron/store.ts';
 import type { SealedRequest } from '../model/submission.ts';
-import { authorizeSubmission } from '../queries/authorization.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { validateJobSize, validateSize } from '../submit/size.ts';
-import { resolveTimeLimit } from '../submit/time-limits.ts';
 import type { TaskComponents } from './components.ts';
 
 export function createCronHandlers({
   schedules,
   directories,
   deps,
-  taskStore,
+  admission,
 }: TaskComponents): EndpointHandlers<EndpointsIn<'cron'>> {
   return {
     'cron.add': {
       handle: (request, { caller, respond, refuse }) => {
         const owner = caller.name;
         const job = listJobTasks(request);
-        for (const { task } of job) {
-          authorizeSubmission(deps, taskStore, { request: task, owner });
-          deps.requireUsableRole(caller, task.queue);
-          resolveTimeLimit(deps, task);
-        }
+        for (const { task } of job) admission.admit('schedule', { request: task, owner }, caller);
         const prepared: ScheduledTask[] = [];
         // Finding a task's directory and storing its secrets may each complete later.
         const prepareNext = () => {

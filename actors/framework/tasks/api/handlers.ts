@@ -24,14 +24,11 @@ import { signalTask } from '../actions/signal.ts';
 import { suspendTask } from '../actions/suspend.ts';
 import { grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
-import { toMemoryChange } from '../model/default-memory.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import { applyChanges } from '../model/request.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import {
-  authorizeChanges,
-  authorizeSubmission,
   requireControl,
   requireProcessAccess,
   toAuthorizedView,
@@ -44,10 +41,10 @@ import { applyToMatches, retryMatches } from '../search/bulk-actions.ts';
 import { translateFilter } from '../search/query.ts';
 import { findTask } from '../store/task-store.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
+import type { Entrance } from '../submit/entrances.ts';
 import { needsMarker, planTask } from '../submit/plan.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { submitTask, validateRepeat } from '../submit/submit.ts';
-import { resolveTimeLimit } from '../submit/time-limits.ts';
 import type { TaskComponents } from './components.ts';
 import { publishRejection } from './rejections.ts';
 
@@ -61,16 +58,11 @@ export function createTaskHandlers(
     framework;
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
-  const { launches, getTimeLimits, getDefaultMemory, requireUsableRole } = deps;
-  const actionDeps = {
-    clock,
-    lifecycle,
-    taskStore,
-    getTimeLimits,
-    getDefaultMemory,
-    requireUsableRole,
-  };
-  const submit = (submission: Submission) => {
+  const { admission } = framework;
+  const { launches, getTimeLimits, getDefaultMemory, getRecordBytesMax } = deps;
+  const actionDeps = { admission, clock, lifecycle, taskStore, getTimeLimits, getDefaultMemory };
+  const submitDeps = { ...actionDeps, random, getRecordBytesMax };
+  const submit = (entrance: Entrance, submission: Submission, caller: Caller) => {
     const { owner, request } = submission;
     const archived = health.findKeyRecord(request.idempotencyKey, owner);
     if (archived !== undefined) {
@@ -78,18 +70,10 @@ export function createTaskHandlers(
       return { taskId: archived.id, state: archived.state };
     }
     const { id, order, chart, directoryMarker } = submitTask(
-      {
-        ...actionDeps,
-        random,
-        getRecordBytesMax: deps.getRecordBytesMax,
-        checkVolumes: deps.checkVolumes,
-        // The directory is left out, because a host may lack it only for now.
-        explainImpossible: (checked) => {
-          const found = launches.dryRun(toResourceRequest({ request: checked, owner }));
-          return found.never ? found.summary : undefined;
-        },
-      },
+      submitDeps,
+      entrance,
       submission,
+      caller,
     );
     const keepsMarker = directoryMarker !== undefined;
     return { taskId: id, number: order, state: chart.state, ...(keepsMarker && { keepsMarker }) };
@@ -101,11 +85,7 @@ export function createTaskHandlers(
     client: deps.client,
     caller,
     refuse,
-    submit: (submission) => {
-      authorizeSubmission(deps, taskStore, submission);
-      requireUsableRole(caller, submission.request.queue);
-      return submit(submission);
-    },
+    submit: (entrance, submission) => submit(entrance, submission, caller),
   });
   const grantDeps = {
     clock,
@@ -151,7 +131,13 @@ export function createTaskHandlers(
       handle: (body, { caller, trace, respond, refuse }) => {
         const owner = caller.name;
         const request = body as TaskRequest;
-        authorizeSubmission(deps, taskStore, { request, owner });
+        const { idempotencyKey: key } = request;
+        const isRepeat =
+          key !== undefined &&
+          (taskStore.get(deriveTaskId(key, owner)) ?? health.findKeyRecord(key, owner)) !==
+            undefined;
+        // A request that will be refused must not probe a directory or store secrets first.
+        admission.admit(isRepeat ? 'repeat' : 'submit', { request, owner }, caller);
         rejectIfOverloaded();
         const sealAndSubmit = (found?: DirectoryResult) => {
           requireDirectoryFound(request.cwd, found);
@@ -164,20 +150,14 @@ export function createTaskHandlers(
           const onSealed = (sealed: SealedRequest) =>
             leases.refresh(
               [sealed],
-              () => respond(submit({ ...sealed, owner, trace, ...directory })),
+              () => respond(submit('submit', { ...sealed, owner, trace, ...directory }, caller)),
               refuse,
             );
           sealRequest(deps, { request, owner }, onSealed, refuse);
         };
-        const { idempotencyKey: key } = request;
-        // A repeated submission gets its task even if the role's settings or the marker file are gone.
-        if (
-          key !== undefined &&
-          (taskStore.get(deriveTaskId(key, owner)) ?? health.findKeyRecord(key, owner))
-        )
-          return sealAndSubmit();
-        requireUsableRole(caller, request.queue);
-        directories.findAgents({ request, owner }, sealAndSubmit, refuse);
+        // A repeated submission gets its task even if the marker file is gone.
+        if (isRepeat) sealAndSubmit();
+        else directories.findAgents({ request, owner }, sealAndSubmit, refuse);
       },
       onRefused: (...refusal) => publishRejection(framework, ...refusal),
     },
@@ -217,7 +197,6 @@ export function createTaskHandlers(
     }),
     'task.retry': {
       handle: (request, { caller, respond, refuse }) => {
-        authorizeChanges(deps, caller, request.changes);
         rejectIfOverloaded();
         retryTask(
           createRetryDeps(caller, refuse),
@@ -230,7 +209,7 @@ export function createTaskHandlers(
     'task.bulk': {
       handle: (body, { caller, respond, refuse }) => {
         const request = scopeToCaller(caller, body);
-        authorizeChanges(deps, caller, request.changes);
+        admission.authorizeMove(caller, request.changes?.queue);
         const { scans, searches } = framework;
         const { search } = request;
         const query =
@@ -263,7 +242,7 @@ export function createTaskHandlers(
       releaseTask({ ...actionDeps, caller }, findChangeable(caller, taskId)),
     ),
     'task.change': replyAfterElements(({ taskId, changes }, caller) => {
-      authorizeChanges(deps, caller, changes);
+      admission.authorizeMove(caller, changes.queue);
       return changeTaskAs({ ...actionDeps, caller }, findChangeable(caller, taskId), changes);
     }),
     'task.requeue': {
@@ -276,12 +255,17 @@ export function createTaskHandlers(
             ),
           );
         if (evenIfEnded && task.chart.isFinal) {
-          authorizeSubmission(deps, taskStore, task);
-          requireUsableRole(caller, task.request.queue);
-          const reopenDeps = { ...actionDeps, archiver, leases, client: deps.client, refuse };
+          const reopenDeps = {
+            ...actionDeps,
+            caller,
+            archiver,
+            leases,
+            client: deps.client,
+            refuse,
+          };
           reopenTask(reopenDeps, task, holdAndRespond);
         } else {
-          requeueTask(actionDeps, task, { waitsForAgents });
+          requeueTask({ ...actionDeps, caller }, task, { waitsForAgents });
           holdAndRespond();
         }
       },
@@ -326,13 +310,9 @@ export function createTaskHandlers(
     'task.plan': {
       handle: (body, { caller, respond, refuse }) => {
         const owner = caller.name;
-        requireUsableRole(caller, body.queue);
-        const timeoutSeconds = resolveTimeLimit(deps, body);
-        const memory = toMemoryChange(body as TaskRequest, getDefaultMemory(body.queue));
-        const request = applyChanges(body as TaskRequest, { timeoutSeconds, ...memory });
-        const submission = { request, owner };
-        authorizeSubmission(deps, taskStore, submission);
-        if (body.volumes !== undefined) deps.checkVolumes(body.volumes, owner);
+        const written = body as TaskRequest;
+        const defaults = admission.admit('plan', { request: written, owner }, caller);
+        const submission = { request: applyChanges(written, defaults ?? {}), owner };
         const plan = (found?: DirectoryResult) => {
           const reply = planTask({ taskStore, launches, clock }, submission, found?.agents);
           if (!reply.never || launches.dryRun(toResourceRequest(submission)).never)

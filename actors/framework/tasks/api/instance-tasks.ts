@@ -9,20 +9,18 @@ import type { InstanceTasks } from '../../services/model/contract.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import { authorizeSubmission } from '../queries/authorization.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import type { TaskComponents } from './components.ts';
 
 const TAIL_BYTES = 4096;
 
-/** `submit` must authorize the submission. */
 export function createInstanceTasks(
-  { deps, taskStore, lifecycle }: TaskComponents,
+  { deps, admission, taskStore, lifecycle }: TaskComponents,
   submit: (submission: Submission) => Task,
 ): InstanceTasks {
   const find = (taskId: string) => taskStore.get(taskId as TaskId);
   return {
-    authorize: (request, owner) => authorizeSubmission(deps, taskStore, { request, owner }),
+    admit: (entrance, candidate, caller) => void admission.admit(entrance, candidate, caller),
     seal: (submission, next, refuse) => sealRequest(deps, submission, next, refuse),
     getDemand(request) {
       const demand = toResourceRequest({ request, owner: LOCAL_USER });
@@ -30,7 +28,7 @@ export function createInstanceTasks(
       return { resources: resources as ResourceRequest, unnamed: demand.unnamed };
     },
     toResourceRequest: (request, owner) => toResourceRequest({ request, owner }),
-    submit: (template, owner) => submit({ ...template, owner, isForService: true }).id,
+    submit: (template, owner) => submit({ ...template, owner }).id,
     get(taskId) {
       const task = find(taskId);
       if (task === undefined) return undefined;

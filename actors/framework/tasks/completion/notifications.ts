@@ -23,7 +23,8 @@ export class NotificationController {
    * store until it ends.
    */
   private readonly pending = new Map<TaskId, Task>();
-  private readonly unsubmitted = new Map<TaskId, Submission>();
+  /** By owner, so that a user who is at a limit delays nobody else's notifications. */
+  private readonly unsubmitted = new Map<string, Map<TaskId, Submission>>();
 
   constructor(taskStore: TaskStore, submit: (submission: Submission) => Task) {
     this.taskStore = taskStore;
@@ -50,7 +51,14 @@ export class NotificationController {
    * it triggers.
    */
   submitSenders(): void {
-    for (const [id, submission] of this.unsubmitted) {
+    for (const [owner, submissions] of this.unsubmitted) {
+      this.submitUntilRefused(submissions);
+      if (submissions.size === 0) this.unsubmitted.delete(owner);
+    }
+  }
+
+  private submitUntilRefused(submissions: Map<TaskId, Submission>): void {
+    for (const [id, submission] of submissions) {
       try {
         const { chart } = this.taskStore.get(id) ?? this.submit(submission);
         if (chart.isFinal) this.settle(id, chart);
@@ -59,7 +67,7 @@ export class NotificationController {
         if (error.code === 'TOO_MANY_REQUESTS') return;
         this.settle(id, undefined);
       }
-      this.unsubmitted.delete(id);
+      submissions.delete(id);
     }
   }
 
@@ -70,7 +78,9 @@ export class NotificationController {
     // A requeued task can end twice in one millisecond. Both ends then share a sender and its pin.
     if (!this.pending.has(taskId)) task.pins += 1;
     this.pending.set(taskId, task);
-    this.unsubmitted.set(taskId, {
+    const submissions = this.unsubmitted.get(task.owner) ?? new Map<TaskId, Submission>();
+    this.unsubmitted.set(task.owner, submissions);
+    submissions.set(taskId, {
       owner: task.owner,
       request: buildSenderRequest(toSummary(toTaskView(task)), task.request.user, key),
       payload: { variables: ['NOTIFY_URL'], files: [], sealed: task.payload!.notify },
@@ -82,6 +92,8 @@ export class NotificationController {
     const task = this.pending.get(taskId);
     if (task === undefined) return;
     this.pending.delete(taskId);
+    // After a failover, a sender that exists may be listed behind one that has to wait.
+    this.unsubmitted.get(task.owner)?.delete(taskId);
     task.pins -= 1;
     const { senders = 1 } = task.notification!;
     // The sender was killed by an agent shutdown, not by a user.

@@ -4,6 +4,7 @@
  * masters (decision 32).
  */
 
+import { SENDER_HEADER, SENDER_ROLE } from '#protocol/tasks/notification-senders.ts';
 import type { NotificationBody, TaskSummary } from '#protocol/tasks/task-completion.ts';
 import { submitRequest, type TaskRequest } from '#protocol/tasks/task-request.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
@@ -12,13 +13,18 @@ import { formatExit } from '#protocol/tasks/text/format-result.ts';
 const NETWORK_VARIABLES =
   /^((https?|all|no)_proxy|SSL_CERT_(FILE|DIR)|CURL_CA_BUNDLE|NODE_EXTRA_CA_CERTS)$/i;
 
+/** The script's pauses and requests take at most 611 s. */
+const TIMEOUT_SECONDS = 720;
+/** Enough for Node.js, whose threads count as processes. */
+const LIMITS = { cpus: 0.25, mem: 128, processes: 64 };
+
 /**
  * Uses curl, or Node.js where curl is missing, as in our image. Both print the HTTP status and do
  * not follow redirects. The URL never appears in the output or in arguments, which every user on
- * the host could read.
+ * the host could read. The submitter's PATH is searched only if the agent has neither program,
+ * because it lets the submitter choose what runs.
  */
-const SCRIPT = `# POSTs a notification
-PATH=$PATH:$NOTIFY_PATH
+const SCRIPT = `${SENDER_HEADER}command -v curl >/dev/null || command -v node >/dev/null || PATH=$PATH:$NOTIFY_PATH
 export no_proxy="localhost,127.0.0.1,::1,$no_proxy,$NO_PROXY"
 if command -v curl >/dev/null; then post() {
   printf 'url = "%s"\\n' "$NOTIFY_URL" | curl -q -gs -K - -m 10 -o /dev/null -w '%{http_code}' \\
@@ -59,10 +65,6 @@ export function buildSenderVariables(
   };
 }
 
-/**
- * The sender requests no resources and has its own queue, so that a full cluster does not delay
- * notifications.
- */
 export function buildSenderRequest(
   summary: TaskSummary,
   user: string | undefined,
@@ -71,14 +73,28 @@ export function buildSenderRequest(
   const { name, taskId, state, message } = summary;
   const result = formatExit(summary) ?? message;
   const text = `${name} (${taskId}) has ended as ${state}${result === undefined ? '' : `: ${result}`}`;
+  const env = { NOTIFY_BODY: JSON.stringify({ ...summary, text } satisfies NotificationBody) };
+  return { ...toSenderRequest({ name: `notify.${summary.number}`, env, user }), idempotencyKey };
+}
+
+/**
+ * The sender requests no resources and has its own queue, so that a full cluster does not delay
+ * notifications. No limit of its owner's roles applies there, so it has fixed ones.
+ */
+export function toSenderRequest({
+  name,
+  env,
+  user,
+}: Pick<TaskRequest, 'name' | 'env' | 'user'>): TaskRequest {
   return submitRequest.parse({
-    name: `notify.${summary.number}`,
+    name,
     command: SCRIPT,
-    env: { NOTIFY_BODY: JSON.stringify({ ...summary, text } satisfies NotificationBody) },
+    env: { NOTIFY_BODY: env.NOTIFY_BODY ?? '' },
     resources: { cpus: 0, mem: 0 },
-    queue: 'notifications',
+    limits: LIMITS,
+    timeoutSeconds: TIMEOUT_SECONDS,
+    queue: SENDER_ROLE,
     priority: 1_000_000,
     user,
-    idempotencyKey,
   });
 }

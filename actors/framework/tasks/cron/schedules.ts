@@ -18,6 +18,7 @@ import { type Submission, toPayloadView } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { mayControlTask, redactRequest } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import type { Admission } from '../submit/admission.ts';
 import { Calendar } from './calendar.ts';
 import { buildRun, getDueAtMs, getOwner, listNextTaskIds } from './runs.ts';
 import {
@@ -32,7 +33,7 @@ export interface CronSchedulerDeps extends TreeReaderDeps {
   readonly taskStore: TaskStore;
   /** Throws MesozooError. */
   readonly submit: (submission: Submission) => Task;
-  readonly requireUsableRole: (caller: Caller, role: string) => void;
+  readonly admission: Admission;
   /** Ignores a task that has ended. */
   readonly kill: (task: Task) => void;
 }
@@ -139,7 +140,7 @@ export class CronScheduler {
   runNow(id: string, caller: Caller): CronReplies['run'] {
     const schedule = this.findControllable(id, caller);
     for (const { request } of listScheduledTasks(schedule.definition))
-      this.deps.requireUsableRole(caller, request.queue);
+      this.deps.admission.admit('schedule', { request, owner: getOwner(schedule) }, caller);
     const blocking = this.findBlockingTask(schedule);
     if (blocking !== undefined)
       throw new MesozooError(

@@ -30,8 +30,6 @@ export interface SealedRequest {
 }
 
 export interface Submission extends SealedRequest {
-  /** The time limits of its role do not apply. Unlike a label, a user cannot set this. */
-  readonly isForService?: boolean;
   readonly owner: string;
   readonly trace?: TraceContext | undefined;
   /** For a retry: see `Task.priorityMax`. */

@@ -1,32 +1,16 @@
 /**
- * Authorization for tasks: who may submit and control them, and which fields other users see
- * (decision 46).
+ * Authorization for tasks: who may control them, and which fields other users see (decision 46).
+ * submit/admission.ts decides who may submit them.
  */
 
-import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
-import {
-  type Caller,
-  mayManage,
-  requireManagePermission,
-  requirePermission,
-  requirePriority,
-} from '#actors/shared/auth/caller.ts';
-import { isRoot } from '#protocol/auth/accounts.ts';
-import { formatImageRefusal } from '#protocol/auth/image-permission.ts';
-import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { type Caller, mayManage, requireManagePermission } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { TaskId } from '#protocol/core/ids.ts';
-import { refuseNewParameters } from '#protocol/tasks/spec/docker-parameters.ts';
-import {
-  normalizeDependencies,
-  type TaskChanges,
-  type TaskRequest,
-} from '#protocol/tasks/task-request.ts';
+import { createSenderAccessError, isSender } from '#protocol/tasks/notification-senders.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { AttemptView, TaskView } from '#protocol/tasks/task-views.ts';
 import { getInstanceIndex } from '#protocol/tasks/text/task-label.ts';
 import type { Task } from '../model/task.ts';
 import { toTaskView } from '../model/task-view.ts';
-import type { TaskStore } from '../store/task-store.ts';
 
 type Owned = Pick<Task, 'owner' | 'request'>;
 
@@ -47,61 +31,12 @@ export function requireControl(caller: Caller, task: Task): Task {
  * under the owner's account, so managing the task's role is not sufficient. Throws NOT_ALLOWED.
  */
 export function requireProcessAccess(caller: Caller, task: Task): Task {
+  if (isSender(task.request)) throw createSenderAccessError(task.id);
   if (caller.name === task.owner || caller.may('operate')) return task;
   throw new MesozooError(
     'NOT_ALLOWED',
     `task ${task.id} belongs to ${task.owner}: only its owner and operators may access its processes and files`,
   );
-}
-
-/**
- * Authorizes a submission against the owner's current permissions, even if a schedule or a role
- * manager's retry triggers it. Throws NOT_ALLOWED or NOT_FINALIZED.
- */
-export function authorizeSubmission(
-  { getCaller, getAccount, serviceHost }: BundledDeps,
-  taskStore: TaskStore,
-  { owner, request, priorityMax }: Owned & Pick<Task, 'priorityMax'>,
-): void {
-  const { container } = request;
-  const refusal =
-    container && refuseNewParameters(container.parameters, serviceHost.getClusterVersion());
-  if (refusal) throw refusal;
-  if (owner === LOCAL_USER) return;
-  const caller = getCaller(owner);
-  requirePermission(caller, 'submit', request.queue);
-  if (request.image !== undefined && !serviceHost.isImageAllowed(owner))
-    throw new MesozooError('NOT_ALLOWED', formatImageRefusal(owner));
-  requirePriority(caller, request.queue, request.priority, priorityMax);
-  const account = getAccount(owner)!;
-  if ((request.user ?? account) !== account && !isRoot(account))
-    throw new MesozooError(
-      'NOT_ALLOWED',
-      `user: the tasks of ${owner} run as the account ${account}, and only root may choose another: omit this field`,
-    );
-  // Depending on another user's task reveals only public information, unless that task passes on
-  // its artifacts.
-  for (const { taskId } of normalizeDependencies(request)) {
-    const producer = taskStore.find(taskId as TaskId);
-    if (producer?.request.artifacts === undefined) continue;
-    const subject = `dependsOn: task ${taskId} would pass on its artifacts, and`;
-    requireManagePermission(caller, producer.owner, producer.request.queue, subject);
-  }
-}
-
-/**
- * Moving a task to a queue requires permission to submit to that queue or to manage it. Throws
- * NOT_ALLOWED.
- */
-export function authorizeChanges(
-  { requireUsableRole }: BundledDeps,
-  caller: Caller,
-  changes: TaskChanges = {},
-): void {
-  const { queue } = changes;
-  if (queue === undefined) return;
-  if (!caller.may('manage', queue)) requirePermission(caller, 'submit', queue);
-  requireUsableRole(caller, queue);
 }
 
 /**

@@ -18,11 +18,18 @@ test('at the limit, a new task is rejected but a repeated submission succeeds', 
   const random = { next: () => 0.5, bytes: () => new Uint8Array() };
   const lifecycle = { leases: { requireLive: () => undefined } };
   const getRecordBytesMax = () => limits.storedTaskBytes;
-  const deps = { taskStore, random, lifecycle, getRecordBytesMax } as unknown as SubmitDeps;
-  expect(() => submitTask(deps, { owner: 'local', request: request() })).toThrow(
+  const admission = { admit: () => undefined };
+  const deps = {
+    admission,
+    taskStore,
+    random,
+    lifecycle,
+    getRecordBytesMax,
+  } as unknown as SubmitDeps;
+  expect(() => submitTask(deps, 'submit', { owner: 'local', request: request() })).toThrow(
     /200000 tasks are already waiting or running/,
   );
-  expect(submitTask(deps, { owner: 'local', request: old.request })).toBe(old);
+  expect(submitTask(deps, 'submit', { owner: 'local', request: old.request })).toBe(old);
 });
 
 test.each([

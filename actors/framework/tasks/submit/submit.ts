@@ -1,47 +1,44 @@
 /**
- * Admits a task: performs the validation that the schema cannot, creates the record and starts its
- * lifecycle.
+ * Creates a task: passes it through the admission, performs the validation that the schema cannot,
+ * creates the record and starts its lifecycle.
  */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Clock, Random } from '#actors/ports/actor.ts';
+import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { normalizeDependencies, type TaskRequest } from '#protocol/tasks/task-request.ts';
+import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import { ArrayProgress } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
-import { toMemoryChange } from '../model/default-memory.ts';
 import { assignTaskId, hashRequest } from '../model/identity.ts';
-import { applyChanges, recordChanges, validateTimes } from '../model/request.ts';
+import { validateTimes } from '../model/request.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { validateDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import { type Admission, recordDefaults } from './admission.ts';
+import type { Entrance } from './entrances.ts';
 import { validateSize } from './size.ts';
-import { recordTimeLimit, resolveTimeLimit, type TimeLimitDeps } from './time-limits.ts';
 
-export interface SubmitDeps extends TimeLimitDeps, Pick<BundledDeps, 'getDefaultMemory'> {
+export interface SubmitDeps {
+  readonly admission: Admission;
   readonly clock: Clock;
   readonly random: Random;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
   readonly getRecordBytesMax: BundledDeps['getRecordBytesMax'];
-  /** Throws if a volume does not exist. Without this check, such a task fails at launch. */
-  readonly checkVolumes?: BundledDeps['checkVolumes'];
-  /**
-   * Returns the reason why a gang would not fit even on an idle cluster, or undefined if it would.
-   */
-  readonly explainImpossible: (request: TaskRequest) => string | undefined;
 }
 
 /**
- * Returns the new task, or the existing one if the idempotency key was used before. Throws BAD_REQUEST,
- * GANG_TOO_LARGE, IDEMPOTENCY_CONFLICT, DEPENDENCY_CYCLE, LEASE_ENDED, NO_DEPENDENCY, NO_VOLUME,
- * PAYLOAD_TOO_LARGE or TOO_MANY_REQUESTS before changing anything.
+ * Returns the new task, or the existing one if the idempotency key was used before. Throws as
+ * `Admission.admit`, or IDEMPOTENCY_CONFLICT, DEPENDENCY_CYCLE, LEASE_ENDED, NO_DEPENDENCY,
+ * PAYLOAD_TOO_LARGE or TOO_MANY_REQUESTS, before changing anything.
  */
 export function submitTask(
   deps: SubmitDeps,
+  entrance: Entrance,
   {
     owner,
     request,
@@ -51,8 +48,8 @@ export function submitTask(
     artifacts,
     priorityMax,
     trace,
-    isForService,
   }: Submission,
+  caller?: Caller,
 ): Task {
   const { taskStore, clock, random, lifecycle } = deps;
   const id = assignTaskId(
@@ -65,6 +62,7 @@ export function submitTask(
     validateRepeat({ id, digest: hashRequest(before) }, { request, payload });
     return before;
   }
+  const defaults = deps.admission.admit(entrance, { owner, request, priorityMax }, caller);
   // A task can depend only on existing tasks, so the only possible cycle is through the id derived
   // from its own key.
   if (normalizeDependencies(request).some(({ taskId }) => taskId === id))
@@ -75,17 +73,11 @@ export function submitTask(
   );
   validateDependencies(taskStore, request);
   lifecycle.leases.requireLive({ request });
-  if (request.volumes !== undefined) deps.checkVolumes?.(request.volumes, owner);
   if (taskStore.liveCount >= limits.tasksLive)
     throw new MesozooError(
       'TOO_MANY_REQUESTS',
       `${limits.tasksLive} tasks are already waiting or running: try again when some have ended`,
     );
-  const memory = !isForService && toMemoryChange(request, deps.getDefaultMemory(request.queue));
-  const impossibleReason =
-    request.gang && deps.explainImpossible(applyChanges(request, memory || {}));
-  if (impossibleReason !== undefined)
-    throw new MesozooError('GANG_TOO_LARGE', `gang: ${impossibleReason}`);
   const atMs = clock.wallMs();
   validateTimes(request, atMs);
   const task: Task = {
@@ -111,8 +103,7 @@ export function submitTask(
     pins: 0,
   };
   if (task.array !== undefined) task.array.artifacts = artifacts;
-  if (!isForService) recordTimeLimit(task, resolveTimeLimit(deps, request));
-  if (memory) task.request = recordChanges(task, memory);
+  recordDefaults(task, defaults);
   lifecycle.admit(task, { atMs });
   return task;
 }
