@@ -56,10 +56,19 @@ const cookie = z.strictObject({
   maxAge: z.int32().optional(),
 });
 const traefik = z.strictObject({
-  rule: z.string().min(1).max(1024).optional().describe('Default: Host(`<name>.service.mesozoo`)'),
+  rule: z
+    .string()
+    .min(1)
+    .max(1024)
+    .optional()
+    .describe('Default: Host(`<name>.service.mesozoo`). Another rule needs the permission `route`'),
   entryPoints: traefikNames,
   middlewares: traefikNames,
-  priority: z.int32().min(1).optional().describe('Default: the length of the rule'),
+  priority: z
+    .int32()
+    .min(1)
+    .optional()
+    .describe('Default: the length of the rule. Needs the permission `route`'),
   tls: tls.optional().describe('Traefik terminates TLS; `{}` uses the certificates that it has'),
   port: portName.optional().describe('The named port that Traefik forwards to; default: $PORT0'),
   scheme: z

@@ -39,6 +39,7 @@ import type { Deps } from '../store/deps.ts';
 import { checkReplacements, type ProposedVersion } from './capacity.ts';
 import { listHostPorts, type UsedPort, usesPort } from './host-ports.ts';
 import { checkRelations } from './relations.ts';
+import { authorizeRoute } from './routes.ts';
 import {
   checkVolumeAgents,
   checkVolumeNames,
@@ -83,6 +84,7 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
       'NOT_ALLOWED',
       `${privileged.field}: only operators may use a port up to ${PRIVILEGED_PORT_MAX}: choose a higher one`,
     );
+  authorizeRoute(deps.store, settings, owner, caller);
   deps.tasks.admit('service', { request: task, owner }, caller);
   // Instances are exempt from the role's time limit, but `beforeDeploy` is not.
   requireWithinLongest(
