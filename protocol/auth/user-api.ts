@@ -33,6 +33,13 @@ export const permissions = [
 ] as const;
 export type Permission = (typeof permissions)[number];
 
+/**
+ * How far somebody may fill a table that all users share: to the half that is a user's `share`, to
+ * all that is `unreserved` (with `exceed-share`), or `all` of it (operators and servers).
+ */
+export const allowances = ['share', 'unreserved', 'all'] as const;
+export type Allowance = (typeof allowances)[number];
+
 /** The group that contains every user. */
 export const EVERYBODY = 'everybody';
 
@@ -251,6 +258,8 @@ export interface SessionUser {
   readonly credentialVersion?: string | undefined;
   /** If false, the user has access only as the task's owner. */
   readonly asOperator: boolean;
+  /** In a file grant. A master of release 1.3 omits it, which means `all`. */
+  readonly allowance?: Allowance | undefined;
 }
 
 /**

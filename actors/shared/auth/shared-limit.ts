@@ -5,14 +5,11 @@
  *
  * A limit only refuses growth. Entries that exist stay, whoever holds them.
  */
+import type { Allowance } from '#protocol/auth/user-api.ts';
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import type { Caller } from './caller.ts';
 
-/**
- * How far somebody may fill a table: to the half that is a user's `share`, to all that is
- * `unreserved` (with the permission `exceed-share`), or `all` of it (operators and servers).
- */
-export type Allowance = 'share' | 'unreserved' | 'all';
+export type { Allowance };
 
 /** Who would own the new entries. */
 export interface Holder {
@@ -25,6 +22,8 @@ export interface TableUsage {
   readonly total: number;
   /** Owners with their amounts; an owner may repeat. Not read while the table is half empty. */
   holdings(): Iterable<readonly [owner: string, amount: number]>;
+  /** One owner's sum, if the table knows it without reading all holdings. */
+  getAmount?(owner: string): number;
 }
 
 export interface SharedLimitOptions {
@@ -39,40 +38,48 @@ export interface SharedLimitOptions {
 
 const USER_SHARE = 0.5;
 const UNRESERVED_SHARE = 0.9;
+/** The part of a share, or of the unreserved entries, from which `status` warns. */
+const WARNING_LEVEL = 0.9;
 
 export class SharedLimit {
+  /** What one ordinary user may hold. */
+  readonly share: number;
+  /** How far ordinary users together may fill the table. */
+  readonly unreserved: number;
   private readonly options: SharedLimitOptions;
-  private readonly share: number;
-  private readonly unreserved: number;
 
   constructor(options: SharedLimitOptions) {
     this.options = options;
     this.share = Math.floor(options.limit * USER_SHARE);
-    this.unreserved = Math.floor(options.limit * UNRESERVED_SHARE);
+    this.unreserved = getUnreserved(options.limit);
+  }
+
+  /** Whether `holder` may add `amount` entries. Takes constant time with `OwnerCounts`. */
+  hasRoom(usage: TableUsage, holder: Holder, amount = 1): boolean {
+    const total = usage.total + amount;
+    if (amount <= 0 || total <= this.share) return true;
+    if (total > this.getCeiling(holder)) return false;
+    return holder.allowance !== 'share' || getAmount(usage, holder.name) + amount <= this.share;
   }
 
   /** Returns the refusal if `holder` may not add `amount` entries. It names the largest holder. */
   findRefusal(usage: TableUsage, holder: Holder, amount = 1): MesozooError | undefined {
+    if (this.hasRoom(usage, holder, amount)) return undefined;
     const { what, limit, code, remedy } = this.options;
+    const { name } = holder;
     const total = usage.total + amount;
-    if (amount <= 0 || total <= this.share) return undefined;
-    const isFull = total > (holder.allowance === 'all' ? limit : this.unreserved);
-    if (!isFull && holder.allowance !== 'share') return undefined;
-
-    const byOwner = sumByOwner(usage);
-    if (isFull) {
-      const reserve = total > limit ? '' : ', and the rest is reserved for operators';
+    const largest = formatLargest(sumByOwner(usage));
+    if (total > this.getCeiling(holder)) {
+      const reserve =
+        total > limit ? '' : `, and the last ${limit - this.unreserved} are reserved for operators`;
       return new MesozooError(
         code,
-        `${usage.total} of at most ${limit} ${what} are in use${reserve}${formatLargest(byOwner)}: ${remedy}`,
+        `${usage.total} of at most ${limit} ${what} are in use${reserve}${largest}: ${remedy}`,
       );
     }
-    const { name } = holder;
-    const own = byOwner.get(name) ?? 0;
-    if (own + amount <= this.share) return undefined;
     return new MesozooError(
       code,
-      `${name} would have ${own + amount} ${what}, but one user's share is ${this.share} of ${limit}${formatLargest(byOwner)}: ${remedy}, or ask an operator for "mesozoo grant ${name} exceed-share"`,
+      `${name} would have ${getAmount(usage, name) + amount} ${what}, but one user's share is ${this.share} of ${limit}${largest}: ${remedy}, or ask an operator for "mesozoo grant ${name} exceed-share"`,
     );
   }
 
@@ -80,6 +87,27 @@ export class SharedLimit {
   require(usage: TableUsage, holder: Holder, amount = 1): void {
     const refusal = this.findRefusal(usage, holder, amount);
     if (refusal !== undefined) throw refusal;
+  }
+
+  /** Returns a warning if users will soon be refused, all of them or one who has only a share. */
+  listWarnings(usage: TableUsage, getHolder: (owner: string) => Holder): string[] {
+    const { what, limit } = this.options;
+    const nearlyShare = this.share * WARNING_LEVEL;
+    if (usage.total < nearlyShare) return [];
+    const byOwner = sumByOwner(usage);
+    const inUse = `${usage.total} of at most ${limit} ${what} are in use${formatLargest(byOwner)}`;
+    if (usage.total >= this.unreserved * WARNING_LEVEL)
+      return [`${inUse}: only operators can add more than ${this.unreserved}`];
+    return [...byOwner]
+      .filter(([name, amount]) => amount >= nearlyShare && getHolder(name).allowance === 'share')
+      .map(
+        ([name, amount]) =>
+          `${inUse}, and ${name} has used ${amount} of a share of ${this.share}: "mesozoo grant ${name} exceed-share" allows more`,
+      );
+  }
+
+  private getCeiling({ allowance }: Holder): number {
+    return allowance === 'all' ? this.options.limit : this.unreserved;
   }
 }
 
@@ -99,6 +127,10 @@ export class OwnerCounts implements TableUsage {
   holdings(): Iterable<readonly [string, number]> {
     return this.byOwner;
   }
+
+  getAmount(owner: string): number {
+    return this.byOwner.get(owner) ?? 0;
+  }
 }
 
 /** Returns the usage of a table in which each entry counts as one. */
@@ -112,10 +144,19 @@ export function countEntries<Entry>(
   };
 }
 
+/** Returns how far ordinary users together may fill a table. */
+export function getUnreserved(limit: number): number {
+  return Math.floor(limit * UNRESERVED_SHARE);
+}
+
 export function toHolder(caller: Pick<Caller, 'name' | 'may'>): Holder {
   const { name } = caller;
   if (caller.may('operate')) return { name, allowance: 'all' };
   return { name, allowance: caller.may('exceed-share') ? 'unreserved' : 'share' };
+}
+
+function getAmount(usage: TableUsage, owner: string): number {
+  return usage.getAmount?.(owner) ?? sumByOwner(usage).get(owner) ?? 0;
 }
 
 function sumByOwner(usage: TableUsage): Map<string, number> {
