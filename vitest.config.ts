@@ -15,10 +15,11 @@ const setupFiles = ['tests/prerequisites/check-file.ts'];
 const nativeImports = { viteModuleRunner: false };
 /** Sharing a process, and the code that V8 has compiled, more than halves the run time. */
 const sharedProcess = { isolate: false, experimental: { ...nativeImports, nodeLoader: false } };
-/** These mock a module, so each needs its own process. */
+/** These mock a module or change the limits, so each needs its own process. */
 const isolatedSlow = [
   'actors/master/frameworks/misbehaving.slow.test.ts',
   'simulation/idle.slow.test.ts',
+  'tests/rights/shares.slow.test.ts',
 ];
 /** These mock a module, change the environment, or depend on the state of their process. */
 const isolatedIntegration = [

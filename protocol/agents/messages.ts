@@ -7,6 +7,7 @@
  * number.
  */
 
+import { allowances } from '../auth/user-api.ts';
 import { location } from '../cluster/duplicates.ts';
 import {
   bytes,
@@ -300,6 +301,8 @@ const masterMessages = {
     argv: list(requestText),
     env: table(requestText),
     user,
+    /** That of `user`. A master of release 1.3 knows no shares and omits it, which means `all`. */
+    allowance: optional(oneOf([...allowances])),
     terminal: optional(terminalSize),
     buffered: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
   },

@@ -86,6 +86,11 @@ export interface ClusterState {
    * health, which would halt an upgrade.
    */
   readonly imageWarnings?: readonly string[];
+  /**
+   * Shared tables that are nearly full, and users who have nearly used up a share. These do not
+   * degrade the cluster's health either, or any user could halt an upgrade.
+   */
+  readonly limitWarnings?: readonly string[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

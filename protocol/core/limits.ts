@@ -1,6 +1,9 @@
 /**
  * Limits that users can hit or that several files must agree on. A limit that concerns one file is
  * defined there. Names end in the unit, unless the value is a count.
+ *
+ * A table that all users share gives each of them only a part of its limit: see
+ * actors/shared/auth/shared-limit.ts.
  */
 export const limits = {
   /** The encoded items of one page of a list: less than half of the lowest `max_payload`. */
@@ -250,6 +253,11 @@ export const limits = {
   services: 1000,
   /** The largest `count` of a service. Its instances are examined together after each change. */
   instancesPerService: 1000,
+  /**
+   * The sum of all services' `count`, beyond which only operators add instances. An instance may use
+   * the reserve of `tasksLive`, so one user's share of this sum is no larger than that reserve.
+   */
+  serviceInstances: 40_000,
   /** How long a proxy holds a client while the service's only instance restarts. */
   proxyHoldMs: 30_000,
   /** The connections and requests of one service that a proxy holds. Further ones are rejected. */

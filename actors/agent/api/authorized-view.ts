@@ -7,6 +7,7 @@
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
+import { toHolder } from '../../shared/auth/shared-limit.ts';
 import type { AttemptRecord } from '../attempts/attempt-history.ts';
 import { toSessionUser } from '../exec/exec-sessions.ts';
 import type { AgentContext, HttpCaller, ServerContext } from './context/context.ts';
@@ -31,7 +32,8 @@ export function createAuthorizedView(whole: ServerContext, caller: HttpCaller): 
     consoles: {
       find: (id) => (reaches(id) ? consoles.find(id) : undefined),
       runningNested: () => consoles.runningNested().filter(reaches),
-      launch: (id, command) => (reaches(id.parent) ? consoles.launch(id, command) : undefined),
+      launch: (id, command) =>
+        reaches(id.parent) ? consoles.launch(id, command, toHolder(caller)) : undefined,
       findAttemptId: (id) => (reaches(id) ? consoles.findAttemptId(id) : undefined),
       remove: (id, done) => (reaches(id) ? consoles.remove(id, done) : done()),
     },

@@ -2,9 +2,11 @@
  * The console of an exec command. Its output is not stored: it flows at the pace of the slowest
  * reader, and is discarded if there is none.
  */
+
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { type ExecExit, type ExecProcess, type ExecSpec, NULL_PIPE } from '../../ports/exec.ts';
+import type { Holder } from '../../shared/auth/shared-limit.ts';
 import type { Attempt } from '../model/attempt.ts';
 import { Console, type Reader } from './console.ts';
 import type { ExecManager } from './exec-manager.ts';
@@ -17,11 +19,11 @@ export class CommandConsole extends Console {
   private isKilled = false;
 
   /** Starts the command. Throws TOO_MANY_REQUESTS. */
-  constructor(execs: ExecManager, attempt: Attempt, spec: ExecSpec) {
+  constructor(execs: ExecManager, attempt: Attempt, holder: Holder, spec: ExecSpec) {
     super();
     if (spec.isSilent) this.streams = 'none';
     else this.streams = spec.terminal ? 'terminal' : 'pipes';
-    this.command = execs.start(attempt, spec, {
+    this.command = execs.start(attempt, holder, spec, {
       output: (stream, bytes) => this.output(stream, bytes),
       drained: () => this.writer?.drained(),
       ended: (end) => this.ended(end),

@@ -2,11 +2,14 @@
  * The agent's consoles by container id: those of attempts, and those of nested containers. A nested
  * container is an exec command with a name (decision 44).
  */
+
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
+import type { Holder } from '../../shared/auth/shared-limit.ts';
 import { deriveContainerId } from '../../shared/scheduler/container-status.ts';
 import type { AttemptHistory, AttemptRecord } from '../attempts/attempt-history.ts';
 import { AttemptConsole, type AttemptConsoleDeps } from './attempt-console.ts';
@@ -91,7 +94,7 @@ export class ConsoleRegistry {
    * Launches a nested container under an id that is not running. Returns undefined if its parent is
    * not running. Throws NO_AUTH for an account other than the task's, and TOO_MANY_REQUESTS.
    */
-  launch(id: Required<ContainerId>, command: NestedCommand): Console | undefined {
+  launch(id: Required<ContainerId>, command: NestedCommand, holder: Holder): Console | undefined {
     const { attempts, execs, ownAccount } = this.deps;
     const above = this.nested.get(formatContainerId(id.parent));
     const attemptId = this.findAttemptId(id.parent);
@@ -110,7 +113,7 @@ export class ConsoleRegistry {
     const isSilent = !isSession && terminal === undefined;
     const script = isSilent ? `${ENTER} >>stdout 2>>stderr` : ENTER;
     const argv = directory ? ['/bin/sh', '-c', script, directory, ...command.argv] : command.argv;
-    const console = new CommandConsole(execs, attempt, { argv, env, terminal, isSilent });
+    const console = new CommandConsole(execs, attempt, holder, { argv, env, terminal, isSilent });
     const name = formatContainerId(id);
     this.over.delete(name);
     this.nested.set(name, { id, attemptId: attempt.attemptId, console, directory });
@@ -133,7 +136,9 @@ export class ConsoleRegistry {
     const attempt = nested && attempts.running(nested.attemptId);
     if (attempt && nested.directory) {
       const argv = ['/bin/sh', '-c', REMOVE, nested.directory];
-      new CommandConsole(execs, attempt, { argv, env: {}, isSilent: true }).whenEnded(done);
+      // A user whose share is used up can still clean up.
+      const holder = { name: attempt.task!.owner ?? LOCAL_USER, allowance: 'all' } as const;
+      new CommandConsole(execs, attempt, holder, { argv, env: {}, isSilent: true }).whenEnded(done);
     } else done();
     this.forget(formatContainerId(id));
   }

@@ -84,6 +84,21 @@ it('a command beyond the limit is rejected until others have ended', () => {
   expect(answer().token).toBeDefined();
 });
 
+it.each([
+  ['share', 64],
+  ['unreserved', 115],
+  ['all', 128],
+  // A master of release 1.3 sends none.
+  [undefined, 128],
+] as const)('a user with the allowance %s runs %i buffered commands', (allowance, expected) => {
+  const { exec, answer, execs } = running();
+  const buffered = { stdin: '', timeoutMs: 60_000 };
+  for (let count = 0; count <= expected; count++)
+    exec({ requestId: `${count}`, user: { name: 'ada' }, allowance, buffered });
+  expect(execs).toHaveLength(expected);
+  expect(answer().failure).toContain(`the largest holder is ada, with ${expected}`);
+});
+
 it("a streamed command gets SIGINT once for each of its client's interrupts", () => {
   const { exec, sendFromClient, execs } = running();
   exec();

@@ -4,25 +4,38 @@
  */
 
 import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec } from '../../ports/exec.ts';
+import { countEntries, type Holder, SharedLimit } from '../../shared/auth/shared-limit.ts';
 import type { Attempt } from '../model/attempt.ts';
 import { toSessionUser } from './exec-sessions.ts';
 import { StreamedExec, type StreamedExecDeps } from './streamed-exec.ts';
 
 /** For deduplication. A duplicate message follows its original closely. */
 const REQUESTS_REMEMBERED = 1024;
-const formatTooMany = (count: number) =>
-  `its agent already runs ${count} exec commands: end some of them`;
+const refusal = { code: 'TOO_MANY_REQUESTS', remedy: 'end some of them' } as const;
+const openLimit = new SharedLimit({
+  what: 'exec commands on this agent',
+  limit: limits.execsPerAgent,
+  ...refusal,
+});
+const streamedLimit = new SharedLimit({
+  what: 'streamed exec commands on this agent',
+  limit: limits.streamedExecsPerAgent,
+  ...refusal,
+});
+const countByUser = (commands: ReadonlyMap<object, string>) =>
+  countEntries(commands, (name) => name);
 
 type ExecMessage = MasterMessages['exec'];
 type Reply = (reply: Omit<AgentMessages['executed'], 'type' | 'agentId' | 'requestId'>) => void;
 
 export class ExecManager {
   private readonly deps: StreamedExecDeps;
-  private readonly open = new Set<{ destroy(): void }>();
-  private readonly streamed = new Set<StreamedExec>();
+  /** Both name the user who has started each command: the task's owner or an operator. */
+  private readonly open = new Map<{ destroy(): void }, string>();
+  private readonly streamed = new Map<StreamedExec, string>();
   private readonly seen: string[] = [];
 
   constructor(deps: StreamedExecDeps) {
@@ -37,10 +50,12 @@ export class ExecManager {
     if (this.seen.includes(key)) return;
     if (this.seen.push(key) > REQUESTS_REMEMBERED) this.seen.shift();
     const attempt = attempts.running(attemptId);
-    const { size } = buffered ? this.open : this.streamed;
-    const sizeMax = buffered ? limits.execsPerAgent : limits.streamedExecsPerAgent;
+    const holder = getHolder(message);
+    const tooMany = buffered
+      ? openLimit.findRefusal(countByUser(this.open), holder)
+      : streamedLimit.findRefusal(countByUser(this.streamed), holder);
     if (attempt === undefined) reply({});
-    else if (size >= sizeMax) reply({ failure: formatTooMany(size) });
+    else if (tooMany !== undefined) reply({ failure: tooMany.message });
     else if (buffered === undefined) this.stream(attempt, message, reply);
     else this.runBuffered(attempt, message, buffered, reply);
   }
@@ -48,10 +63,9 @@ export class ExecManager {
   /**
    * Starts a command in a running attempt, for the NATS or the HTTP API. Throws TOO_MANY_REQUESTS.
    */
-  start(attempt: Attempt, spec: ExecSpec, handlers: ExecHandlers): ExecProcess {
+  start(attempt: Attempt, holder: Holder, spec: ExecSpec, handlers: ExecHandlers): ExecProcess {
     const { attempts, log } = this.deps;
-    if (this.open.size >= limits.execsPerAgent)
-      throw new MesozooError('TOO_MANY_REQUESTS', formatTooMany(this.open.size));
+    openLimit.require(countByUser(this.open), holder);
     log.info('exec started', { attemptId: attempt.attemptId, program: spec.argv[0] });
     const command = attempts.runner.execInTask(attempt, spec, {
       ...handlers,
@@ -60,12 +74,12 @@ export class ExecManager {
         handlers.ended(end);
       },
     });
-    this.open.add(command);
+    this.open.set(command, holder.name);
     return command;
   }
 
   stop(): void {
-    for (const exec of [...this.open, ...this.streamed]) exec.destroy();
+    for (const exec of [...this.open.keys(), ...this.streamed.keys()]) exec.destroy();
   }
 
   private stream(attempt: Attempt, message: ExecMessage, reply: Reply): void {
@@ -77,7 +91,7 @@ export class ExecManager {
       spec: { argv, env, terminal },
       onClosed: () => this.streamed.delete(exec),
     });
-    this.streamed.add(exec);
+    this.streamed.set(exec, getHolder(message).name);
     reply({ token: exec.session.token });
   }
 
@@ -103,6 +117,7 @@ export class ExecManager {
     });
     const command = this.start(
       attempt,
+      getHolder(message),
       { argv, env },
       {
         output: (stream, bytes) => {
@@ -128,4 +143,8 @@ export class ExecManager {
     if (stdin !== '') command.write(Buffer.from(stdin));
     command.end();
   }
+}
+
+function getHolder({ user, allowance = 'all' }: ExecMessage): Holder {
+  return { name: user?.name ?? LOCAL_USER, allowance };
 }

@@ -91,8 +91,11 @@ export interface SecretStorage {
 }
 
 export interface SecretsInUse {
-  /** With `endedToo`, includes the sets of completed tasks that still have znodes. */
-  ids(which: { readonly endedToo: boolean }): ReadonlySet<string>;
+  /** Includes the sets of completed tasks that still have znodes. Visits all tasks. */
+  listIds(): ReadonlySet<string>;
+  /** Maps the id of each set that a live task, a schedule or a service needs to its owner. */
+  findOwners(): Map<string, string>;
+  hasLiveTask(id: string): boolean;
   /** How long a task can be rerun after its znodes were removed. */
   readonly keptMs: number;
 }
@@ -212,6 +215,8 @@ export interface BundledFramework {
   pastAllocations(): Iterable<PastAllocation>;
   /** Returns warnings for operators, each with cause and remedy. */
   warnings(): readonly string[];
+  /** See `ClusterState.limitWarnings`. */
+  listLimitWarnings(): readonly string[];
   /** See `ClusterState.imageWarnings`. */
   listImageWarnings(): readonly string[];
   /** Returns the id of a live task that uses this volume of `owner`. */

@@ -5,6 +5,7 @@
  * A change's path: api/service-handlers.ts → rollout/deployments.ts → rollout/reconciler.ts, which
  * asks rollout/planner.ts for the next step, and publishes the ready instances (discovery/).
  */
+
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type {
@@ -13,8 +14,10 @@ import type {
   VolumeClaim,
 } from '../../client/system/service-host.ts';
 import type { WeightedSteps } from '../../core/commit-slicer.ts';
+import type { Holder } from '../../shared/auth/shared-limit.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
+import { listShareWarnings } from './admission/shares.ts';
 import { createConfigHandlers } from './api/config-handlers.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
@@ -71,6 +74,10 @@ export class ServicesFramework implements ServiceListener {
     const handlerDeps = { ...this.deps, registry: this.registry, deployments };
     this.handlers = { ...createServiceHandlers(handlerDeps), ...createConfigHandlers(handlerDeps) };
     deps.serviceHost.catalog.listener = this;
+  }
+
+  listLimitWarnings(getHolder: (owner: string) => Holder): string[] {
+    return listShareWarnings(this.store, getHolder);
   }
 
   /** Reconciles the services that have changed. Called at the end of each turn, after recovery. */

@@ -18,6 +18,7 @@ import {
 } from '../../client/system/bundled-framework.ts';
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
+import { toHolder } from '../../shared/auth/shared-limit.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
 import { ServicesFramework } from '../services/services-framework.ts';
 import { interleavePuts } from '../services/store/write-order.ts';
@@ -30,6 +31,7 @@ import { acceptOwnJobRequests } from './api/own-job.ts';
 import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
 import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
+import { getOwner } from './cron/runs.ts';
 import { CronScheduler } from './cron/schedules.ts';
 import { listScheduledTasks } from './cron/store.ts';
 import { EndRequests } from './ends/requests.ts';
@@ -56,14 +58,14 @@ import { SearchService } from './search/search-service.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
 import { type Orphan, TaskStore } from './store/task-store.ts';
 import { TaskDirectories } from './submit/directories.ts';
-import { collectSecretIds } from './submit/secrets.ts';
 import { submitTask } from './submit/submit.ts';
 
 export class TasksFramework implements BundledFramework, TaskComponents, TaskObserver {
   readonly attempts: AttemptController;
   readonly handlers: EndpointHandlers<BundledEndpoint>;
   readonly deps: BundledDeps;
-  readonly taskStore = new TaskStore();
+  private readonly getHolder = (owner: string) => toHolder(this.deps.getCaller(owner));
+  readonly taskStore = new TaskStore(this.getHolder);
   readonly metricsCollector: MetricsCollector;
   readonly lifecycle: TaskLifecycle;
   readonly output: TaskIo;
@@ -254,7 +256,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     lifecycle.onRecovered();
     this.deps.secrets.watchUse({
       keptMs: this.historyMs,
-      ids: ({ endedToo }) => this.secretIds(endedToo),
+      listIds: () => new Set(this.findSecretOwners(taskStore.all()).keys()),
+      findOwners: () => this.findSecretOwners([]),
+      hasLiveTask: (id) => taskStore.liveLimit.secretSets.has(id),
     });
     this.deps.ports.log.info('tasks recovered', {
       tasks: taskStore.size,
@@ -321,6 +325,15 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     return this.health.warnings();
   }
 
+  listLimitWarnings(): readonly string[] {
+    const { getHolder } = this;
+    return [
+      ...this.taskStore.liveLimit.listWarnings(),
+      ...this.schedules.listWarnings(getHolder),
+      ...this.services.listLimitWarnings(getHolder),
+    ];
+  }
+
   listImageWarnings(): readonly string[] {
     const services = this.services.store.services.values();
     const schedules = this.schedules.store.byName.values();
@@ -350,13 +363,18 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     return this.taskStore.countByState();
   }
 
-  private secretIds(endedToo: boolean): Set<string> {
-    const tasks = [...this.taskStore.all()].filter(({ chart }) => endedToo || !chart.isFinal);
-    const schedules = [...this.schedules.store.byName.values()];
-    return collectSecretIds([
-      ...tasks,
-      ...this.services.store.listVersions(),
-      ...schedules.flatMap(({ definition }) => listScheduledTasks(definition)),
-    ]);
+  /** Maps the secrets of live tasks, schedules, services and `moreTasks` to their owners. */
+  private findSecretOwners(moreTasks: Iterable<Task>): Map<string, string> {
+    const owners = new Map<string, string>();
+    const add = (owner: string, { payload }: Pick<Submission, 'payload'>) => {
+      if (payload?.secretsId !== undefined) owners.set(payload.secretsId, owner);
+    };
+    for (const [id, { owner }] of this.taskStore.liveLimit.secretSets) owners.set(id, owner);
+    for (const task of moreTasks) add(task.owner, task);
+    for (const { owner, volatile } of this.services.store.services.values())
+      for (const version of volatile.versions.values()) add(owner, version);
+    for (const schedule of this.schedules.store.byName.values())
+      for (const task of listScheduledTasks(schedule.definition)) add(getOwner(schedule), task);
+    return owners;
   }
 }

@@ -2,6 +2,7 @@
  * Stores users and their grants. Changes take effect immediately, and are persisted in znodes for
  * the NATS servers, the agents and the next leader.
  */
+
 import type { z } from 'zod';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -26,6 +27,7 @@ import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Random } from '../../ports/actor.ts';
 import { type Caller, hasGrant, toAction } from '../../shared/auth/caller.ts';
+import { type Holder, toHolder } from '../../shared/auth/shared-limit.ts';
 import { deriveLogins, hasPassword } from '../../shared/auth/user-logins.ts';
 import { passwordSha256 } from '../../shared/auth/user-password.ts';
 import { GrantStore } from './grant-store.ts';
@@ -75,6 +77,8 @@ export class UserStore {
   onBehalfOf(name: string, from = 'the cluster'): Caller {
     return { name, from, may: (right, role) => this.may(name, right, role) };
   }
+
+  readonly getHolder = (name: string): Holder => toHolder(this.onBehalfOf(name));
 
   /** True if no user has ever been added. */
   get isEmpty(): boolean {

@@ -19,6 +19,7 @@ import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
+import { SharedLimit } from '../../shared/auth/shared-limit.ts';
 import type { PermissionListener, UserStore } from '../auth/user-store.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { StatusSender } from '../launches/status-sender.ts';
@@ -54,7 +55,7 @@ export interface FrameworkManagerDeps {
   readonly ledger: Ledger;
   readonly offers: OfferManager;
   readonly eventBus: EventBus;
-  readonly users: Pick<UserStore, 'onBehalfOf'>;
+  readonly users: Pick<UserStore, 'onBehalfOf' | 'getHolder'>;
   readonly masterInfo: MasterInfo;
   readonly frameworkStore: FrameworkStore;
   readonly writes: WriteBatcher;
@@ -70,6 +71,13 @@ export const TORN_DOWN_MAX = 100;
 /** Slots kept free for new frameworks by evicting disconnected ones that have no tasks. */
 const FREE_SLOTS = 50;
 const STEP_MAX_MS = 2_000;
+
+const frameworkLimit = new SharedLimit({
+  what: 'frameworks',
+  limit: limits.frameworks,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'tear down unused ones',
+});
 
 export class FrameworkManager implements PermissionListener {
   readonly subscriptions = new Subscriptions();
@@ -297,6 +305,10 @@ export class FrameworkManager implements PermissionListener {
     }));
   }
 
+  listWarnings(): string[] {
+    return frameworkLimit.listWarnings(this.store.countByOwner(), this.deps.users.getHolder);
+  }
+
   tick(): void {
     const nowMs = this.deps.clock.monotonicMs();
     // A longer gap means that this process was paused.
@@ -314,11 +326,11 @@ export class FrameworkManager implements PermissionListener {
   }
 
   /**
-   * Near the framework limit, evicts the oldest disconnected frameworks without tasks. They can
-   * subscribe again later.
+   * Before users would be refused for the total, evicts the oldest disconnected frameworks without
+   * tasks. They can subscribe again later.
    */
   private evictDisconnected(): void {
-    const missing = this.store.size - this.evicting.size - (limits.frameworks - FREE_SLOTS);
+    const missing = this.store.size - this.evicting.size - (frameworkLimit.unreserved - FREE_SLOTS);
     if (missing <= 0) return;
     const disconnected = [...this.store.all()].filter(
       ({ lifecycle, isEmpty }) => lifecycle.matches('disconnected') && isEmpty,
@@ -365,20 +377,16 @@ export class FrameworkManager implements PermissionListener {
 
   private getOrCreate(id: FrameworkId, owner: string, info: FrameworkInfo): Framework {
     if (this.store.has(id)) return this.getOrThrow(id);
-    this.checkFrameworkLimit();
+    this.checkFrameworkLimit(owner);
     return this.create(id, owner, info, this.deps.clock.wallMs());
   }
 
-  private checkFrameworkLimit(): void {
-    if (this.store.size >= limits.frameworks)
-      throw new MesozooError(
-        'TOO_MANY_REQUESTS',
-        `the limit of ${limits.frameworks} frameworks is reached: tear down unused ones`,
-      );
+  private checkFrameworkLimit(owner: string): void {
+    frameworkLimit.require(this.store.countByOwner(), this.deps.users.getHolder(owner));
   }
 
   private createWithNewId(owner: string, info: FrameworkInfo): Framework {
-    this.checkFrameworkLimit();
+    this.checkFrameworkLimit(owner);
     const { clock, random } = this.deps;
     const name = info.name.replace(/[^A-Za-z0-9_-]/g, '-').slice(0, 60);
     for (;;) {

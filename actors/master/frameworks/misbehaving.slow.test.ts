@@ -295,7 +295,7 @@ describe('a framework that floods', () => {
     expect(answers.at(-1)!.answer).toMatchObject({
       error: {
         code: 'TOO_MANY_REQUESTS',
-        message: 'the limit of 200 frameworks is reached: tear down unused ones',
+        message: expect.stringMatching(/^200 of at most 200 frameworks .*: tear down unused ones/),
       },
     });
     const late = bad('late');

@@ -121,6 +121,8 @@ export function createBaseLayer(deps: KernelDeps) {
     () => clock.monotonicMs(),
     masterLimits.multiOperationsMax,
   );
+  const users = new UserStore({ clock, random, digest, localAccount });
+  const { getHolder } = users;
   return {
     clock,
     random,
@@ -140,10 +142,10 @@ export function createBaseLayer(deps: KernelDeps) {
     writes,
     slicer: new CommitSlicer(clock, () => writes.backlog(), masterLimits.sliceWorkMax),
     clusterVersion: new ClusterVersionStore(),
-    users: new UserStore({ clock, random, digest, localAccount }),
+    users,
     audit: new AuditLog(clock, log),
     seal,
-    secrets: new SecretManager({ clock, random, client, log, seal, copy: deps.secrets }),
+    secrets: new SecretManager({ clock, random, client, log, seal, copy: deps.secrets, getHolder }),
   };
 }
 
@@ -229,6 +231,7 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     ...below,
     joinedHosts,
     timeoutMs: timing.relayTimeoutMs,
+    getHolder: users.getHolder,
     getCredentialVersion: (name) => users.getCredentialVersion(name),
     afterCommit: (effect) => writes.afterCommit(effect),
   });

@@ -246,6 +246,7 @@ export class Leadership implements ServingLeadership {
         ...this.bundled.listImageWarnings(),
         ...listImageWarnings(this.kernel, this.kernel.frameworks.all()),
       ],
+      limitWarnings: this.listLimitWarnings(),
       tasks: this.bundled.countByState(),
     };
   }
@@ -276,6 +277,14 @@ export class Leadership implements ServingLeadership {
 
   warnings(): readonly string[] {
     return [...this.listServerWarnings(), ...this.kernel.duplicates.warnings()];
+  }
+
+  listLimitWarnings(): readonly string[] {
+    return [
+      ...this.bundled.listLimitWarnings(),
+      ...this.kernel.frameworks.listWarnings(),
+      ...this.kernel.secrets.listWarnings(),
+    ];
   }
 
   private listServerWarnings(): readonly string[] {

@@ -107,8 +107,9 @@ export class ReservationManager {
     if ([...from, ...to].some(({ reservation }) => reservation?.role === DEFAULT_ROLE))
       refuse(`nothing can be reserved for the role "${DEFAULT_ROLE}"`);
     if (from.some(isVolume)) return;
-    const checkVolume = createVolumeCheck(this.deps.volumes, agent.id);
-    const checkBounds = createReservationLimitCheck(this.deps.ledger, agent.id);
+    const operator = { name: LOCAL_USER, allowance: 'all' } as const;
+    const checkVolume = createVolumeCheck(this.deps.volumes, agent.id, operator);
+    const checkBounds = createReservationLimitCheck(this.deps.ledger, agent.id, operator);
     for (const { reservation, resources } of from)
       if (reservation) refuse(checkBounds('UNRESERVE', { reservation, resources }));
     for (const { reservation, resources } of to) {

@@ -11,6 +11,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import type { AttemptRelay, RelayTarget } from '../../client/system/attempt-relay.ts';
 import type { Clock } from '../../ports/actor.ts';
+import type { Holder } from '../../shared/auth/shared-limit.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
@@ -26,6 +27,7 @@ export interface RelayDeps {
   readonly subjects: Subjects;
   readonly timeoutMs: number;
   readonly getCredentialVersion: (name: string) => string | undefined;
+  readonly getHolder: (name: string) => Holder;
   readonly afterCommit: (effect: () => void) => void;
 }
 type Refuse = (error: MesozooError) => void;
@@ -130,6 +132,7 @@ export class AgentRelay implements AttemptRelay {
           argv: request.argv ?? ['/bin/sh', '-c', request.command!],
           env,
           ...this.nameUser(request.onBehalfOf),
+          allowance: this.deps.getHolder(request.onBehalfOf).allowance,
           ...(terminal && { terminal }),
           ...(buffered && { buffered }),
         }),

@@ -2,10 +2,12 @@
  * Holds the known frameworks and persists each in `/mesozoo/frameworks/<id>`, the ancestor of its
  * launch znodes.
  */
+
 import type { FrameworkId } from '#protocol/core/ids.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
+import { countEntries, type TableUsage } from '../../shared/auth/shared-limit.ts';
 import { encodeFramework, type Framework, type FrameworkNode } from '../model/framework.ts';
 
 /** Which of a framework's znodes exist. */
@@ -35,6 +37,11 @@ export class FrameworkStore {
 
   all(): Iterable<Framework> {
     return this.frameworks.values();
+  }
+
+  /** Includes the torn-down frameworks that are still stored. */
+  countByOwner(): TableUsage {
+    return countEntries(this.frameworks, ({ owner }) => owner);
   }
 
   add(framework: Framework): void {

@@ -11,11 +11,11 @@ import {
 } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
-import { limits } from '#protocol/core/limits.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { BundledFramework } from '../../client/system/bundled-framework.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import { requireManagePermission, requirePermission } from '../../shared/auth/caller.ts';
+import { type Holder, toHolder } from '../../shared/auth/shared-limit.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger, ResourcePool } from '../scheduling/ledger/ledger.ts';
@@ -71,7 +71,7 @@ export class VolumeController {
         `there is a volume "${name}" already, of ${before.sizeMiB} MiB on ${before.agentId}: take another name, or use "mesozoo volume grow"`,
       );
     }
-    const { agentId, free } = this.chooseAgent(sizeMiB, requested);
+    const { agentId, free } = this.chooseAgent(sizeMiB, requested, toHolder(caller));
     if (free.disk < sizeMiB) offers.rescindOfAgent(agentId);
     // The replacement of a lost volume belongs to the same application.
     const claim = volumes
@@ -287,7 +287,11 @@ export class VolumeController {
   }
 
   /** Chooses the agent with the most free disk. */
-  private chooseAgent(sizeMiB: number, requested: string | undefined): ResourcePool {
+  private chooseAgent(
+    sizeMiB: number,
+    requested: string | undefined,
+    holder: Holder,
+  ): ResourcePool {
     const { ledger, volumes } = this.deps;
     const open = [...ledger.openAgents()].filter(
       ({ agentId }) => agentId === (requested ?? agentId),
@@ -297,17 +301,16 @@ export class VolumeController {
         'NO_AGENT',
         `no agent${requested === undefined ? '' : ` "${requested}"`} takes tasks at the moment`,
       );
-    const possible = open.filter(({ agentId }) => volumes.countFreeSlots(agentId) > 0);
+    const possible = open.filter(({ agentId }) => !volumes.findRefusal(agentId, holder));
     const free = this.countFreeDisk();
     const [best] = possible
       .map((pool) => [pool, free.get(pool.agentId)!] as const)
       .sort((a, b) => b[1] - a[1]);
-    if (best !== undefined && best[1] >= sizeMiB) return best[0];
+    if (best === undefined) throw volumes.findRefusal(open[0]!.agentId, holder);
+    if (best[1] >= sizeMiB) return best[0];
     throw new MesozooError(
       'NO_SPACE_FOR_VOLUME',
-      best === undefined
-        ? `an agent has ${limits.volumesPerAgent} volumes at most: remove one`
-        : `${sizeMiB} MiB are wanted, and at most ${best[1]} are free, on ${best[0].agentId}: ask for less, or remove a volume`,
+      `${sizeMiB} MiB are wanted, and at most ${best[1]} are free, on ${best[0].agentId}: ask for less, or remove a volume`,
     );
   }
 

@@ -89,7 +89,7 @@ describe('a volume of a framework', () => {
     accept(reserve, ...many);
     failOver();
     expect(onOffer()).toHaveLength(128);
-    expect(accept(create(volume()))).toMatch(/128 volumes at most/);
+    expect(accept(create(volume()))).toMatch(/of at most 128 volumes/);
   });
 
   test('is still offered by an agent that returns with less free disk than its size', () => {

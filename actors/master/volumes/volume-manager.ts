@@ -18,6 +18,7 @@ import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';
 import { mayManage } from '../../shared/auth/caller.ts';
+import { type Holder, SharedLimit } from '../../shared/auth/shared-limit.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { Launch } from '../model/launch.ts';
 import { getLaunchOwner } from '../model/launch.ts';
@@ -42,6 +43,13 @@ type VolumeUser = Pick<TaskInfo, 'resources' | 'volumes'>;
 
 const RESEND_MS = 2_000;
 
+const volumeLimit = new SharedLimit({
+  what: 'volumes on this agent',
+  limit: limits.volumesPerAgent,
+  code: 'NO_SPACE_FOR_VOLUME',
+  remedy: 'remove one',
+});
+
 export class VolumeManager {
   /** Set by the layer above, through which the services are reached. */
   services: { readonly listener: ServiceListener | undefined } | undefined;
@@ -57,11 +65,14 @@ export class VolumeManager {
     return all.find((one) => one.role === role && one.name === name);
   }
 
-  /** Returns how many more volumes the agent may have. */
-  countFreeSlots(agentId: AgentId): number {
+  /** Returns the refusal if `holder` may not have `count` more volumes on the agent. */
+  findRefusal(agentId: AgentId, holder: Holder, count = 1): MesozooError | undefined {
     const { reservations } = this.deps.ledger;
-    const destroyed = reservations.destroyed.get(agentId)?.length ?? 0;
-    return limits.volumesPerAgent - reservations.volumesOn(agentId).length - destroyed;
+    const volumes = reservations.volumesOn(agentId);
+    // A destroyed volume has no owner, but takes a slot until its directory is removed.
+    const total = volumes.length + (reservations.destroyed.get(agentId)?.length ?? 0);
+    const holdings = () => volumes.map(({ owner }) => [owner, 1] as const);
+    return volumeLimit.findRefusal({ total, holdings }, holder, count);
   }
 
   /** The disk must be unallocated, and the agent registered. */

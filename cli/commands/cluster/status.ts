@@ -118,7 +118,9 @@ function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {
       message: formatMessage(message),
       covers: volumeAlerts && isCausedBy('volume', volumeAlerts[at]!.name),
     })),
-    ...(state?.imageWarnings ?? []).map((message) => ({ message })),
+    ...[...(state?.imageWarnings ?? []), ...(state?.limitWarnings ?? [])].map((message) => ({
+      message,
+    })),
   ];
 }
 

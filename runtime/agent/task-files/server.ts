@@ -6,6 +6,8 @@
 import { resolve } from 'node:path';
 import type { z } from 'zod';
 import type { Seal } from '#actors/shared/auth/seal.ts';
+import { OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { decode, detectFormat, encode, toJsonData } from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -43,9 +45,16 @@ export interface ServerDeps {
   readonly expandPattern: (location: AttemptLocation, pattern: string) => string;
 }
 
+const requestLimit = new SharedLimit({
+  what: 'file requests on this agent',
+  limit: limits.concurrentFileRequests,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'try again',
+});
+
 export class FileServer {
   private readonly deps: ServerDeps;
-  private inFlight = 0;
+  private readonly inFlight = new OwnerCounts();
 
   constructor(deps: ServerDeps) {
     this.deps = deps;
@@ -94,20 +103,21 @@ export class FileServer {
         `a different agent (${this.deps.agentId}) now has this address`,
       );
     if (request.do === 'locate') return this.deps.locate();
-    if (this.inFlight >= limits.concurrentFileRequests) throw new MesozooError('TOO_MANY_REQUESTS');
+    const grantee = grant.to === 'attempt' ? grant.grantee : undefined;
+    const { name = LOCAL_USER, allowance = 'all' } = grantee ?? {};
+    requestLimit.require(this.inFlight, { name, allowance });
     if ('length' in request)
       request.length = Math.min(
         request.length,
         channel === 'nats' ? limits.fileChunkOverNatsBytes : limits.fileChunkBytes,
       );
-    this.inFlight += 1;
+    this.inFlight.add(name, 1);
     try {
-      const grantee = grant.to === 'attempt' ? grant.grantee : undefined;
       const reason = grantee && (await this.deps.revocations.findRevocationReason(grantee));
       if (reason !== undefined) throw new MesozooError('NOT_ALLOWED', reason);
       return await this.execute(request, grant, channel);
     } finally {
-      this.inFlight -= 1;
+      this.inFlight.add(name, -1);
     }
   }
 

@@ -207,3 +207,22 @@ it('waits longer for the host of artifacts than for its port', async () => {
   await expect(request('TIMEOUT')).resolves.toEqual({});
   await expect(request('CONNECTION_LOST')).rejects.toThrow('--http-host');
 });
+
+it('a user gets half of the concurrent requests, and an operator the reserve', async () => {
+  const request = (name: string, allowance: 'share' | 'all') => {
+    const grant = grantOf({ ...attempt, grantee: { name, asOperator: false, allowance } });
+    const reply = server.handle({ do: 'read', grant, path: 'a', offset: 0, length: 1 }, 'direct');
+    return reply.catch((error: MesozooError) => error.code === 'TOO_MANY_REQUESTS');
+  };
+  const countAdmitted = async (...user: Parameters<typeof request>) => {
+    const replies = Array.from({ length: limits.concurrentFileRequests }, () => request(...user));
+    return (await Promise.all(replies)).filter((isRefused) => isRefused !== true).length;
+  };
+  const counts = [
+    countAdmitted('ada', 'share'),
+    countAdmitted('eve', 'share'),
+    countAdmitted('oli', 'all'),
+  ];
+  expect(await Promise.all(counts)).toEqual([16, 12, 4]);
+  expect(await countAdmitted('eve', 'share')).toBe(16);
+});

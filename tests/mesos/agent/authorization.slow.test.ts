@@ -2,6 +2,7 @@
  * Authorization in the agent's HTTP API. Each request targets a task of ada's, and is sent
  * anonymously, as an unrelated user and as a permitted user.
  */
+
 import { beforeEach, describe, expect, test } from 'vitest';
 import { containerCalls } from '#actors/agent/api/operator/containers.ts';
 import { fileCalls } from '#actors/agent/api/operator/files.ts';
@@ -10,6 +11,7 @@ import type { TaskFiles } from '#actors/ports/task-files.ts';
 import { derivePassword } from '#actors/shared/auth/user-password.ts';
 import { EndToEndCluster } from '#actors/testing/end-to-end-cluster.ts';
 import { pack } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { normalizeRequest, type Request } from '../http-response.ts';
 import { callHandler, toContainerId } from './api-world.ts';
 import { attachInput, call, stdinCall } from './calls.ts';
@@ -187,6 +189,20 @@ describe('with users', () => {
       for (const [name, request] of Object.entries(all))
         expect(requestAs(user, request()).status, `${user} ${name}`).toBe(401);
     expect([reads, fixture.processes.execs.length]).toEqual([0, 1]);
+  });
+
+  test("a user gets half of the agent's commands and streams, and an operator more", () => {
+    const start = (user: string, index: number) =>
+      requestAs(user, call('LAUNCH_CONTAINER', launch(`n${index}`))).status;
+    const attach = (user: string) =>
+      requestAs(user, call('ATTACH_CONTAINER_OUTPUT', container())).status;
+    // The container `old` is running already.
+    const share = limits.execsPerAgent / 2;
+    for (let index = 1; index < share; index++) expect(start('ada', index)).toBe(200);
+    expect([start('ada', share), start('olga', share)]).toEqual([503, 200]);
+    for (let index = 0; index < limits.streamsPerAgent / 2; index++)
+      expect(attach('ada')).toBe(200);
+    expect([attach('ada'), attach('olga')]).toEqual([503, 200]);
   });
 
   test('another user can neither see nor access the task, even as a manager of its role', () => {

@@ -6,7 +6,8 @@ import type { AgentMessages } from '#protocol/agents/messages.ts';
 import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
 import type { AttemptHistory } from '../../attempts/attempt-history.ts';
 import type { AttemptManager } from '../../attempts/attempt-manager.ts';
-import type { ConsoleRegistry } from '../../exec/console-registry.ts';
+import type { Console } from '../../exec/console.ts';
+import type { ConsoleRegistry, NestedCommand } from '../../exec/console-registry.ts';
 import type { TaskAccess } from '../../exec/task-access.ts';
 import type { Registration } from '../../master/registration.ts';
 import type { AgentOptions } from '../../model/options.ts';
@@ -44,8 +45,11 @@ export interface AgentContext extends Omit<ServerContext, 'history' | 'consoles'
   readonly history: Pick<AttemptHistory, 'all' | 'live'>;
   readonly consoles: Pick<
     ConsoleRegistry,
-    'find' | 'runningNested' | 'launch' | 'remove' | 'findAttemptId'
-  >;
+    'find' | 'runningNested' | 'remove' | 'findAttemptId'
+  > & {
+    /** As `ConsoleRegistry.launch`, within the caller's share. */
+    launch(id: Required<ContainerId>, command: NestedCommand): Console | undefined;
+  };
   /** The unfiltered state, for totals over all attempts. */
   readonly unfiltered: ServerContext;
   /** Registers a long-lived stream into an attempt: see `ExecSessions.begin`. */

@@ -66,8 +66,8 @@ function download(context: AgentContext, request: HttpRequest, reply: HttpReply)
     if ('refused' in first) return reply(fileErrorResponse(first, path, 'download'));
     const head = downloadHead(found.where.path);
     if (first.offset + first.data.length >= first.size) return reply({ ...head, body: first.data });
-    if (context.slots.isFull(reply)) return;
-    const freeSlot = context.slots.acquire();
+    if (context.slots.isFull(context.caller, reply)) return;
+    const freeSlot = context.slots.acquire(context.caller);
     const endSession = context.beginSession(found.where.attemptId, () => stream.abort());
     const release = () => {
       freeSlot();

@@ -21,7 +21,7 @@ export const containerCalls: CallHandlers = {
   LAUNCH_CONTAINER: (exchange, call) => launch(exchange, call.launch_container!),
   LAUNCH_NESTED_CONTAINER: (exchange, call) => launch(exchange, call.launch_nested_container!),
   LAUNCH_NESTED_CONTAINER_SESSION: (exchange, call) => {
-    if (exchange.context.slots.isFull(exchange.reply)) return;
+    if (exchange.context.slots.isFull(exchange.context.caller, exchange.reply)) return;
     const requested = call.launch_nested_container_session!;
     const console = start(exchange, requested, true);
     if (console)
@@ -32,7 +32,8 @@ export const containerCalls: CallHandlers = {
     const { container_id } = call.attach_container_output!;
     const found = findAttachable(context, container_id);
     if ('status' in found) reply(found);
-    else if (!context.slots.isFull(reply)) streamOutput(exchange, container_id, found);
+    else if (!context.slots.isFull(context.caller, reply))
+      streamOutput(exchange, container_id, found);
   },
   WAIT_CONTAINER: (exchange, call) => wait(exchange, call.wait_container!, 'WAIT_CONTAINER'),
   WAIT_NESTED_CONTAINER: (exchange, call) =>

@@ -35,7 +35,7 @@ export class AttachedInput implements HttpUploadHandlers {
 
   constructor(exchange: Exchange) {
     this.exchange = exchange;
-    this.release = exchange.context.slots.acquire();
+    this.release = exchange.context.slots.acquire(exchange.context.caller);
     this.timer = this.respondAfter(
       FIRST_RECORD_MS,
       textResponse(408, 'Expecting a first record that names the container'),

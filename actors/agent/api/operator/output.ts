@@ -18,7 +18,7 @@ export function streamOutput(
   gone?: () => void,
 ): void {
   const { clock } = context.ports;
-  const release = context.slots.acquire();
+  const release = context.slots.acquire(context.caller);
   const endSession = context.beginSession(context.consoles.findAttemptId(id), () =>
     records.abort(),
   );

@@ -30,7 +30,8 @@ export function operatorRoute(getContext: ContextFactory): Route {
       const exchange = { ...types, context, request, reply };
       try {
         if (request.upload === undefined) answer(exchange);
-        else if (!context.slots.isFull(reply)) request.upload.read(new AttachedInput(exchange));
+        else if (!context.slots.isFull(context.caller, reply))
+          request.upload.read(new AttachedInput(exchange));
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         reply(textResponse(statuses[error.code] ?? 400, error.message));

@@ -2,7 +2,6 @@
 
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { limits } from '#protocol/core/limits.ts';
 import { addResources, NOTHING } from '#protocol/resources/resources.ts';
 import { collectDependencies, sortByDependencies } from '#protocol/services/dependency-order.ts';
 import { type ServiceSpec, splitSpec } from '#protocol/services/service-spec.ts';
@@ -15,6 +14,7 @@ import { RESOURCE_NAMES, ROUNDING } from '../placement/group-room.ts';
 import type { Deps } from '../store/deps.ts';
 import { collectErrors, listObstacles, readSpec } from './checks.ts';
 import { listHostPorts, usesPort } from './host-ports.ts';
+import { checkShares } from './shares.ts';
 import { checkVolumesTogether } from './volume-checks.ts';
 
 export type Payloads = ReadonlyMap<string, TaskTemplate['payload']>;
@@ -59,7 +59,7 @@ export class Application {
   listObstacles(spec: ServiceSpec, payload?: TaskTemplate['payload']): MesozooError[] {
     const { definition, owner, count } = readSpec(this.deps, spec, this.caller);
     const errors = [
-      ...this.findConflicts(spec),
+      ...this.findConflicts(spec, owner),
       ...listObstacles(this.deps, { ...definition, payload }, owner, count, {
         lookUp: this.lookUp,
         releasing: this.resized.filter((name) => !this.listPredecessors(name).includes(spec.name)),
@@ -119,8 +119,7 @@ export class Application {
   private readonly getDependencies = (name: string) => this.lookUp(name)?.dependsOn ?? [];
 
   /** Yields what only the services together violate. */
-  private *findConflicts(spec: ServiceSpec): Generator<MesozooError> {
-    const { services } = this.deps.store;
+  private *findConflicts(spec: ServiceSpec, owner: string): Generator<MesozooError> {
     const earlier = this.specs.slice(0, this.specs.indexOf(spec));
     for (const port of listHostPorts(this.lookUp(spec.name)!)) {
       const holder = earlier.find(({ name }) => usesPort(this.lookUp(name)!, port));
@@ -130,12 +129,8 @@ export class Application {
           `${port.field}: the service ${holder.name} has port ${port.port} too: choose another port`,
         );
     }
-    const added = earlier.filter(({ name }) => !services.has(name)).length;
-    if (added > 0 && !services.has(spec.name) && services.size + added >= limits.services)
-      yield new MesozooError(
-        'TOO_MANY_REQUESTS',
-        `there would be more than ${limits.services} services: remove some first`,
-      );
+    if (earlier.length > 0)
+      yield* collectErrors([() => checkShares(this.deps, owner, [...earlier, spec])]);
   }
 }
 

@@ -39,6 +39,7 @@ import type { Deps } from '../store/deps.ts';
 import { checkReplacements, type ProposedVersion } from './capacity.ts';
 import { listHostPorts, type UsedPort, usesPort } from './host-ports.ts';
 import { checkRelations } from './relations.ts';
+import { checkShares } from './shares.ts';
 import {
   checkVolumeAgents,
   checkVolumeNames,
@@ -147,6 +148,7 @@ export function listObstacles(
   const { name, config } = definition.settings;
   const checks = [
     () => checkName(deps, name),
+    () => checkShares(deps, owner, [{ name, count }]),
     () => checkSize(definition, deps.getRecordBytesMax()),
     () => checkRelations(deps, proposal, lookUp),
     () => checkEngine(deps, definition, owner),
@@ -181,17 +183,12 @@ export function collectErrors(checks: readonly (() => unknown)[]): MesozooError[
   });
 }
 
-/** Throws BAD_REQUEST if the service is being removed, or TOO_MANY_REQUESTS if none can be added. */
+/** Throws BAD_REQUEST if the service is being removed. */
 export function checkName({ store: { services } }: Deps, name: string): void {
   if (services.get(name)?.chart.value === 'removing')
     throw new MesozooError(
       'BAD_REQUEST',
       `the service ${name} is being removed: apply its file when its instances have stopped`,
-    );
-  if (!services.has(name) && services.size >= limits.services)
-    throw new MesozooError(
-      'TOO_MANY_REQUESTS',
-      `there are ${limits.services} services already: remove one first`,
     );
 }
 

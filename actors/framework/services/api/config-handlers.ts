@@ -1,9 +1,9 @@
 /** The handlers of the endpoints `mz.config.*`. */
 
 import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';
+import { toHolder } from '#actors/shared/auth/shared-limit.ts';
 import type { EndpointHandlers, EndpointsIn } from '#actors/shared/scheduler/handlers.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { limits } from '#protocol/core/limits.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
 import type { ConfigChangeReply, ConfigVersionView } from '#protocol/services/config-api.ts';
 import { checkConfigSize } from '../admission/checks.ts';
@@ -76,6 +76,7 @@ function setValue(
       idempotencyKey,
     },
     new Set(pinned),
+    toHolder(caller).allowance,
   );
   deps.afterCommit(() => registry.publishConfig(key, value));
   for (const service of listConsumers(deps, key)) {
@@ -104,7 +105,7 @@ function removeKey(
   return toPreview(current);
 }
 
-/** Throws NOT_ALLOWED, BAD_VERSION or TOO_MANY_REQUESTS. */
+/** Throws NOT_ALLOWED or BAD_VERSION. */
 function admitChange(deps: HandlerDeps, { key, ifVersion }: Change, caller: Caller): void {
   const { config } = deps.store;
   const { owner = caller.name, version = 0 } = config.listVersions(key)[0] ?? {};
@@ -125,11 +126,6 @@ function admitChange(deps: HandlerDeps, { key, ifVersion }: Change, caller: Call
     throw new MesozooError(
       'BAD_VERSION',
       `the configuration key ${key} has version ${version}, not ${ifVersion}: read it again`,
-    );
-  if (version === 0 && config.list().length >= limits.configKeys)
-    throw new MesozooError(
-      'TOO_MANY_REQUESTS',
-      `there are ${limits.configKeys} configuration keys already: remove one first`,
     );
 }
 

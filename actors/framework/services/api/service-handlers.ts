@@ -26,6 +26,7 @@ import {
   requireOwner,
 } from '../admission/checks.ts';
 import { planService } from '../admission/plan.ts';
+import { checkShares } from '../admission/shares.ts';
 import {
   checkVolumeAgents,
   checkVolumeOwnership,
@@ -200,6 +201,7 @@ function isApplied(service: Service, definition: Definition): boolean {
 /** A deployment that is in progress takes over the new count. */
 function scale(deps: HandlerDeps, service: Service, count: InstanceCount, caller: Caller) {
   checkName(deps, service.name);
+  checkShares(deps, service.owner, [{ name: service.name, count }]);
   const definition = getTargetVersion(service);
   const mayGrow =
     count === PER_AGENT || service.count === PER_AGENT

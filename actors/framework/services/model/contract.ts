@@ -41,8 +41,11 @@ export interface InstanceTasks {
   /** Returns the resources that the allocator would be asked for. */
   getDemand(request: TaskRequest): RequestedResources;
   toResourceRequest(request: TaskRequest, owner: string): ResourcesRequest;
-  /** Returns the new task's id. Throws as `mz.task.submit` fails. */
-  submit(template: TaskTemplate, owner: string): string;
+  /**
+   * Returns the new task's id. Throws as `mz.task.submit` fails. By default the task may exceed its
+   * owner's share of the live tasks.
+   */
+  submit(template: TaskTemplate, owner: string, usesReserve?: boolean): string;
   get(taskId: string): InstanceTask | undefined;
   /** Idempotent. The grace period defaults to that of the task. */
   kill(taskId: string, graceSeconds?: number): void;

@@ -160,7 +160,9 @@ export function submitCommand(
   command: Command,
 ): string {
   const request = buildCommandRequest(deps, service, version, purpose, command);
-  return deps.tasks.submit({ request, payload: buildPayload(deps, version) }, service.owner);
+  const template = { request, payload: buildPayload(deps, version) };
+  // A user can ask for any number of `service run` tasks.
+  return deps.tasks.submit(template, service.owner, purpose !== 'run');
 }
 
 function buildCommandRequest(

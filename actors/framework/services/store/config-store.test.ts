@@ -6,7 +6,7 @@ test('a full store accepts only changes that do not grow it, until a key is remo
   const store = new ConfigStore();
   const value = 'x'.repeat(limits.configValueBytes - '""'.length);
   const fields = { value, version: 1, owner: 'ada', author: 'ada', atMs: 0 };
-  const add = (key: string) => store.add({ ...fields, key }, new Set());
+  const add = (key: string) => store.add({ ...fields, key }, new Set(), 'all');
   const length = limits.configBytesTotal / limits.configValueBytes;
   const versions = Array.from({ length }, (_, sequence) => ({
     ...fields,

@@ -1,4 +1,12 @@
 /** Holds the versions of all configuration keys. Each version is one immutable record. */
+import {
+  type Allowance,
+  countEntries,
+  type Holder,
+  OwnerCounts,
+  SharedLimit,
+  type TableUsage,
+} from '#actors/shared/auth/shared-limit.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { ConfigVersionView } from '#protocol/services/config-api.ts';
@@ -14,11 +22,23 @@ export interface ConfigVersion extends Omit<ConfigVersionView, 'bytes'> {
   readonly idempotencyKey?: string;
 }
 
+const refusal = { code: 'TOO_MANY_REQUESTS', remedy: 'remove a key first' } as const;
+const keyLimit = new SharedLimit({
+  what: 'configuration keys',
+  limit: limits.configKeys,
+  ...refusal,
+});
+const byteLimit = new SharedLimit({
+  what: 'bytes of configuration values and their histories',
+  limit: limits.configBytesTotal,
+  ...refusal,
+});
+
 export class ConfigStore {
   readonly records = new RecordDirectory<ConfigVersion>(treePaths.configVersions);
   /** The sequence number of the last change. */
   sequence = 0;
-  private storedBytes = 0;
+  private readonly storedBytes = new OwnerCounts();
   /** The versions of each key, newest first. */
   private readonly byKey = new Map<string, ConfigVersion[]>();
 
@@ -77,21 +97,29 @@ export class ConfigStore {
 
   /**
    * Adds a version, and drops the old ones whose sequence numbers are not `pinned`. Throws
-   * TOO_MANY_REQUESTS, and changes nothing, if the store would grow beyond its limit.
+   * TOO_MANY_REQUESTS, and changes nothing, if the store would grow beyond `allowance`.
    */
-  add(version: Omit<ConfigVersion, 'sequence'>, pinned: ReadonlySet<number>): ConfigVersion {
+  add(
+    version: Omit<ConfigVersion, 'sequence'>,
+    pinned: ReadonlySet<number>,
+    allowance: Allowance,
+  ): ConfigVersion {
     const added = { ...version, sequence: this.sequence + 1 };
-    const { kept = [], dropped = [] } = Object.groupBy(
-      [added, ...this.listVersions(added.key)],
-      ({ sequence }, age) =>
-        age < limits.revisionsKept || pinned.has(sequence) ? 'kept' : 'dropped',
-    );
-    const growthBytes = countBytes([added]) - countBytes(dropped);
-    if (growthBytes > 0 && this.storedBytes + growthBytes > limits.configBytesTotal)
-      throw new MesozooError(
-        'TOO_MANY_REQUESTS',
-        `with this value of ${added.key}, the configuration keys and their histories would exceed ${limits.configBytesTotal} bytes: remove a key first`,
-      );
+    const holder = { name: added.owner, allowance };
+    if (!this.has(added.key)) keyLimit.require(this.countKeys(), holder);
+    const versions = [added, ...this.listVersions(added.key)];
+    const listDropped = (depth: number) =>
+      versions.slice(depth).filter(({ sequence }) => !pinned.has(sequence));
+    const getGrowthBytes = (depth: number) => countBytes([added]) - countBytes(listDropped(depth));
+    // Each change adds a version, so a user whose share is used up could not even shorten a value.
+    // The key then keeps a shorter history. An operator has no share, and is refused instead.
+    const depthMin = allowance === 'all' ? limits.revisionsKept : 1;
+    let depth: number = limits.revisionsKept;
+    while (depth > depthMin && !byteLimit.hasRoom(this.storedBytes, holder, getGrowthBytes(depth)))
+      depth -= 1;
+    byteLimit.require(this.storedBytes, holder, getGrowthBytes(depth));
+    const dropped = listDropped(depth);
+    const kept = versions.filter((one) => !dropped.includes(one));
     this.insert(added);
     this.records.put(String(added.sequence), added);
     this.deleteRecords(dropped);
@@ -105,13 +133,24 @@ export class ConfigStore {
     this.byKey.delete(key);
   }
 
+  listWarnings(getHolder: (owner: string) => Holder): string[] {
+    return [
+      ...keyLimit.listWarnings(this.countKeys(), getHolder),
+      ...byteLimit.listWarnings(this.storedBytes, getHolder),
+    ];
+  }
+
+  private countKeys(): TableUsage {
+    return countEntries(this.byKey, ([current]) => current!.owner);
+  }
+
   private deleteRecords(versions: readonly ConfigVersion[]): void {
     for (const { sequence } of versions) this.records.delete(String(sequence));
-    this.storedBytes -= countBytes(versions);
+    for (const version of versions) this.storedBytes.add(version.owner, -countBytes([version]));
   }
 
   private insert(version: ConfigVersion): void {
-    this.storedBytes += countBytes([version]);
+    this.storedBytes.add(version.owner, countBytes([version]));
     this.byKey.set(version.key, [version, ...this.listVersions(version.key)]);
     this.sequence = version.sequence;
   }

@@ -21,8 +21,8 @@ export interface ReopenDeps
 }
 
 /**
- * Calls `done` once the task is waiting again. Fails with TASK_ENDED, LEASE_ENDED or BAD_REQUEST,
- * and as `requireKnownDependencies`.
+ * Calls `done` once the task is waiting again. Fails with TASK_ENDED, LEASE_ENDED, BAD_REQUEST
+ * or TOO_MANY_REQUESTS, and as `requireKnownDependencies`.
  */
 export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void {
   refuseForService(task, 'requeued');
@@ -57,4 +57,6 @@ function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): void {
   requireKnownDependencies(taskStore, task);
   if (element?.array.chart.isFinal) requireArrayDependencies(taskStore, task);
   validateTimes(request, clock.wallMs());
+  // Otherwise a user could end a whole share of tasks, submit another, and reopen the first.
+  taskStore.liveLimit.requireRoom(task.owner);
 }

@@ -111,6 +111,7 @@ export function createTaskHandlers(
     clock,
     seal: deps.seal,
     subjects,
+    getCaller: deps.getCaller,
     getAccount: deps.getAccount,
     getCredentialVersion: deps.getCredentialVersion,
     getVolumeId: deps.getVolumeId,
@@ -250,6 +251,7 @@ export function createTaskHandlers(
           scans.answer(retryBulk(retryDeps, request, respond), () => undefined, refuse);
         else
           searches.act(
+            caller,
             query,
             (found) => retryMatches(retryDeps, request, found, query, respond),
             refuse,

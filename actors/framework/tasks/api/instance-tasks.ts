@@ -30,7 +30,8 @@ export function createInstanceTasks(
       return { resources: resources as ResourceRequest, unnamed: demand.unnamed };
     },
     toResourceRequest: (request, owner) => toResourceRequest({ request, owner }),
-    submit: (template, owner) => submit({ ...template, owner, isForService: true }).id,
+    submit: (template, owner, usesReserve = true) =>
+      submit({ ...template, owner, isForService: true, usesReserve }).id,
     get(taskId) {
       const task = find(taskId);
       if (task === undefined) return undefined;

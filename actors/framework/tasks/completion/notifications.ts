@@ -72,6 +72,7 @@ export class NotificationController {
     this.pending.set(taskId, task);
     this.unsubmitted.set(taskId, {
       owner: task.owner,
+      usesReserve: true,
       request: buildSenderRequest(toSummary(toTaskView(task)), task.request.user, key),
       payload: { variables: ['NOTIFY_URL'], files: [], sealed: task.payload!.notify },
     });

@@ -2,9 +2,11 @@
  * Long-polling `wait` requests, which are answered when tasks end. They are not persisted: after a
  * failover, clients repeat them.
  */
+
 import type { z } from 'zod';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
+import { OwnerCounts, SharedLimit, toHolder } from '#actors/shared/auth/shared-limit.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -30,6 +32,18 @@ interface Wait {
   readonly refuse: (error: MesozooError) => void;
 }
 
+const refusal = { code: 'TOO_MANY_REQUESTS', remedy: 'try again later' } as const;
+const waitLimit = new SharedLimit({
+  what: 'pending wait requests',
+  limit: limits.waits,
+  ...refusal,
+});
+const awaitedLimit = new SharedLimit({
+  what: 'awaited tasks',
+  limit: limits.tasksLive,
+  ...refusal,
+});
+
 export class WaitRegistry {
   private readonly clock: Clock;
   private readonly taskStore: TaskStore;
@@ -40,7 +54,8 @@ export class WaitRegistry {
    * causes no event.
    */
   private readonly uncreated = new Set<string>();
-  private awaited = 0;
+  private readonly waitCounts = new OwnerCounts();
+  private readonly awaitedCounts = new OwnerCounts();
 
   constructor(clock: Clock, taskStore: TaskStore) {
     this.clock = clock;
@@ -67,15 +82,14 @@ export class WaitRegistry {
       respond({ ended: missing === 0, tasks: [...tasks.values()] });
       return;
     }
-    if (this.waits.size >= limits.waits || this.awaited + tasks.size > limits.tasksLive)
-      throw new MesozooError(
-        'TOO_MANY_REQUESTS',
-        'too many pending wait requests: try again later',
-      );
+    const holder = toHolder(caller);
+    waitLimit.require(this.waitCounts, holder);
+    awaitedLimit.require(this.awaitedCounts, holder, tasks.size);
     const untilMs = this.clock.monotonicMs() + timeoutSeconds * 1000;
     const wait = { caller, tasks, budget, missing, untilMs, respond, refuse };
     this.waits.add(wait);
-    this.awaited += tasks.size;
+    this.waitCounts.add(caller.name, 1);
+    this.awaitedCounts.add(caller.name, tasks.size);
     for (const { taskId } of pending) {
       this.byTask.set(taskId, (this.byTask.get(taskId) ?? new Set()).add(wait));
       if (this.taskStore.findIfReadable(taskId as TaskId) === undefined) this.uncreated.add(taskId);
@@ -129,7 +143,8 @@ export class WaitRegistry {
 
   private remove(wait: Wait): void {
     this.waits.delete(wait);
-    this.awaited -= wait.tasks.size;
+    this.waitCounts.add(wait.caller.name, -1);
+    this.awaitedCounts.add(wait.caller.name, -wait.tasks.size);
     for (const id of wait.tasks.keys()) {
       const waits = this.byTask.get(id);
       if (waits?.delete(wait) && waits.size === 0) this.byTask.delete(id);

@@ -6,6 +6,12 @@
 
 import type { TreeReaderDeps } from '#actors/client/tree-reader.ts';
 import { type Caller, requireManagePermission } from '#actors/shared/auth/caller.ts';
+import {
+  countEntries,
+  type Holder,
+  SharedLimit,
+  toHolder,
+} from '#actors/shared/auth/shared-limit.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -43,6 +49,13 @@ const LATE_MS = 60_000;
 const CORRECTION_MS = 3 * 3_600_000;
 /** Keeps a turn short when many schedules are due at once, for example at midnight. */
 const TASKS_PER_TICK = 50;
+
+const scheduleLimit = new SharedLimit({
+  what: 'schedules',
+  limit: limits.schedules,
+  code: 'TOO_MANY_SCHEDULES',
+  remedy: 'remove one first',
+});
 
 export class CronScheduler {
   readonly store: ScheduleStore;
@@ -103,14 +116,15 @@ export class CronScheduler {
         `a different schedule called ${requestedName} already exists: choose another --name, or use --replace`,
       );
     }
-    if (before === undefined && this.store.byName.size >= limits.schedules)
-      throw new MesozooError(
-        'TOO_MANY_SCHEDULES',
-        `there are ${limits.schedules} schedules already: remove one first`,
-      );
+    if (before === undefined)
+      scheduleLimit.require(countEntries(this.store.byName, getOwner), toHolder(caller));
     this.store.put(schedule);
     if (!progress.paused) this.store.update(schedule, { nextAtMs });
     return this.toView(schedule, caller);
+  }
+
+  listWarnings(getHolder: (owner: string) => Holder): string[] {
+    return scheduleLimit.listWarnings(countEntries(this.store.byName, getOwner), getHolder);
   }
 
   /** Throws NO_SCHEDULE. `remove`, `setPaused` and `runNow` also throw NOT_ALLOWED. */

@@ -4,6 +4,7 @@ import type { z } from 'zod';
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { TimeSlicer } from '#actors/core/time-slicer.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
+import { countEntries, SharedLimit, toHolder } from '#actors/shared/auth/shared-limit.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
@@ -16,7 +17,15 @@ import type { EndSequence } from './sequence.ts';
 /** So that many consumers cannot prolong a turn. The others are answered in the following turns. */
 const POLLS_PER_TURN = 10;
 
+const pollLimit = new SharedLimit({
+  what: 'requests that wait for ends',
+  limit: limits.endPolls,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'try again',
+});
+
 interface Poll extends EndQuery {
+  readonly callerName: string;
   after: number;
   /** The deadline, in monotonic time. */
   readonly untilMs: number;
@@ -59,11 +68,11 @@ export class EndRequests {
     const owner = request.owner ?? (caller.may('operate') ? undefined : caller.name);
     const untilMs = deps.ports.clock.monotonicMs() + timeoutSeconds * 1000;
     const begin = (after: number) => {
-      const poll = { after, owner, limit, untilMs, respond, refuse };
-      if (timeoutSeconds === 0 || ends.getLast(owner) > after) this.answer(poll);
-      else if (this.polls.size < limits.endPolls) this.polls.add(poll);
-      else
-        refuse(new MesozooError('TOO_MANY_REQUESTS', 'too many requests wait for ends: try again'));
+      const poll = { callerName: caller.name, after, owner, limit, untilMs, respond, refuse };
+      if (timeoutSeconds === 0 || ends.getLast(owner) > after) return this.answer(poll);
+      const usage = countEntries(this.polls, ({ callerName }) => callerName);
+      pollLimit.require(usage, toHolder(caller));
+      this.polls.add(poll);
     };
     scans.answer(this.findStart(request.after, owner), begin, refuse);
   }

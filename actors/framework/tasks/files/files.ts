@@ -6,6 +6,7 @@
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
+import { toHolder } from '#actors/shared/auth/shared-limit.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -30,6 +31,7 @@ export interface GrantDeps {
   readonly clock: Clock;
   readonly seal: Seal;
   readonly subjects: Subjects;
+  readonly getCaller: BundledDeps['getCaller'];
   readonly getAccount: BundledDeps['getAccount'];
   readonly getCredentialVersion: BundledDeps['getCredentialVersion'];
   readonly getVolumeId: BundledDeps['getVolumeId'];
@@ -59,6 +61,7 @@ export function grantTaskFiles(
   const grantee = {
     name,
     asOperator: name !== task.owner,
+    allowance: toHolder(deps.getCaller(name)).allowance,
     credentialVersion: deps.getCredentialVersion(name),
   };
   return signGrant(deps, [rankAttempt.agentId, rankAttempt.hostname], {

@@ -13,7 +13,7 @@ const NOW = 1_000_000;
  * Tasks ended one second apart, oldest first. `-` is running; `+` is pinned by a blocked dependent.
  */
 function createStore(tasks: string): TaskStore {
-  const taskStore = new TaskStore();
+  const taskStore = new TaskStore((name) => ({ name, allowance: 'all' }));
   [...tasks].forEach((kind, index) => {
     const value = kind === '-' ? 'running' : 'finished';
     const task: Task = {

@@ -260,6 +260,7 @@ export class ArrayController {
         'TOO_MANY_REQUESTS',
         `task ${array.id} has ${PARKED_ELEMENTS_MAX} elements that are held or changed individually: select the whole array`,
       );
+    this.deps.taskStore.liveLimit.requireRoom(array.owner);
     requireKnownDependencies(this.deps.taskStore, array);
     progress.early.add(position);
     this.deps.taskStore.changed(array, array.chart.state);
@@ -303,13 +304,15 @@ export class ArrayController {
     const { live, parked, elements } = progress;
     const atOnce = array.request.array!.atOnce ?? Number.POSITIVE_INFINITY;
     const before = progress.next;
+    // Beyond its owner's share of the live tasks, an array goes on with one element at a time.
+    const getQueuedMax = () => (taskStore.liveLimit.hasRoom(array.owner) ? QUEUED_ELEMENTS_MAX : 1);
     let canRun: ((index: number) => boolean) | undefined;
     while (
       isQueuedOrActive(array) &&
       !progress.held &&
       progress.next < elements.count &&
       live.size - parked.size < atOnce &&
-      live.size - parked.size - progress.started < QUEUED_ELEMENTS_MAX
+      live.size - parked.size - progress.started < getQueuedMax()
     ) {
       try {
         canRun ??= createRunnableFilter(taskStore, array.request);

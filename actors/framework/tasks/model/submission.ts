@@ -32,6 +32,11 @@ export interface SealedRequest {
 export interface Submission extends SealedRequest {
   /** The time limits of its role do not apply. Unlike a label, a user cannot set this. */
   readonly isForService?: boolean;
+  /**
+   * The servers make the task for something that exists, so it may exceed its owner's share of the
+   * live tasks.
+   */
+  readonly usesReserve?: boolean;
   readonly owner: string;
   readonly trace?: TraceContext | undefined;
   /** For a retry: see `Task.priorityMax`. */

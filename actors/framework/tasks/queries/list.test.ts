@@ -23,7 +23,7 @@ function finish<Result>(steps: Steps<Result>): Result {
 
 /** The tasks are submitted in the order of the arguments. */
 function createStore(...ids: string[]): TaskStore {
-  const taskStore = new TaskStore();
+  const taskStore = new TaskStore((name) => ({ name, allowance: 'all' }));
   for (const [index, id] of ids.entries())
     taskStore.addRecovered({
       id: id as TaskId,

@@ -7,7 +7,8 @@ import { catchErrors, TimeSlicer } from '#actors/core/time-slicer.ts';
 import type { Random, Timer } from '#actors/ports/actor.ts';
 import type { Columns } from '#actors/ports/history-store.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { OwnerCounts, SharedLimit, toHolder } from '#actors/shared/auth/shared-limit.ts';
+import type { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
@@ -38,6 +39,13 @@ interface CachedList {
   countedAtMs: number;
 }
 
+const searchLimit = new SharedLimit({
+  what: 'concurrent searches',
+  limit: limits.concurrentSearches,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'try again',
+});
+
 export class SearchService {
   private readonly historyIndex: HistoryIndex;
   private readonly liveIndex: LiveIndex;
@@ -47,7 +55,7 @@ export class SearchService {
   private readonly lists = new Map<string, CachedList>();
   /** No column marks the task of a service, so its record is read once. */
   private readonly serviceVerdicts = new WeakMap<Columns, boolean>();
-  private running = 0;
+  private readonly running = new OwnerCounts();
   private nextId = 0;
   private release: Timer | undefined;
 
@@ -67,16 +75,21 @@ export class SearchService {
   ): void {
     const query = this.parse(request.search, caller.name);
     const isOmitted = request.withoutServices ? (row: Columns) => this.isOfService(row) : undefined;
-    this.run(this.replyTo(request, { ...query, isOmitted }, caller), respond, refuse);
+    this.run(caller, this.replyTo(request, { ...query, isOmitted }, caller), respond, refuse);
   }
 
   /** Runs an action on the tasks that match a query, including archived ones. Fails like a search. */
-  act(query: Query, action: (found: ScanResult) => Steps<void>, refuse: Refuse): void {
+  act(
+    caller: Caller,
+    query: Query,
+    action: (found: ScanResult) => Steps<void>,
+    refuse: Refuse,
+  ): void {
     const scanning = this.scan(query);
     function* steps(): Steps<void> {
       yield* action(yield* scanning);
     }
-    this.run(steps(), () => undefined, refuse);
+    this.run(caller, steps(), () => undefined, refuse);
   }
 
   parse(terms: string, me: string): Query {
@@ -91,12 +104,16 @@ export class SearchService {
     return this.serviceVerdicts.get(row)!;
   }
 
-  private run<Result>(steps: Steps<Result>, done: (result: Result) => void, refuse: Refuse): void {
-    if (this.running >= limits.concurrentSearches)
-      throw new MesozooError('TOO_MANY_REQUESTS', 'too many concurrent searches: try again');
-    this.running += 1;
+  private run<Result>(
+    caller: Caller,
+    steps: Steps<Result>,
+    done: (result: Result) => void,
+    refuse: Refuse,
+  ): void {
+    searchLimit.require(this.running, toHolder(caller));
+    this.running.add(caller.name, 1);
     this.work.add(String(this.nextId++), catchErrors(steps, done, refuse), () => {
-      this.running -= 1;
+      this.running.add(caller.name, -1);
     });
     this.release?.cancel();
     this.release = this.deps.clock.after(IDLE_TIMEOUT_MS, () => {

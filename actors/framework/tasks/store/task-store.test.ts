@@ -38,7 +38,7 @@ function written(taskStore: TaskStore): string[] {
 }
 
 test('a task that was launched is written after all others', () => {
-  const taskStore = new TaskStore();
+  const taskStore = new TaskStore((name) => ({ name, allowance: 'all' }));
   const waits = createTask('waits', 'queued');
   const other = createTask('other', 'running');
   for (const task of [waits, other]) taskStore.addRecovered(task);
@@ -49,14 +49,14 @@ test('a task that was launched is written after all others', () => {
 });
 
 test('a new task overwrites an orphan that was removed in the same turn', () => {
-  const taskStore = new TaskStore();
+  const taskStore = new TaskStore((name) => ({ name, allowance: 'all' }));
   for (const id of ['key', 'other']) taskStore.removeOrphan({ id: id as TaskId });
   taskStore.addNew(createTask('key', 'queued'));
   expect(written(taskStore)).toEqual(['delete other', 'set key']);
 });
 
 test('an array does not count the elements that are created while its batch waits to be sent', () => {
-  const taskStore = new TaskStore();
+  const taskStore = new TaskStore((name) => ({ name, allowance: 'all' }));
   const request = submitRequest.parse({ name: 't', command: 'true', array: { indices: '1-9' } });
   const array = new ArrayProgress(request);
   taskStore.addNew({ ...createTask('array', 'queued'), request, array });
@@ -66,7 +66,7 @@ test('an array does not count the elements that are created while its batch wait
 });
 
 test('tasks that exchange their resources release them before either is launched again', () => {
-  const taskStore = new TaskStore();
+  const taskStore = new TaskStore((name) => ({ name, allowance: 'all' }));
   for (const id of ['one', 'other']) {
     const task = createTask(id, 'queued');
     task.history.push({ state: 'TASK_RUNNING', atMs: 0, attemptId: `${id}.1` });

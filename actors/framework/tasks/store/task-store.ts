@@ -4,6 +4,7 @@
  */
 
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import type { Holder } from '#actors/shared/auth/shared-limit.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
@@ -16,6 +17,7 @@ import { getLastNumber, type Task } from '../model/task.ts';
 import { buildDeleteWrites, buildWrites, type StateEncoder } from '../model/task-codec.ts';
 import type { ArchivedTasks } from './archived-tasks.ts';
 import { ListIndex } from './list-index.ts';
+import { LiveTaskLimit } from './live-task-limit.ts';
 
 /**
  * `replaced`: a removed task's znodes still exist, and a new task with the same id overwrites them.
@@ -33,6 +35,7 @@ type Put = { task: Task; kind: Exclude<Change, 'removed'> };
 type Changes = Map<TaskId, Put | { task: Orphan; kind: 'removed' }>;
 
 export class TaskStore {
+  readonly liveLimit: LiveTaskLimit;
   private readonly tasks = new Map<TaskId, Task>();
   readonly listIndex = new ListIndex(this.tasks);
   /** Without array elements, which have the number of their array. */
@@ -57,6 +60,10 @@ export class TaskStore {
   archived: ArchivedTasks | undefined;
   /** Throws UNAVAILABLE or NO_HISTORY if the leader lacks a part of the history. */
   requireCompleteHistory: (() => void) | undefined;
+
+  constructor(getHolder: (owner: string) => Holder) {
+    this.liveLimit = new LiveTaskLimit(getHolder);
+  }
 
   get size(): number {
     return this.tasks.size;
@@ -176,7 +183,7 @@ export class TaskStore {
 
   /** Like `changed`, for an ended task that waits again. */
   reopened(task: Task, before: TaskState): void {
-    this.endedTasks.delete(task);
+    if (this.endedTasks.delete(task)) this.liveLimit.count(task, 1);
     if (task.array !== undefined) this.liveArrays.add(task);
     if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, kind: 'reopened' });
     this.changed(task, before);
@@ -265,6 +272,7 @@ export class TaskStore {
     assert(!this.tasks.has(task.id), `task ${task.id} is already in the store`);
     this.tasks.set(task.id, task);
     this.listIndex.add(task);
+    this.liveLimit.count(task, 1);
     if (task.element === undefined) this.idsByNumber.set(task.order, task.id);
     this.lastNumber = Math.max(this.lastNumber, getLastNumber(task));
     this.adjustCount(task, task.chart.state, 1);
@@ -275,6 +283,7 @@ export class TaskStore {
   }
 
   private recordEnd(task: Task): void {
+    if (!this.endedTasks.has(task)) this.liveLimit.count(task, -1);
     this.endedTasks.add(task);
     this.liveArrays.delete(task);
     // Free the payload, which a retry reads from the znode. A task that ends immediately has no

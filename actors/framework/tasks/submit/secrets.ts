@@ -11,7 +11,7 @@ import {
   SECRET_RECOGNISED_LENGTH,
 } from '#protocol/tasks/spec/task-secrets.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
-import type { SealedPayload, SealedRequest } from '../model/submission.ts';
+import type { SealedRequest } from '../model/submission.ts';
 import { sealPayload } from './payload.ts';
 
 /**
@@ -48,14 +48,6 @@ export function sealRequest(
       refuse(error);
     }
   });
-}
-
-export function collectSecretIds(
-  all: Iterable<{ readonly payload?: SealedPayload | undefined }>,
-): Set<string> {
-  const ids = new Set<string>();
-  for (const { payload } of all) if (payload?.secretsId !== undefined) ids.add(payload.secretsId);
-  return ids;
 }
 
 /**

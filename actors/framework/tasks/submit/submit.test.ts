@@ -3,6 +3,8 @@ import { expect, test } from 'vitest';
 import { limits } from '#protocol/core/limits.ts';
 import { type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
 import { deriveTaskId, hashRequest } from '../model/identity.ts';
+import type { Task } from '../model/task.ts';
+import { LiveTaskLimit } from '../store/live-task-limit.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { type SubmitDeps, submitTask } from './submit.ts';
 
@@ -11,8 +13,11 @@ const request = (more: Partial<SubmitInput> = {}) =>
 
 test('at the limit, a new task is rejected but a repeated submission succeeds', () => {
   const old = { id: deriveTaskId('old', 'local'), request: request({ idempotencyKey: 'old' }) };
+  const liveLimit = new LiveTaskLimit((name) => ({ name, allowance: 'all' }));
+  for (let count = 0; count < limits.tasksLive; count++)
+    liveLimit.count({ owner: 'local' } as Task, 1);
   const taskStore = {
-    liveCount: limits.tasksLive,
+    liveLimit,
     get: (id: string) => (id === old.id ? old : undefined),
   } as unknown as TaskStore;
   const random = { next: () => 0.5, bytes: () => new Uint8Array() };
@@ -20,7 +25,7 @@ test('at the limit, a new task is rejected but a repeated submission succeeds', 
   const getRecordBytesMax = () => limits.storedTaskBytes;
   const deps = { taskStore, random, lifecycle, getRecordBytesMax } as unknown as SubmitDeps;
   expect(() => submitTask(deps, { owner: 'local', request: request() })).toThrow(
-    /200000 tasks are already waiting or running/,
+    /200000 of at most 200000 waiting or running tasks/,
   );
   expect(submitTask(deps, { owner: 'local', request: old.request })).toBe(old);
 });

@@ -6,7 +6,6 @@
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Clock, Random } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { limits } from '#protocol/core/limits.ts';
 import { normalizeDependencies, type TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import { ArrayProgress } from '../model/array-progress.ts';
@@ -52,6 +51,7 @@ export function submitTask(
     priorityMax,
     trace,
     isForService,
+    usesReserve,
   }: Submission,
 ): Task {
   const { taskStore, clock, random, lifecycle } = deps;
@@ -76,11 +76,7 @@ export function submitTask(
   validateDependencies(taskStore, request);
   lifecycle.leases.requireLive({ request });
   if (request.volumes !== undefined) deps.checkVolumes?.(request.volumes, owner);
-  if (taskStore.liveCount >= limits.tasksLive)
-    throw new MesozooError(
-      'TOO_MANY_REQUESTS',
-      `${limits.tasksLive} tasks are already waiting or running: try again when some have ended`,
-    );
+  taskStore.liveLimit.requireRoom(owner, request, usesReserve);
   const memory = !isForService && toMemoryChange(request, deps.getDefaultMemory(request.queue));
   const impossibleReason =
     request.gang && deps.explainImpossible(applyChanges(request, memory || {}));

@@ -9,6 +9,7 @@
 
 import type { Clock, Delivery, Logger, Subscription, Transport } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
+import { OwnerCounts, SharedLimit, toHolder } from '#actors/shared/auth/shared-limit.ts';
 import { publishReply } from '#actors/shared/replies.ts';
 import {
   type DeferredHandler,
@@ -64,6 +65,13 @@ const servicesByArea: Readonly<Record<string, ServiceName>> = {
   framework: 'mesozoo-frameworks',
 };
 
+const pendingLimit = new SharedLimit({
+  what: 'unanswered requests',
+  limit: limits.operationsWaiting,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'try again later',
+});
+
 export interface NatsDispatcherDeps {
   readonly cluster: string;
   readonly epoch: Epoch;
@@ -85,8 +93,9 @@ export class NatsDispatcher {
   private readonly routes: readonly Route[];
   private readonly submitRoute: Route | undefined;
   private endpoints: Subscription[] = [];
-  /** Requests that have not been answered yet. */
-  private readonly pending = new Set<Waiter>();
+  /** Requests that have not been answered yet, each with its caller's name. */
+  private readonly pending = new Map<Waiter, string>();
+  private readonly pendingCounts = new OwnerCounts();
   /** The number of subscriptions that are still draining. */
   private draining = 0;
   private isLeaving = false;
@@ -159,8 +168,8 @@ export class NatsDispatcher {
     this.isEnded = true;
     this.held.end();
     const error = describeLostLeadership();
-    for (const waiter of this.pending) this.publishError(waiter, error);
-    this.pending.clear();
+    for (const waiter of this.pending.keys())
+      if (this.removePending(waiter)) this.publishError(waiter, error);
   }
 
   /** Handles a task request in its turn among the others. Calls `record` once, now or later. */
@@ -276,8 +285,7 @@ export class NatsDispatcher {
       route.admit?.(input, reply);
       rejectReservedKeys(decoded, delivery.payload);
       request = parseRequest(route.request, record ? addMessageId(input, delivery) : input);
-      if (this.pending.size >= limits.operationsWaiting)
-        throw new MesozooError('TOO_MANY_REQUESTS');
+      pendingLimit.require(this.pendingCounts, toHolder(caller));
     } catch (error) {
       // These errors do not depend on uncommitted state, so the reply need not wait for the writes.
       if (!(error instanceof MesozooError)) throw error;
@@ -299,7 +307,10 @@ export class NatsDispatcher {
     waiter: Waiter | undefined,
     record: RecordOutcome | undefined,
   ): void {
-    if (waiter !== undefined) this.pending.add(waiter);
+    if (waiter !== undefined) {
+      this.pending.set(waiter, caller.name);
+      this.pendingCounts.add(caller.name, 1);
+    }
     const { audit } = this.deps;
     const describe = (reply: object) =>
       route.audit === 'none' ? undefined : route.audit(request, reply);
@@ -319,7 +330,7 @@ export class NatsDispatcher {
       if (record !== undefined) return record({ error: error.toBody() });
       this.deps.afterCommit(() => {
         if (waiter === undefined) this.reportRefusal(route, input, error, caller);
-        else if (this.pending.delete(waiter)) this.publishError(waiter, error.toBody());
+        else if (this.removePending(waiter)) this.publishError(waiter, error.toBody());
       });
     };
     try {
@@ -337,9 +348,16 @@ export class NatsDispatcher {
     // Encode now, so that the reply shows the state at this moment and not at the time of sending.
     const bytes = encode(value, waiter.format);
     this.deps.afterCommit(() => {
-      if (!this.pending.delete(waiter)) return;
+      if (!this.removePending(waiter)) return;
       publishReply(this.deps.transport, waiter.reply, bytes, { isApplied });
     });
+  }
+
+  /** Returns false if the request has been answered already. */
+  private removePending(waiter: Waiter): boolean {
+    const name = this.pending.get(waiter);
+    if (name !== undefined) this.pendingCounts.add(name, -1);
+    return this.pending.delete(waiter);
   }
 
   private reportRefusal(

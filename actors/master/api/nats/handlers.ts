@@ -25,6 +25,7 @@ export interface HandlerDeps {
     clusterState(): Omit<ClusterState, 'coords'>;
     metrics(): Metrics;
     warnings(): readonly string[];
+    listLimitWarnings(): readonly string[];
   };
   /** The bundled task framework. */
   readonly tasks: BundledFramework;
@@ -46,7 +47,11 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
       listTaskStats(kernel.agents, request, request.taskId && tasks.resolveTaskId(request.taskId)),
     'metrics.get': () => leadership.metrics(),
     'role.shares': (request) => listShares(kernel.allocator, request),
-    'cluster.overview': () => buildOverview(kernel, agentRows, tasks, leadership.warnings()),
+    'cluster.overview': () =>
+      buildOverview(kernel, agentRows, tasks, [
+        ...leadership.warnings(),
+        ...leadership.listLimitWarnings(),
+      ]),
     'cluster.search': (request) => agentRows.search(request),
     'cluster.frameworks': (request) => listFrameworks(kernel, request),
     'cluster.state': {

@@ -8,6 +8,12 @@ import type { SecretStorage, SecretsInUse } from '#actors/client/system/bundled-
 import { RetentionClock } from '#actors/core/retention-clock.ts';
 import type { Clock, Logger, Random, Timer } from '#actors/ports/actor.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
+import {
+  countEntries,
+  type Holder,
+  OwnerCounts,
+  SharedLimit,
+} from '#actors/shared/auth/shared-limit.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
@@ -21,11 +27,13 @@ export interface SecretManagerDeps {
   readonly client: CoordClient;
   readonly seal: Seal;
   readonly copy: SecretReplica;
+  readonly getHolder: (owner: string) => Holder;
 }
 
 type Done = (result: string | MesozooError) => void;
 
 interface Replication {
+  readonly owner: string;
   readonly waiting: Done[];
   readonly ackedBy: Set<string>;
   /** The number of other masters; infinite until it is known. */
@@ -51,7 +59,22 @@ const SWEEP_MS = 3_600_000;
 /** The first sweep is early, so that short leaderships sweep too. */
 const FIRST_SWEEP_MS = 60_000;
 
+const refusal = {
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'retry when some tasks, schedules or services with secrets have ended',
+} as const;
+
 export class SecretManager implements SecretStorage {
+  private readonly setLimit = new SharedLimit({
+    what: 'different sets of secrets',
+    limit: limits.secretSets,
+    ...refusal,
+  });
+  private readonly byteLimit = new SharedLimit({
+    what: 'bytes of secrets',
+    limit: limits.secretSetsBytes,
+    ...refusal,
+  });
   private readonly deps: SecretManagerDeps;
   private readonly retentionClock: RetentionClock;
   private readonly replications = new Map<string, Replication>();
@@ -85,14 +108,18 @@ export class SecretManager implements SecretStorage {
     const id = seal.deriveName(JSON.stringify([owner, sorted]));
     const inFlight = this.replications.get(id);
     const known = copy.get(id);
-    if (inFlight !== undefined) inFlight.waiting.push(done);
-    else if (known !== undefined && this.replicated.has(id)) {
+    if (inFlight !== undefined) {
+      inFlight.waiting.push(done);
+      return;
+    }
+    const sealed = known?.sealed ?? seal.seal({ variables, files: [] }, random);
+    this.requireRoom(owner, id, sealed.length);
+    if (known !== undefined && this.replicated.has(id)) {
       this.touch(known);
       done(id);
     } else {
-      const sealed = known?.sealed ?? seal.seal({ variables, files: [] }, random);
       if (known === undefined) this.evictIfFull(sealed.length);
-      this.replicate({ id, sealed, usedAtMs: clock.wallMs() }, done);
+      this.replicate({ id, sealed, usedAtMs: clock.wallMs() }, owner, done);
     }
   }
 
@@ -113,13 +140,22 @@ export class SecretManager implements SecretStorage {
     return nowMs - this.missing.get(id)! < MISSING_TIMEOUT_MS ? undefined : info;
   }
 
+  listWarnings(): string[] {
+    const { getHolder } = this.deps;
+    const { sets, bytes } = this.countNeeded();
+    return [
+      ...this.setLimit.listWarnings(sets, getHolder),
+      ...this.byteLimit.listWarnings(bytes, getHolder),
+    ];
+  }
+
   /** Detaches the waiting callers from the replica, which outlives the leadership. */
   end(): void {
     this.deps.copy.onStored = undefined;
     this.replications.clear();
   }
 
-  private replicate(set: SecretSet, done: Done): void {
+  private replicate(set: SecretSet, owner: string, done: Done): void {
     const { clock, client, copy, log } = this.deps;
     const { id } = set;
     const timer = clock.after(REPLICATION_TIMEOUT_MS, () => {
@@ -132,6 +168,7 @@ export class SecretManager implements SecretStorage {
     });
     const others = Number.POSITIVE_INFINITY;
     const replications: Replication = {
+      owner,
       waiting: [done],
       ackedBy: new Set(),
       others,
@@ -187,21 +224,39 @@ export class SecretManager implements SecretStorage {
   }
 
   /**
-   * If the store is full, evicts the older half of the sets that only ended tasks refer to. Throws
-   * TOO_MANY_REQUESTS.
+   * Only the sets that something needs count against a share. Those of ended tasks are kept for a
+   * retry while there is space. Throws TOO_MANY_REQUESTS.
    */
+  private requireRoom(owner: string, id: string, addedBytes: number): void {
+    const { size } = this.deps.copy;
+    // No share is used up while the store is half empty, which spares the counting.
+    const isHalfEmpty =
+      size.sets + 1 <= this.setLimit.share && size.bytes + addedBytes <= this.byteLimit.share;
+    if (isHalfEmpty || this.inUse!.hasLiveTask(id)) return;
+    const { owners, sets, bytes } = this.countNeeded();
+    if (owners.has(id)) return;
+    const holder = this.deps.getHolder(owner);
+    this.setLimit.require(sets, holder);
+    this.byteLimit.require(bytes, holder, addedBytes);
+  }
+
+  /** A stored set does not name its owner, so the owner is that of whatever needs the set. */
+  private countNeeded() {
+    const owners = this.inUse?.findOwners() ?? new Map<string, string>();
+    for (const [id, { owner }] of this.replications) owners.set(id, owner);
+    const bytes = new OwnerCounts();
+    for (const [id, owner] of owners) bytes.add(owner, this.deps.copy.get(id)?.sealed.length ?? 0);
+    return { owners, sets: countEntries(owners, (owner) => owner), bytes };
+  }
+
+  /** While the store is full, evicts the older half of the sets that only ended tasks refer to. */
   private evictIfFull(bytes: number): void {
     const { copy } = this.deps;
     const isFull = () =>
       copy.size.sets >= limits.secretSets || copy.size.bytes + bytes > limits.secretSetsBytes;
     if (!isFull()) return;
-    const unused = this.unused(this.inUse!.ids({ endedToo: false }));
-    this.drop(unused.slice(0, Math.ceil(unused.length / 2)));
-    if (isFull())
-      throw new MesozooError(
-        'TOO_MANY_REQUESTS',
-        `tasks and schedules already use ${copy.size.sets} different sets of secrets: retry when some have ended`,
-      );
+    const unused = this.unused(this.inUse!.findOwners());
+    while (isFull() && unused.length > 0) this.drop(unused.splice(0, Math.ceil(unused.length / 2)));
   }
 
   /**
@@ -215,7 +270,7 @@ export class SecretManager implements SecretStorage {
       for (const [id, sinceMs] of this.missing)
         if (clock.monotonicMs() - sinceMs > SWEEP_MS) this.missing.delete(id);
       if (copy.size.sets === 0) return;
-      const used = this.inUse!.ids({ endedToo: true });
+      const used = this.inUse!.listIds();
       for (const set of copy.all()) if (used.has(set.id)) this.touch(set);
       const oldestMs = this.retentionClock.nowMs() - this.inUse!.keptMs - 2 * SWEEP_MS;
       this.drop(this.unused(used).filter(({ usedAtMs }) => usedAtMs < oldestMs));
@@ -224,7 +279,7 @@ export class SecretManager implements SecretStorage {
   }
 
   /** Oldest first. */
-  private unused(used: ReadonlySet<string>): SecretSet[] {
+  private unused(used: { has(id: string): boolean }): SecretSet[] {
     return this.deps.copy
       .all()
       .filter(({ id }) => !used.has(id) && !this.replications.has(id))

@@ -146,6 +146,7 @@ test('equal values are stored once per owner, as long as a task or schedule refe
 test('a full store evicts the sets that no live task needs', () => {
   Object.assign(limits, { secretSets: 2 });
   onTestFinished(() => void Object.assign(limits, { secretSets }));
+  replaceLeader(() => master('a2'));
   const submit = (TOKEN: string) =>
     cluster.ask('task.submit', { name: 'n', command: 'x', held: true, secrets: { TOKEN } });
   const [first] = [submit('1'), submit('2')];

@@ -2,6 +2,7 @@
 
 import type { LendingFields, PlacementRequest } from '#actors/client/system/launch-host.ts';
 import { requirePriority } from '#actors/shared/auth/caller.ts';
+import { SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -70,6 +71,14 @@ export interface CallHandlerDeps {
 export const DRY_RUN_ID = 'not made' as RequestId;
 
 type CallOf<Type extends MutatingCall['type']> = Extract<MutatingCall, { type: Type }>;
+
+/** Waiting tasks count towards the total, but not towards a share: they have one of their own. */
+const requestLimit = new SharedLimit({
+  what: 'pending resource requests',
+  limit: limits.requestsWaiting,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'retry later',
+});
 
 export class CallHandler {
   private readonly deps: CallHandlerDeps;
@@ -257,11 +266,11 @@ export class CallHandler {
         'TOO_MANY_REQUESTS',
         `a framework may have at most ${limits.requestsPerFramework} pending requests`,
       );
-    if (this.deps.allocator.pendingCount + newRequests > limits.requestsWaiting)
-      throw new MesozooError(
-        'TOO_MANY_REQUESTS',
-        `all frameworks together may have at most ${limits.requestsWaiting} pending requests: retry later`,
-      );
+    const { allocator, frameworks, users } = this.deps;
+    const holdings = () =>
+      Array.from(frameworks.all(), ({ owner, requests }) => [owner, requests.size] as const);
+    const usage = { total: allocator.pendingCount, holdings };
+    requestLimit.require(usage, users.getHolder(framework.owner), newRequests);
   }
 
   private pinToVolumes(framework: Framework, requested: ResourcesRequest): ResourcesRequest {

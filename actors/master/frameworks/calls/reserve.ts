@@ -4,6 +4,7 @@
  * reserved disk and a persistent volume.
  */
 
+import { getUnreserved, type Holder, toHolder } from '#actors/shared/auth/shared-limit.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Operation } from '#protocol/frameworks/operation-api.ts';
@@ -76,9 +77,10 @@ export function validateOperations(
   if (operations.every(({ type }) => type === 'LAUNCH')) return undefined;
   const available: Available = new Map();
   const { agentId, framework } = offers[0]!;
+  const holder = toHolder(users.onBehalfOf(framework.owner));
   const [checkVolume, checkLimits] = [
-    createVolumeCheck(volumes, agentId),
-    createReservationLimitCheck(ledger, agentId),
+    createVolumeCheck(volumes, agentId, holder),
+    createReservationLimitCheck(ledger, agentId, holder),
   ];
   const checkPermission: Check = (type, { reservation }) => {
     const name = type === 'DESTROY' && reservation.volume?.persistence.id;
@@ -191,7 +193,11 @@ function dryRun(
  * Limits an agent's reservations, which share one znode. The disk under a volume counts too, since
  * it returns when the volume is destroyed.
  */
-export function createReservationLimitCheck({ reservations }: Ledger, agentId: AgentId): Check {
+export function createReservationLimitCheck(
+  { reservations }: Ledger,
+  agentId: AgentId,
+  holder: Holder,
+): Check {
   const changed = new Map<string, Reserved>();
   return (type, { reservation, resources }) => {
     if (type !== 'RESERVE' && type !== 'UNRESERVE') return undefined;
@@ -203,7 +209,13 @@ export function createReservationLimitCheck({ reservations }: Ledger, agentId: A
     // Unreserving ports from the middle of a range splits it, which makes the record larger.
     if (type === 'UNRESERVE' && after.ports.length <= before.ports.length) return undefined;
     const all = withoutVolumes(new Map([...existing, ...changed]).values());
-    const { reservationsPerAgent: most, reservationBytesPerAgent: bytesMax } = limits;
+    // A reservation does not record who made it, so users have no shares here. They only leave the
+    // operators their reserve, unless they undo a reservation or add to one without new ports.
+    const isNew = type === 'RESERVE' && (isNothing(before) || resources.ports.length > 0);
+    const getMax = (limit: number) =>
+      isNew && holder.allowance !== 'all' ? getUnreserved(limit) : limit;
+    const most = getMax(limits.reservationsPerAgent);
+    const bytesMax = getMax(limits.reservationBytesPerAgent);
     const entries = () => all.map((one) => toMesos(one.resources, one.reservation));
     if (all.length > most || Buffer.byteLength(JSON.stringify(entries())) > bytesMax)
       return `an agent may have at most ${most} different reservations, of ${bytesMax} bytes together: use shorter labels and fewer port ranges`;
@@ -223,9 +235,9 @@ function withoutVolumes(all: Iterable<Reserved>): readonly Reserved[] {
   return [...plain.values()];
 }
 
-export function createVolumeCheck(volumes: VolumeManager, agentId: AgentId): Check {
+export function createVolumeCheck(volumes: VolumeManager, agentId: AgentId, holder: Holder): Check {
   const exists = new Map<string, boolean>();
-  let left = volumes.countFreeSlots(agentId);
+  let created = 0;
   return (type, { reservation, resources }) => {
     const { role, volume } = reservation;
     if ((type === 'CREATE' || type === 'DESTROY') !== (volume !== undefined))
@@ -236,7 +248,8 @@ export function createVolumeCheck(volumes: VolumeManager, agentId: AgentId): Che
       const isTaken = exists.get(`${role} ${id}`) ?? volumes.find(agentId, role, id) !== undefined;
       if (isTaken || resources.disk !== volume.sizeMiB)
         return `the role "${role}" has a volume "${id}" on this agent already`;
-      if (--left < 0) return `an agent has ${limits.volumesPerAgent} volumes at most`;
+      const refusal = volumes.findRefusal(agentId, holder, ++created);
+      if (refusal !== undefined) return refusal.message;
       if (Buffer.byteLength(JSON.stringify(reservation)) > VOLUME_BYTES_MAX)
         return `a volume with its labels has ${VOLUME_BYTES_MAX} bytes at most`;
     }

@@ -8,6 +8,7 @@ import { snapshotTask } from '#actors/master/model/task-snapshot.ts';
 import type { ClusterEvent } from '#actors/master/state/event-bus.ts';
 import type { HttpReply, Timer } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
+import { countEntries, SharedLimit, toHolder } from '#actors/shared/auth/shared-limit.ts';
 import { encodeRecord, openRecords, type RecordStream } from '#actors/shared/http/record-stream.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { MediaType } from '#protocol/mesos/codec/codec.ts';
@@ -48,6 +49,13 @@ interface Subscriber {
   stream?: Stream;
   heartbeat?: Timer;
 }
+
+const streamLimit = new SharedLimit({
+  what: 'event streams',
+  limit: limits.operatorStreams,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'close one',
+});
 
 export class OperatorEvents {
   private readonly kernel: Kernel;
@@ -101,7 +109,9 @@ export class OperatorEvents {
       this.scheduleHeartbeat(subscriber);
       // As in Mesos, evict the oldest subscriber, whose host may be long gone. Non-operators evict
       // only their own streams.
-      if (this.subscribers.length <= limits.operatorStreams) return;
+      const others = new Set(this.subscribers.filter((one) => one !== subscriber));
+      const usage = countEntries(others, (one) => one.caller.name);
+      if (streamLimit.hasRoom(usage, toHolder(caller))) return;
       const oldestOwn =
         this.subscribers.find((one) => one.caller.name === caller.name) ?? subscriber;
       this.drop(caller.may('operate') ? this.subscribers[0]! : oldestOwn);

@@ -1,0 +1,56 @@
+/** Counts the waiting and running tasks of each owner, and limits them (decision 150). */
+
+import { type Holder, OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { Task } from '../model/task.ts';
+
+const liveTaskLimit = new SharedLimit({
+  what: 'waiting or running tasks',
+  limit: limits.tasksLive,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'try again when some have ended',
+});
+
+export class LiveTaskLimit {
+  /** The sets of secrets that live tasks use, by id. */
+  readonly secretSets = new Map<string, { readonly owner: string; readonly tasks: number }>();
+  private readonly counts = new OwnerCounts();
+  private readonly getHolder: (owner: string) => Holder;
+
+  constructor(getHolder: (owner: string) => Holder) {
+    this.getHolder = getHolder;
+  }
+
+  /** Call with 1 when a task becomes live, and with -1 when it ends. */
+  count({ owner, array, payload }: Task, change: 1 | -1): void {
+    this.counts.add(owner, change * getWeight(array));
+    const id = payload?.secretsId;
+    if (id === undefined) return;
+    const tasks = (this.secretSets.get(id)?.tasks ?? 0) + change;
+    if (tasks === 0) this.secretSets.delete(id);
+    else this.secretSets.set(id, { owner, tasks });
+  }
+
+  hasRoom(owner: string): boolean {
+    return liveTaskLimit.hasRoom(this.counts, this.getHolder(owner));
+  }
+
+  /** Throws TOO_MANY_REQUESTS. For `usesReserve`, see `Submission`. */
+  requireRoom(owner: string, request?: TaskRequest, usesReserve = false): void {
+    const holder: Holder = usesReserve ? { name: owner, allowance: 'all' } : this.getHolder(owner);
+    liveTaskLimit.require(this.counts, holder, getWeight(request?.array));
+  }
+
+  listWarnings(): string[] {
+    return liveTaskLimit.listWarnings(this.counts, this.getHolder);
+  }
+}
+
+/**
+ * An array may always have one queued element, or it could never finish once its owner's share is
+ * used up. It counts as two, so that a share of held arrays cannot fill the table when released.
+ */
+function getWeight(array: object | undefined): number {
+  return array === undefined ? 1 : 2;
+}
