@@ -2,8 +2,11 @@
  * Sends JSON requests over the master's own NATS connection. Replies stay serialized, since most
  * are only relayed.
  */
+
 import { NO_RESPONDERS, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
 import type { Clock, Delivery, Random, Transport } from '../../actors/ports/actor.ts';
+import { hasGrant } from '../../actors/shared/auth/caller.ts';
+import { type Holder, toHolder } from '../../actors/shared/auth/shared-limit.ts';
 import { LOCAL_USER, originToken } from '../../protocol/auth/owners.ts';
 import { isMap } from '../../protocol/core/checks.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
@@ -68,6 +71,13 @@ export class RequestClient {
   async mayOperate(owner: string): Promise<boolean | undefined> {
     if (owner === LOCAL_USER) return true;
     return (await this.call('user.get', {}, TIMEOUT_MS, owner))?.isOperator;
+  }
+
+  /** While there is no leader to ask, every user but `local` has only a share. */
+  async getHolder(name: string): Promise<Holder> {
+    if (name === LOCAL_USER) return { name, allowance: 'all' };
+    const grants = (await this.call('user.get', {}, TIMEOUT_MS, name))?.grants ?? [];
+    return toHolder({ name, may: (right) => hasGrant(grants, right) });
   }
 }
 

@@ -3,11 +3,13 @@
  * only the masters' addresses. All data goes over two WebSockets, authenticated by the master's
  * HTTP API: `/web/link` (relay.ts) and `/web/live` (inspector/event-hub.ts, for statecharts).
  */
+
 import { createHmac } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { HttpRequest, HttpResponse, Logger, Timer } from '../../actors/ports/actor.ts';
+import { type Holder, OwnerCounts, SharedLimit } from '../../actors/shared/auth/shared-limit.ts';
 import { textResponse } from '../../actors/shared/http/responses.ts';
 import { isLoopback } from '../../actors/shared/http/server.ts';
 import { readKeyring, type SecretSource } from '../../protocol/auth/keyring.ts';
@@ -46,6 +48,15 @@ export interface Upgrade {
 /** How often the permission of a statechart viewer is checked again. */
 const RECHECK_MS = 5_000;
 const UNAUTHENTICATED_MAX = 32;
+/** WebSocket's own close code. The browser then tries the next master. */
+const TRY_AGAIN_LATER = 1013;
+
+const connectionLimit = new SharedLimit({
+  what: 'web UI connections',
+  limit: limits.webUiConnections,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'close some pages',
+});
 
 /** True for a browser navigation, as opposed to a health check or a subresource request. */
 const isNavigation = ({ headers }: HttpRequest) => headers.get('accept')?.includes('text/html');
@@ -59,6 +70,7 @@ export class WebUiServer {
   });
   /** Sockets that have not authenticated yet, oldest first. */
   private readonly unauthenticated = new Set<WebSocket>();
+  private readonly connectionCounts = new OwnerCounts();
   private readonly requests: RequestClient;
   private readonly masters: MasterDirectory;
   private firstSearch: Promise<unknown> | undefined;
@@ -108,7 +120,8 @@ export class WebUiServer {
         this.trackUnauthenticated(opened);
         authenticate(
           { socket: opened, connection, api, clock: this.options.clock },
-          (principal) => {
+          async (principal) => {
+            if (!(await this.admit(opened, principal.owner))) return;
             this.unauthenticated.delete(opened);
             if (url.pathname === livePath) this.streamCharts(opened, principal);
             else this.relay(opened, principal, peer);
@@ -120,6 +133,23 @@ export class WebUiServer {
 
   close(): void {
     for (const socket of this.sockets.clients) socket.terminate();
+  }
+
+  /**
+   * Counts the socket towards its user's share, or closes it and returns false. Until then it counts
+   * as unauthenticated, so that sockets that wait for the leader's reply take nobody's place.
+   */
+  private async admit(socket: WebSocket, owner: string): Promise<boolean> {
+    const { connectionCounts: counts } = this;
+    const hasRoom = (holder: Holder) => connectionLimit.hasRoom(counts, holder);
+    // Ask the leader only beyond the share: a page must also connect quickly while there is none.
+    let holder: Holder = { name: owner, allowance: 'share' };
+    if (!hasRoom(holder)) holder = await this.requests.getHolder(owner);
+    if (!hasRoom(holder)) socket.close(TRY_AGAIN_LATER, 'too many web UI connections');
+    if (socket.readyState !== socket.OPEN) return false;
+    counts.add(owner, 1);
+    socket.once('close', () => counts.add(owner, -1));
+    return true;
   }
 
   /**

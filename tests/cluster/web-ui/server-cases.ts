@@ -147,6 +147,22 @@ export function serverCases(fixture: () => Fixture): void {
     },
   );
 
+  test('a user gets half of the connections, and more with a grant', testOptions, async () => {
+    const { password } = await fixture().call<{ password: string }>('user.add', { name: 'ida' });
+    const headers = { authorization: `Basic ${btoa(`ida:${password}`)}` };
+    const status = async () => (await fetch(`http://${getHost(0)}/whoami`, { headers })).status;
+    await expect.poll(status, longTimeout).toBe(200);
+    const links = [];
+    while (links.length < limits.webUiConnections / 2) links.push(await link(0, '', {}, headers));
+    const refused = socketTo(0, '/web/link');
+    refused.on('open', () => refused.send(JSON.stringify(headers)));
+    expect((await once(refused, 'close'))[0]).toBe(1013);
+    links.push(await link());
+    await fixture().call('user.grant', { to: 'ida', right: 'exceed-share' });
+    links.push(await link(0, '', {}, headers));
+    for (const { socket } of links) socket.close();
+  });
+
   test('idle unauthenticated sockets do not lock out other clients', testOptions, async () => {
     for (let count = 0; count <= limits.webUiConnections; count++)
       await once(socketTo(0, '/web/link'), 'open');
