@@ -160,7 +160,7 @@ function limitsPage(): string {
   return `# Limits
 ${generated}
 
-\`protocol/core/limits.ts\` explains each limit.
+\`protocol/core/limits.ts\` explains each limit. Of a table that all users share, one user gets [half](operations/access.md#shares).
 
 ${formatTable(['name', 'value'], rows)}
 `;

@@ -11,7 +11,7 @@ import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 
 const GRANTEE_HELP = 'a user, @GROUP, or @everybody';
-const PERMISSION_HELP = 'submit, manage, docker or operate';
+const PERMISSION_HELP = 'submit, manage, docker, route, exceed-share or operate';
 const ROLE_OPTION = [
   '--role <role>',
   'limit it to this role and its sub-roles (default: all roles)',
@@ -28,10 +28,12 @@ export function addGrant(program: Command, deps: CommandDeps): void {
       'after',
       `
 Permissions:
-  submit   run one's own tasks, schedules and frameworks; initially granted to everybody
-  manage   see and control other users' tasks
-  docker   run images; like the group docker, this amounts to root on the agents
-  operate  everything, including roles, agents, hosts and users
+  submit        run one's own tasks, schedules and frameworks; initially granted to everybody
+  manage        see and control other users' tasks
+  docker        run images; like the group docker, this amounts to root on the agents
+  route         choose a service's own Traefik rule or priority
+  exceed-share  have more than half of the cluster's schedules, services, live tasks and so on
+  operate       everything, including roles, agents, hosts and users
 
 Examples:
   mesozoo grant
