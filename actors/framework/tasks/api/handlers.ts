@@ -91,6 +91,7 @@ export function createTaskHandlers(
     clock,
     seal: deps.seal,
     subjects,
+    getCaller: deps.getCaller,
     getAccount: deps.getAccount,
     getCredentialVersion: deps.getCredentialVersion,
     getVolumeId: deps.getVolumeId,
@@ -229,6 +230,7 @@ export function createTaskHandlers(
           scans.answer(retryBulk(retryDeps, request, respond), () => undefined, refuse);
         else
           searches.act(
+            caller,
             query,
             (found) => retryMatches(retryDeps, request, found, query, respond),
             refuse,

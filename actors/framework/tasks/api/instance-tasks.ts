@@ -28,7 +28,8 @@ export function createInstanceTasks(
       return { resources: resources as ResourceRequest, unnamed: demand.unnamed };
     },
     toResourceRequest: (request, owner) => toResourceRequest({ request, owner }),
-    submit: (template, owner) => submit({ ...template, owner }).id,
+    submit: (template, owner, usesReserve = true) =>
+      submit({ ...template, owner, usesReserve }).id,
     get(taskId) {
       const task = find(taskId);
       if (task === undefined) return undefined;

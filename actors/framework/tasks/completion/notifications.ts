@@ -82,6 +82,7 @@ export class NotificationController {
     this.unsubmitted.set(task.owner, submissions);
     submissions.set(taskId, {
       owner: task.owner,
+      usesReserve: true,
       request: buildSenderRequest(toSummary(toTaskView(task)), task.request.user, key),
       payload: { variables: ['NOTIFY_URL'], files: [], sealed: task.payload!.notify },
     });

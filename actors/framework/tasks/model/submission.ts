@@ -30,6 +30,11 @@ export interface SealedRequest {
 }
 
 export interface Submission extends SealedRequest {
+  /**
+   * The servers make the task for something that exists, so it may exceed its owner's share of the
+   * live tasks.
+   */
+  readonly usesReserve?: boolean;
   readonly owner: string;
   readonly trace?: TraceContext | undefined;
   /** For a retry: see `Task.priorityMax`. */

@@ -7,7 +7,6 @@ import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Clock, Random } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { limits } from '#protocol/core/limits.ts';
 import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import { ArrayProgress } from '../model/array-progress.ts';
@@ -48,6 +47,7 @@ export function submitTask(
     artifacts,
     priorityMax,
     trace,
+    usesReserve,
   }: Submission,
   caller?: Caller,
 ): Task {
@@ -73,11 +73,7 @@ export function submitTask(
   );
   validateDependencies(taskStore, request);
   lifecycle.leases.requireLive({ request });
-  if (taskStore.liveCount >= limits.tasksLive)
-    throw new MesozooError(
-      'TOO_MANY_REQUESTS',
-      `${limits.tasksLive} tasks are already waiting or running: try again when some have ended`,
-    );
+  taskStore.liveLimit.requireRoom(owner, request, usesReserve);
   const atMs = clock.wallMs();
   validateTimes(request, atMs);
   const task: Task = {
