@@ -3,6 +3,7 @@
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { closeInheritedDescriptors } from '#runtime/basics/inherited-descriptors.ts';
 import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
 import { isPackage, version } from '#runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
@@ -206,6 +207,8 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
   }
   if ((options.detach || options.atBoot) && !isDetached())
     process.exit(await startDetached(data, rawOptions));
+  // In the foreground a descriptor may hold the caller's lock. The agent keeps it from tasks.
+  if (isDetached()) closeInheritedDescriptors();
   // The terminal may go away. Write errors must not keep the supervisor from running the cluster
   // and stopping it in order.
   for (const stream of [process.stdout, process.stderr])

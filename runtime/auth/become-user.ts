@@ -1,9 +1,7 @@
 /**
- * Permanently switches to the account and its groups. Load all modules first, because the account
- * may be unable to read them.
+ * Permanently switches to the account, in a process that was started with `buildForkOptions` and so
+ * has its groups already. Load all modules first, because the account may be unable to read them.
  */
-export function becomeUser({ uid, gid }: { readonly uid: number; readonly gid: number }): void {
-  (process as unknown as { initgroups(uid: number, gid: number): void }).initgroups(uid, gid);
-  process.setgid!(gid);
+export function becomeUser({ uid }: { readonly uid: number }): void {
   process.setuid!(uid);
 }

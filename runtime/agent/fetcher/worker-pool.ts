@@ -5,6 +5,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { getProgramArgs } from '../../process/programs.ts';
+import { buildForkOptions } from '../host/user-processes.ts';
 import { sendSignal } from '../linux/signals.ts';
 import type { Job, Report } from './job.ts';
 
@@ -61,9 +62,7 @@ async function runInWorker(job: Job, { descriptors, signal, began }: RunOptions)
   const passed = Object.entries(process.env).filter(([name]) => INHERITED_VARIABLES.test(name));
   const [file, source] = getProgramArgs('fetcher');
   const child = fork(file, [source], {
-    cwd: '/',
-    detached: true,
-    execArgv: [],
+    ...buildForkOptions(job.user, 3 + descriptors.length),
     serialization: 'advanced',
     env: { ...Object.fromEntries(passed), NODE_USE_ENV_PROXY: '1', NODE_USE_SYSTEM_CA: '1' },
     stdio: ['ignore', 'ignore', 'ignore', 'ipc', ...descriptors],

@@ -1,5 +1,5 @@
 /**
- * `reader-main.ts [UID GID]`: switches to that account, and runs the operations of operations.ts
+ * `reader-main.ts [UID]`: switches to that account, and runs the operations of operations.ts
  * for the agent until it disconnects.
  */
 import { becomeUser } from '../../auth/become-user.ts';
@@ -7,8 +7,8 @@ import { toFileError } from './file-errors.ts';
 import { operations } from './operations.ts';
 import type { ReaderCall, ReaderReply } from './reader-pool.ts';
 
-const [uid, gid] = process.argv.slice(2).map(Number);
-if (uid !== undefined && gid !== undefined) becomeUser({ uid, gid });
+const [uid] = process.argv.slice(2).map(Number);
+if (uid !== undefined) becomeUser({ uid });
 
 const reply = (message: ReaderReply) => process.send!(message);
 process.on('message', ({ id, name, args }: ReaderCall) => {

@@ -9,6 +9,7 @@ import { type ErrorBody, type ErrorCode, MesozooError } from '#protocol/core/err
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { getProgramArgs } from '../../process/programs.ts';
+import { buildForkOptions } from '../host/user-processes.ts';
 import { type User, UserResolver } from '../host/users.ts';
 import type { operations } from './operations.ts';
 
@@ -97,14 +98,13 @@ class Reader {
   private lastId = 0;
 
   constructor(user: User | undefined, ended: () => void) {
-    const account = user === undefined ? [] : [String(user.uid), String(user.gid)];
+    const account = user === undefined ? [] : [String(user.uid)];
     const [file, source] = getProgramArgs('file-reader');
     // The reader inherits no variables; the agent's environment may hold secrets.
     this.child = fork(file, [source, ...account], {
-      cwd: '/',
+      ...buildForkOptions(user, 3),
       // Each call that hangs occupies a thread, and must not delay the account's other directories.
       env: { UV_THREADPOOL_SIZE: '64' },
-      execArgv: [],
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });

@@ -20,6 +20,7 @@ my ($O_RDWR_NOCTTY, $F_SETFD, $WNOHANG) = (0402, 2, 1);
 # Returns only in a forked process that is to become a wrapper. The launcher itself exits with the agent.
 sub serve_agent {
   $0 = 'mesozoo-launcher';
+  reset_inheritance(fileno $agent);
   my ($address, $token, $path) = read_message() or exit;
   my $connection = await_fork($address);
   syscall $NUMBER{setsid};

@@ -42,7 +42,7 @@ sub run_probe {
   $0 = 'mesozoo-probe';
   restore_signals();
   alarm $PROBE_SECONDS;
-  set_uids(-1, set_user_groups(split ' ', $owner), -1) if $owner;
+  set_uids(-1, leave_agent_account(split ' ', $owner), -1) if $owner;
   my $verdict = check_directory($action, $path);
   my ($inode, $changed_s, $changed_ns, $modified_s, $modified_ns) = unpack '@32 Q @96 q L @112 q L', $statx;
   my $fingerprint = join ':', $inode, $changed_s * 1_000_000_000 + $changed_ns, $modified_s * 1_000_000_000 + $modified_ns;

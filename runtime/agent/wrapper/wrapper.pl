@@ -24,7 +24,7 @@ my $role = shift;
 my ($boot, @numbers) = @ARGV;
 our %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @numbers;
 our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
-require "$HERE/$_" for qw(launcher.pl cgroups.pl exec.pl probe.pl);
+require "$HERE/$_" for qw(inheritance.pl launcher.pl cgroups.pl exec.pl probe.pl);
 # Read now, because an upgrade may remove the file while a command runs.
 my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
 my ($AGENT_PATH) = map {/^PATH=(.*)/s} @numbers;
@@ -181,17 +181,17 @@ sub become_command {
   my ($request) = @_;
   syscall $NUMBER{setsid};
   attach_terminal() if $request->{terminal};
-  my $uid = $request->{owner} && !$request->{keeps_account} ? set_user_groups(split ' ', $request->{owner}) : undef;
+  my $uid = $request->{owner} && !$request->{keeps_account} ? leave_agent_account(split ' ', $request->{owner}) : undef;
   require_directories($uid, @{ $request->{checks} }) if @{ $request->{checks} };
   enter_directory($request, $uid);
-  umask oct $request->{umask} if length $request->{umask};
+  umask(length $request->{umask} ? oct $request->{umask} : 022);
   my $started = join ' ', $$, start_time(), $wrapper, $boot;
   call_on_file('write', '/proc/self/oom_score_adj', $O_WRONLY, $request->{oom_adjustment}) if $request->{oom_adjustment};
   set_limit(@$_) for @{ $request->{limits} };
   syscall $NUMBER{sigprocmask}, $SIG_SETMASK, $EMPTY_SET, 0, 8;
   join_cgroups();
   record_start($request, $started) unless @exec_args;
-  set_uids($uid, $uid, $uid) if defined $uid;
+  enter_account($uid) if defined $uid;
   reply("started $started") unless @exec_args;
   execute($request->{argv});
 }
@@ -215,19 +215,6 @@ sub execute {
   my $status = $! == $ENOENT ? 127 : 126;
   print STDERR "mesozoo: failed to execute $argv->[0]: $!\n";
   exit $status;
-}
-
-# Sets the account's groups and returns its uid.
-sub set_user_groups {
-  my ($uid, $gid, @groups) = map { $_ + 0 } @_;
-  my $list = pack 'I*', @groups;
-  syscall($NUMBER{setgroups}, scalar @groups, $list) == 0 and syscall($NUMBER{setresgid}, $gid, $gid, $gid) == 0
-    or die "the groups of its account could not be set: $!\n";
-  return $uid;
-}
-
-sub set_uids {
-  syscall($NUMBER{setresuid}, @_) == 0 or die "failed to switch to its account: $!\n";
 }
 
 # Changes directory with the account's permissions, except into the sandbox, whose parents may be inaccessible to it.

@@ -8,8 +8,8 @@ import type { ImageSpec } from '#actors/ports/containers.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
+import { wrapWithUser } from '../../host/user-processes.ts';
 import { findProgram } from '../../linux/programs.ts';
-import { wrapWithUser } from '../launch/mounts.ts';
 import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
 import type { ContainerDeps } from './container.ts';
 import { createBody } from './create-body.ts';
@@ -103,14 +103,16 @@ function formatInputMode({ input }: LaunchSpec): string {
  * reaches the files that it opened.
  */
 function buildPreludeArgs(
-  { directory }: LaunchSpec,
+  { directory, umask }: LaunchSpec,
   { prelude, user }: LaunchContext,
 ): readonly string[] {
   if (prelude.length === 0) return [];
   const script = [
+    ...(umask === undefined ? [] : [`umask ${quoteShellWord(umask)}`]),
     ...(directory === undefined ? [] : [`cd -- ${quoteShellWord(directory)} || exit 1`]),
     ...prelude,
     'echo >&5; cat <&4 >&2 & exec 4<&-; cat; exec <&-; wait',
   ];
-  return wrapWithUser(['/bin/sh', '-c', script.join('\n'), 'mesozoo'], user);
+  // The relay passes the descriptors 4 and 5 as well.
+  return wrapWithUser(['/bin/sh', '-c', script.join('\n'), 'mesozoo'], user, 5);
 }

@@ -7,8 +7,8 @@ import { pipeline } from 'node:stream/promises';
 import type { Mount } from '#actors/ports/containers.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { closeVolume, isKnownEmpty } from '../../host/closed-volumes.ts';
+import { wrapWithUser } from '../../host/user-processes.ts';
 import { findProgram } from '../../linux/programs.ts';
-import { wrapWithUser } from '../launch/mounts.ts';
 import type { LaunchContext } from '../launch/prepared.ts';
 import type { ContainerDeps } from './container.ts';
 import type { EngineError } from './engine.ts';
@@ -65,7 +65,7 @@ async function copyAsAccount(
     // Without the archive's first entry, the directory keeps its own mode.
     const options = ['--strip-components=1', '--no-same-owner', '--no-same-permissions'];
     const [program, ...args] = wrapWithUser([findProgram('tar'), '-xif', '-', ...options], user);
-    const tar = spawn(program!, args, { cwd: source, env: {} });
+    const tar = spawn(program!, args, { cwd: source, env: {}, detached: true });
     const [[status], errors, interruption] = await Promise.all([
       once(tar, 'close'),
       text(tar.stderr),

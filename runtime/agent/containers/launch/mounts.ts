@@ -4,8 +4,8 @@ import { isAbsolute, resolve } from 'node:path';
 import type { Mount } from '#actors/ports/containers.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
+import { wrapWithUser } from '../../host/user-processes.ts';
 import type { User } from '../../host/users.ts';
-import { findProgram } from '../../linux/programs.ts';
 import { runProgram } from '../../wrapper/launcher.ts';
 
 /** The lookup runs in a separate process with a timeout, because a remote file system may hang. */
@@ -75,10 +75,4 @@ export function buildSourceCreationLines(mounts: readonly Mount[], work: string)
       `[ -e ${path} ] || command -p mkdir -p -- ${path} || exit 1`,
     ];
   });
-}
-
-export function wrapWithUser(argv: readonly string[], user: User | undefined): readonly string[] {
-  if (user === undefined) return argv;
-  const change = [`--reuid=${user.uid}`, `--regid=${user.gid}`, '--init-groups'];
-  return [findProgram('setpriv'), ...change, '--', ...argv];
 }
