@@ -171,10 +171,21 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
       }
       send(masterId, { type: 'signalled', requestId, found: attempt !== undefined });
     },
-    probeDirectory: ({ masterId, requestId, kind = 'directory', path, markerFile, account }) =>
-      processes.probeDirectory({ kind, path: path || undefined, markerFile, account }, (answer) => {
-        const obstacle = answer.obstacle && withShortMessage(answer.obstacle);
-        send(masterId, { type: 'directoryProbed', requestId, ...answer, obstacle });
-      }),
+    probeDirectory: ({
+      masterId,
+      requestId,
+      kind = 'directory',
+      path,
+      markerFile,
+      account,
+      isUid,
+    }) =>
+      processes.probeDirectory(
+        { kind, path: path || undefined, markerFile, account, isUid },
+        (answer) => {
+          const obstacle = answer.obstacle && withShortMessage(answer.obstacle);
+          send(masterId, { type: 'directoryProbed', requestId, ...answer, obstacle });
+        },
+      ),
   };
 }

@@ -5,6 +5,7 @@
 
 import type { Resumption, TerminalSize } from '#protocol/agents/attachment.ts';
 import type { Obstacle, Prerequisite, ProbeAnswer } from '#protocol/agents/prerequisites.ts';
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { OutputName, ProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
 import type { SignalTarget, TaskSignal } from '#protocol/tasks/spec/signals.ts';
@@ -69,7 +70,7 @@ export interface LaunchSpec extends ProcessSettings {
    * set. A name must be non-empty and contain neither "=" nor NUL.
    */
   readonly env: Readonly<Record<string, string>>;
-  readonly user?: string;
+  readonly user?: AccountId;
   /** Set for an instance of a service, for the case that a container's engine stops it. */
   readonly graceMs?: number;
   /**

@@ -2,11 +2,12 @@
  * The port through which the agent's HTTP API reads sandboxes: with the task's permissions, and
  * never outside the sandbox.
  */
+import type { AccountId } from '#protocol/auth/accounts.ts';
 
 export interface SandboxPath {
   readonly attemptId: string;
   /** Undefined for the agent's own account. */
-  readonly user: string | undefined;
+  readonly user: AccountId | undefined;
   /** Relative to the sandbox. Empty for the sandbox itself. */
   readonly path: string;
 }

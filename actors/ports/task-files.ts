@@ -2,6 +2,7 @@
  * The port through which an agent stores, fetches and serves the files of tasks. Implemented in
  * runtime/agent/task-files/.
  */
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import type { AttemptLocation } from '#protocol/tasks/spec/task-files.ts';
 import type { DeclaredArtifacts, TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { HttpResponse } from './actor.ts';
@@ -38,6 +39,7 @@ export interface Transfer {
 export interface UriFetch {
   readonly attemptId: string;
   readonly info: TaskInfo;
+  readonly user?: AccountId | undefined;
   /** 0 if the task requests no disk. */
   readonly diskMiB: number;
   readonly timeoutMs: number | undefined;

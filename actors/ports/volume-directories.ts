@@ -2,6 +2,7 @@
  * The port through which an agent manages the directories of volumes
  * (runtime/agent/host/volume-directories.ts). Callbacks are called once, asynchronously.
  */
+import type { AccountId } from '#protocol/auth/accounts.ts';
 export interface VolumeDirectories {
   /** Returns the absolute path, whether or not the directory exists. */
   getPath(id: string): string;
@@ -9,7 +10,7 @@ export interface VolumeDirectories {
   /** Creates the missing directories, accessible only to `account` (default: the agent's). */
   create(
     ids: readonly string[],
-    account: string | undefined,
+    account: AccountId | undefined,
     done: (failure?: string) => void,
   ): void;
   /** Measures the bytes used per id, omitting those that cannot be measured. */

@@ -12,7 +12,7 @@ import type {
   TaskView,
   TaskWith,
 } from '#protocol/tasks/task-views.ts';
-import { getCurrentAccount } from '#runtime/auth/current-account.ts';
+import { getCurrentAccount, hasAccountNamed } from '#runtime/auth/current-account.ts';
 import { getAllocation } from '../tasks/allocation.ts';
 import { matchesNodeName, toNodeNames } from './allocation.ts';
 import { failUsage } from './command.ts';
@@ -342,11 +342,11 @@ const waitingReasons: Readonly<Partial<Record<NonNullable<Job['waitingFor']>, st
  */
 export function createJobFilter(options: Options): (job: JobWith, me: string) => boolean {
   const states = options.list('state', 'states')?.flatMap(parseStates);
+  // As in Slurm, a name comes before a uid. Otherwise `scancel -u` could hit the caller's own jobs.
+  const isOwnUid = (user: string) => user === String(process.getuid?.()) && !hasAccountNamed(user);
   const users = options.has('me')
     ? [getOwnUser()]
-    : options
-        .list('user', 'users', 'uid')
-        ?.map((user) => (user === String(process.getuid?.()) ? getOwnUser() : user));
+    : options.list('user', 'users', 'uid')?.map((user) => (isOwnUid(user) ? getOwnUser() : user));
   const partitions = options.list('partition');
   const accounts = options.list('account', 'accounts');
   const qos = options.list('qos');

@@ -319,6 +319,7 @@ const masterMessages = {
   probeDirectory: {
     requestId,
     account: optional(longText),
+    isUid: optional(flag),
     kind: optional(prerequisiteKind),
     path: longText,
     markerFile: optional(markerFileName),

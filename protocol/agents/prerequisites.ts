@@ -28,6 +28,8 @@ export const prerequisite = record({
   ...subject,
   /** By default the agent's. */
   account: optional(longText),
+  /** See `encodeAccount`. */
+  isUid: optional(flag),
   /** The user has only named it, so it may exist nowhere. */
   isUnproved: optional(flag),
 });

@@ -111,7 +111,7 @@ export const userEndpoints = {
       name: userName.describe('If the user exists, the given fields are updated'),
       account: accountName
         .optional()
-        .describe('The Unix account that the tasks run as; default: the user name'),
+        .describe('The name of the Unix account that the tasks run as; default: the user name'),
       groups: z.array(groupName).max(limits.groupsPerUser).optional(),
     }),
     /** Includes the password if the user is new. */

@@ -231,7 +231,7 @@ const schemas = {
       historyDays: days.default(7),
       historyMib: amount.optional(),
       endedTasksInTree: integer.min(0).max(50_000).default(10_000),
-      /** The Unix account of the user `local`. Defaults to the account that runs the master. */
+      /** The account name of the user `local`. Defaults to the account that runs the master. */
       account: z.string().min(1).max(256).optional(),
       /** An unresponsive leader is replaced after this time. */
       sessionTimeoutSeconds: z.coerce

@@ -59,7 +59,8 @@ export class Systemd {
    */
   enableLinger(account: string): boolean {
     if (existsSync(join('/var/lib/systemd/linger', account))) return true;
-    const args = ['--no-ask-password', 'enable-linger', account];
+    // loginctl would take a name of digits for a uid.
+    const args = ['--no-ask-password', 'enable-linger', String(process.getuid!())];
     return spawnSync('loginctl', args, { stdio: 'ignore', timeout: REPLY_TIMEOUT_MS }).status === 0;
   }
 

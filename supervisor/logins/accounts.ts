@@ -3,8 +3,9 @@
 import { execFile } from 'node:child_process';
 import { hostname } from 'node:os';
 import { promisify } from 'node:util';
-import type { Account } from '#protocol/auth/accounts.ts';
+import { type Account, type AccountName, ROOT_ACCOUNT } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { buildLookupArgs } from '#runtime/auth/passwd.ts';
 import { tryReadText } from '#runtime/basics/try-read.ts';
 
 export interface HostAccount extends Account {
@@ -21,7 +22,7 @@ const LOOKUP_MS = 10_000;
 const LOOKUPS_MAX = 64;
 
 /** The lookups in progress, which all callers share. */
-const lookups = new Map<string, Promise<HostAccount | undefined>>();
+const lookups = new Map<AccountName | number, Promise<HostAccount | undefined>>();
 
 /** Returns the accounts in /etc/passwd. Tests pass another directory. */
 export function listAccounts(directory = '/etc'): HostAccount[] {
@@ -32,24 +33,37 @@ export function listAccounts(directory = '/etc'): HostAccount[] {
 }
 
 /**
- * Also looks in directory services. Returns undefined for a uid without a name. Rejects as
- * `lookUpAccount` does.
+ * Also looks in directory services. Returns undefined for a uid without a name. Rejects with
+ * AUTH_FAILED if the name does not identify the uid, or as `lookUpAccount` does.
  */
-export async function findAccount(uid: number): Promise<HostAccount | undefined> {
-  const listed = listAccounts().find((account) => account.uid === uid);
-  if (listed !== undefined) return listed;
-  const account = await lookUpAccount(String(uid));
+export async function findAccount(
+  uid: number,
+  listed = listAccounts(),
+): Promise<HostAccount | undefined> {
+  const local = listed.find((account) => account.uid === uid);
+  const account = local ?? (await lookUpAccount(uid));
+  if (account === undefined) return undefined;
+  // From here on only the name travels, and an agent turns it into a uid again. A directory may
+  // have an "ada" although /etc/passwd has another, and her tasks would run as that one.
+  const { name } = account;
+  const named = listed.find((each) => each.name === name) ?? (await lookUpAccount(name));
+  if (named === undefined) return undefined;
+  if (named.uid !== uid || (name === ROOT_ACCOUNT && uid !== 0))
+    throw new MesozooError(
+      'AUTH_FAILED',
+      `cannot log in, because uid ${uid} shares the name ${name} with another account on ${hostname()}: rename one of them, or log in with a password`,
+    );
   // A directory service may assign any uid to a person.
-  return account && { ...account, isHuman: true };
+  return local ?? { ...account, isHuman: true };
 }
 
 /** Asks the name service for a name or uid. Rejects with UNAVAILABLE if that takes too long. */
-export async function lookUpAccount(key: string): Promise<HostAccount | undefined> {
+export async function lookUpAccount(key: AccountName | number): Promise<HostAccount | undefined> {
   if (!lookups.has(key) && lookups.size >= LOOKUPS_MAX) throw createSilenceError(key);
   if (!lookups.has(key))
     lookups.set(
       key,
-      runGetent(key).finally(() => lookups.delete(key)),
+      runLookup(key).finally(() => lookups.delete(key)),
     );
   return lookups.get(key);
 }
@@ -62,17 +76,17 @@ export function createUnknownUidError(uid: number): MesozooError {
   );
 }
 
-function createSilenceError(key: string): MesozooError {
+function createSilenceError(key: AccountName | number): MesozooError {
   return new MesozooError(
     'UNAVAILABLE',
     `cannot log in, because the name service of ${hostname()} does not answer: try again when "getent passwd ${key}" does`,
   );
 }
 
-async function runGetent(key: string): Promise<HostAccount | undefined> {
+async function runLookup(key: AccountName | number): Promise<HostAccount | undefined> {
   try {
     const options = { timeout: LOOKUP_MS, killSignal: 'SIGKILL' } as const;
-    const { stdout } = await promisify(execFile)('getent', ['passwd', '--', key], options);
+    const { stdout } = await promisify(execFile)('perl', buildLookupArgs(key), options);
     return parsePasswd(stdout, tryReadText('/etc/login.defs'))[0];
   } catch (error) {
     if ((error as { killed?: boolean }).killed) throw createSilenceError(key);

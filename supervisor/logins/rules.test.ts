@@ -8,6 +8,7 @@ const users = new Map([
   ['bob', createUser('robert')],
   ['ci', createUser('builder')],
   ['dee', createUser('LAB\\dee')],
+  ['staff', createUser('1001')],
   ['one', createUser('shared')],
   ['two', createUser('shared')],
 ]);
@@ -34,6 +35,9 @@ test.each<[string, string | undefined, boolean, string | RegExp]>([
   ['ada', undefined, true, /^ada$/],
   ['ada', 'local', false, /^ada$/],
   ['ada', 'ci', false, /^refused: the user ci has the account builder/],
+  // Every account here has the uid 1001.
+  ['ada', 'staff', false, /^refused: the user staff has the account 1001/],
+  ['1001', 'staff', false, /^staff$/],
   ['new', undefined, true, /^new$/],
   ['new', 'local', true, /^no login$/],
   ['new', 'other', false, /^refused: .* which is not a user/],

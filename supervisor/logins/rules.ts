@@ -41,8 +41,7 @@ export function resolveOwner(
   if (record.isRemoved)
     refuse(`the user ${name} was removed: an operator can restore access with "mesozoo user add"`);
   if (isStarter) return name;
-  const isOfAccount = (user: { account: string }) =>
-    user.account === account.name || user.account === String(account.uid);
+  const isOfAccount = (user: { account: string }) => user.account === account.name;
   if (!isOfAccount(record))
     refuse(
       `the user ${name} has the account ${record.account}, but this process runs as ${account.name}`,

@@ -6,7 +6,7 @@ import type { Users } from '#actors/client/watches/known-users.ts';
 import { hasGrant } from '#actors/shared/auth/caller.ts';
 import { filterGrants } from '#actors/shared/auth/grants.ts';
 import { derivePassword } from '#actors/shared/auth/user-password.ts';
-import { isAccount, isRoot } from '#protocol/auth/accounts.ts';
+import { isRoot } from '#protocol/auth/accounts.ts';
 import { type Login, toAccountLoginName } from '#protocol/auth/logins.ts';
 import type { Grant, UserRecord } from '#protocol/auth/user-api.ts';
 import type { NatsLogin } from '#protocol/nats/nats-config.ts';
@@ -33,8 +33,10 @@ type User = Pick<UserRecord, 'account' | 'groups'>;
 
 /** Returns a function that says why no host may vouch for a user, if so. */
 export function createVouchingRule({ users, grants, accounts, clusterAccounts }: VouchingFacts) {
-  const find = (account: string) =>
-    accounts.find((each) => isAccount(each, account) || each.uid === Number(account));
+  // An agent of release 1.3 takes digits for a uid, and a cluster's uid without a name goes by its
+  // digits. So a name that is no account here is refused for whatever that uid would be.
+  const find = (name: string) =>
+    accounts.find((each) => each.name === name) ?? accounts.find(({ uid }) => uid === Number(name));
   // An account may have several names, and directory services ignore their case.
   const identify = (account: string) => find(account)?.uid ?? account.toLowerCase();
   const describePrivilege = (name: string, { groups }: User) => {

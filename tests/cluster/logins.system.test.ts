@@ -2,6 +2,7 @@
  * Authentication after `npm start` with default settings: the command line, NATS clients,
  * HTTP, Python and frameworks.
  */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -9,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { connect } from 'nats';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { subscribe } from '#runtime/framework.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 import { ensurePythonModule } from '../support/python.ts';
@@ -114,7 +116,7 @@ it.runIf(process.getuid?.() === 0)(
 );
 
 it("a user's tasks, frameworks, and Python and Node programs act as that user", async () => {
-  await mesozoo('user', 'add', 'c.i', '--account', String(process.getuid!()));
+  await mesozoo('user', 'add', 'c.i', '--account', getCurrentAccount());
   const asUser = { MESOZOO_OWNER: 'c.i' };
   const submitArgs = ['submit', '--', process.execPath, entry, 'whoami'];
   expect((await run([process.execPath, entry, ...submitArgs], asUser)).stdout).toBe('c.i');

@@ -81,6 +81,7 @@ const table = {
       ...HOST_SUITES,
       'tests/executors/',
       'tests/limits/',
+      'tests/trust/',
       'tests/operations/unusual-hosts.',
       'tests/guest/',
       'tests/services/etcd/',

@@ -2,11 +2,13 @@
  * File handling around an attempt's process: fetches inputs before the start, and stores artifacts
  * after the exit. Most attempts need neither.
  */
+
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { EndCauses, Inputs, TaskFiles } from '../../ports/task-files.ts';
 import { getTimeoutMs } from '../launch/launch-spec.ts';
 import type { Attempt } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
+import { getTaskAccount } from '../model/task.ts';
 
 const MESSAGE_MAX = 1024;
 
@@ -28,7 +30,8 @@ export function fetchInputs(
   const { attemptId, info, program } = attempt.task!;
   // A custom executor also uses the disk of its tasks, which arrive later, so no limit applies yet.
   const diskMiB = program === undefined ? attempt.resources.disk : 0;
-  const fetch = { attemptId, info, diskMiB, timeoutMs: getTimeoutMs(info) };
+  const user = getTaskAccount(attempt.task!);
+  const fetch = { attemptId, info, user, diskMiB, timeoutMs: getTimeoutMs(info) };
   attempt.transfer = files.fetchUris(fetch, (failure) => {
     if (failure === undefined && attempt.stopping === undefined) next();
     else failed(failure ?? { failure: 'it was killed' });
@@ -46,7 +49,8 @@ function fetchArtifacts(
   ready: (inputs?: Inputs) => void,
   failed: (result: LaunchFailure) => void,
 ): void {
-  const { inputs, user } = attempt.task!.info.command!;
+  const { inputs } = attempt.task!.info.command!;
+  const user = getTaskAccount(attempt.task!);
   if (files === undefined || inputs === undefined || !isTaskRequest(attempt)) ready();
   else
     attempt.transfer = files.fetch({ attemptId: attempt.attemptId, user }, (result) => {
@@ -66,12 +70,7 @@ export function storeResults(
   statusNow: () => Status,
   done: (status: Status) => void,
 ): void {
-  const {
-    output,
-    user,
-    working_directory: directory,
-    artifacts: declared,
-  } = attempt.task!.info.command!;
+  const { output, working_directory: directory, artifacts: declared } = attempt.task!.info.command!;
   const artifacts = isTaskRequest(attempt) ? declared : undefined;
   const status = statusNow();
   const isOwnEnd = attempt.stopping === undefined && status.state !== 'TASK_LOST';
@@ -83,7 +82,7 @@ export function storeResults(
   const { exitCode, ...facts } = status;
   const exit = {
     attemptId: attempt.attemptId,
-    user,
+    user: getTaskAccount(attempt.task!),
     directory,
     output,
     exitCode,

@@ -14,7 +14,10 @@ import type { StatusUpdateManager } from '../status-updates/status-update-manage
 import type { AttemptManager } from './attempt-manager.ts';
 
 export interface AttemptRecord
-  extends Pick<AssignedTask, 'attemptId' | 'membership' | 'program' | 'origin' | 'owner'> {
+  extends Pick<
+    AssignedTask,
+    'attemptId' | 'membership' | 'program' | 'origin' | 'owner' | 'hasNumericName'
+  > {
   /** Without `data`; `command` has only the command line and the user. */
   readonly info: TaskInfo;
   /** The latest update of each state, in order. */
@@ -69,7 +72,7 @@ export class AttemptHistory {
   }
 
   private getRecord({ attemptId, task }: Attempt, end?: Status): AttemptRecord {
-    const { membership, program, origin, owner, forExecutor } = task!;
+    const { membership, program, origin, owner, hasNumericName, forExecutor } = task!;
     const { shell, value, arguments: argv, user } = task!.info.command!;
     const command = { shell, value, arguments: argv, user };
     const info = { ...(forExecutor ?? task!.info), command, data: undefined, executor: undefined };
@@ -79,6 +82,7 @@ export class AttemptHistory {
       program,
       origin,
       owner,
+      hasNumericName,
       info,
       updates: this.updates.history(attemptId),
       end,

@@ -2,12 +2,14 @@
  * Follows a launch until its command starts. If the launch fails or is slow, the task's
  * prerequisites are probed, and an obstacle turns the launch into a rejection (decision 140).
  */
+
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';
+import { encodeAccount } from '#protocol/auth/accounts.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { LaunchFailure, Processes } from '../../ports/processes.ts';
 import { rejectedAtShutdown, toLaunchStatus, unprepared } from '../model/launch-rejections.ts';
 import type { Status } from '../model/status.ts';
-import type { AssignedTask } from '../model/task.ts';
+import { type AssignedTask, getTaskAccount } from '../model/task.ts';
 
 const PROBE_INTERVAL_MS = 5_000;
 
@@ -85,13 +87,15 @@ export class Preparation {
 /** Calls `done` with the first obstacle, or when all probes have succeeded. */
 export function probePrerequisites(
   processes: Pick<Processes, 'probeDirectory'>,
-  { prerequisites = [], info }: AssignedTask,
+  task: AssignedTask,
   done: (obstacle?: Obstacle) => void,
 ): void {
+  const { prerequisites = [] } = task;
+  const { account, isUid } = encodeAccount(getTaskAccount(task));
   let remaining = prerequisites.length;
   if (remaining === 0) done();
   for (const one of prerequisites)
-    processes.probeDirectory({ ...one, account: info.command!.user }, ({ obstacle }) => {
+    processes.probeDirectory({ ...one, account, isUid }, ({ obstacle }) => {
       if (remaining === 0) return;
       remaining = obstacle === undefined ? remaining - 1 : 0;
       if (remaining === 0) done(obstacle);

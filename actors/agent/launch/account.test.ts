@@ -14,7 +14,14 @@ it.each([
   [root, 'root', {}, 'root'],
   [root, '0', { ownerAccount: 'anna' }, /only tasks of root/],
   [anna, undefined, { ownerAccount: 'anna' }, 'its own'],
-  [anna, '1000', {}, '1000'],
+  [anna, '1000', {}, 1000],
+  [root, '1000', {}, 1000],
+  [root, undefined, { owner: 'admin', ownerAccount: 'root', frameworkAccount: '1000' }, 1000],
+  [root, undefined, { owner: '1000', ownerAccount: '1000' }, '1000'],
+  [root, '1000', { owner: '1000', ownerAccount: '1000' }, '1000'],
+  [root, 'anna', { owner: '00', ownerAccount: '00' }, /only tasks of root/],
+  [anna, undefined, { owner: '1000', ownerAccount: '1000' }, /the agent runs as "anna"/],
+  [{ name: '1234', uid: 1234 }, undefined, { ownerAccount: '1234' }, 'its own'],
   [anna, undefined, { ownerAccount: 'bob' }, /the agent runs as "anna".* as "bob"/],
 ])('an agent of %j, a task that names %s, of %j: %s', (account, user, accounts, expected) => {
   const world = AgentWorld.registered({ account });
@@ -22,8 +29,8 @@ it.each([
   world.sendFromMaster({ ...launchMessage('a.1', { info: { command } }), ...accounts });
   world.run(10);
   const ran = world.processes.launches.map((spec) => spec.user ?? 'its own');
-  expect(ran).toEqual(typeof expected === 'string' ? [expected] : []);
-  if (typeof expected !== 'string') expect(world.updates('a.1')[0]?.message).toMatch(expected);
+  expect(ran).toEqual(expected instanceof RegExp ? [] : [expected]);
+  if (expected instanceof RegExp) expect(world.updates('a.1')[0]?.message).toMatch(expected);
 });
 
 it.each([

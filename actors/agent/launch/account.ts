@@ -4,8 +4,16 @@
  */
 
 import type { MasterMessages } from '#protocol/agents/messages.ts';
-import { type Account, canRunAs, isRoot } from '#protocol/auth/accounts.ts';
+import {
+  type Account,
+  canRunAs,
+  isRoot,
+  parseRequestedAccount,
+  parseUid,
+  ROOT_ACCOUNT,
+} from '#protocol/auth/accounts.ts';
 import { mayRunImage } from '#protocol/auth/image-permission.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
@@ -33,7 +41,8 @@ export function withAccount(
       reason: 'REASON_INSUFFICIENT_RESOURCES',
       message: `It never ran: the master has not confirmed that ${owner} may run images, which needs "mesozoo grant ${owner} docker" and a leading master of release 1.3 or later`,
     };
-  const user = command?.user ?? frameworkAccount ?? ownerAccount;
+  const requested = command?.user ?? frameworkAccount;
+  const user = parseRequestedAccount(requested, owner ?? LOCAL_USER, ownerAccount);
   if (user === undefined || command === undefined) return task;
   if (!canRunAs(own, user))
     return refused(
@@ -43,14 +52,18 @@ export function withAccount(
   // `local` may name the agent's account, because `local` set that agent up.
   if (
     (own?.uid === 0 || owner !== undefined) &&
-    !isRoot(ownerAccount ?? 'root') &&
+    !isRoot(ownerAccount ?? ROOT_ACCOUNT) &&
     user !== ownerAccount
   )
     return refused(
       `its owner is "${ownerAccount}", and only tasks of root may run as another user ("${user}")`,
     );
-  if (user === own?.name) return task;
-  return { ...task, info: { ...task.info, command: { ...command, user } } };
+  if (user === own?.name && command.user === undefined) return task;
+  return {
+    ...task,
+    info: { ...task.info, command: { ...command, user: String(user) } },
+    ...(typeof user === 'string' && parseUid(user) !== undefined && { hasNumericName: true }),
+  };
 }
 
 function refused(reason: string): Status {

@@ -21,7 +21,7 @@ import type { LaunchSpec } from '../../ports/processes.ts';
 import type { Seal, TaskPayload } from '../../shared/auth/seal.ts';
 import { type Attempt, getInstance, getKillGraceMs } from '../model/attempt.ts';
 import { withGpus } from '../model/gpus.ts';
-import type { AssignedTask } from '../model/task.ts';
+import { type AssignedTask, getTaskAccount } from '../model/task.ts';
 import { toCgroupLimits } from './cgroup-limits.ts';
 import { validateContainer, withContainer } from './container.ts';
 import { withDeclaredImage } from './declared-image.ts';
@@ -82,7 +82,8 @@ export class TaskParser {
 
 export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal): LaunchSpec {
   const { attemptId, info, gpus } = task;
-  const { user, working_directory: directory, sealed, secrets } = info.command!;
+  const user = getTaskAccount(task);
+  const { working_directory: directory, sealed, secrets } = info.command!;
   const secretVariables = secrets === undefined ? undefined : seal.unseal(secrets)?.variables;
   const payload = sealed === undefined ? undefined : seal.unseal(sealed);
   const rlimits = fromMesosRlimits(info.container?.rlimit_info?.rlimits);

@@ -2,6 +2,7 @@
 
 import type { ExecutorName, Membership, Origin } from '#protocol/agents/messages.ts';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
+import { type AccountId, decodeAccount } from '#protocol/auth/accounts.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { ExecutorProgram } from '#protocol/frameworks/executor-api.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
@@ -13,6 +14,8 @@ export interface AssignedTask {
   readonly info: TaskInfo;
   /** Absent for the user `local`. */
   readonly owner?: string;
+  /** `info.command.user` looks like a uid, but is a name. Read the two with `getTaskAccount`. */
+  readonly hasNumericName?: true;
   readonly executor: ExecutorName | 'custom';
   /** The task was launched as revocable. Its attempt may have been promoted since. */
   readonly revocable?: boolean;
@@ -31,6 +34,17 @@ export interface AssignedTask {
   readonly bootId?: string | undefined;
   /** Chosen by the agent. Undefined on a host without GPUs. */
   readonly gpus?: AssignedGpus;
+}
+
+/**
+ * Returns undefined for the agent's own account. A task that release 1.3 has checkpointed never has
+ * `hasNumericName`, which is right: that release has started its process under the uid.
+ */
+export function getTaskAccount({
+  info,
+  hasNumericName,
+}: Pick<AssignedTask, 'info' | 'hasNumericName'>): AccountId | undefined {
+  return decodeAccount(info.command!.user, !hasNumericName);
 }
 
 export interface AssignedVolume {

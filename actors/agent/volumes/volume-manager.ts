@@ -9,6 +9,7 @@ import type { LaunchFailure } from '../../ports/processes.ts';
 import type { VolumeDirectories } from '../../ports/volume-directories.ts';
 import { type Attempt, getKillGraceMs, isLive } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
+import { getTaskAccount } from '../model/task.ts';
 import { SHARED_PREFIX } from './task-volumes.ts';
 
 const MIB = 1024 * 1024;
@@ -97,7 +98,7 @@ export class VolumeManager {
     else {
       const missing = findMissing(attempt, directories);
       if (missing !== undefined) clock.after(0, () => failed(missing));
-      else directories.create(getVolumeIds([attempt]), attempt.task!.info.command!.user, onCreated);
+      else directories.create(getVolumeIds([attempt]), getTaskAccount(attempt.task!), onCreated);
     }
   }
 

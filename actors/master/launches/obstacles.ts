@@ -2,9 +2,11 @@
  * What each agent has last answered about a prerequisite, in a probe or by rejecting a launch. Tasks
  * avoid an agent that lacks one of theirs until a probe succeeds there (decision 140).
  */
+
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { AgentMessages, StatusUpdate } from '#protocol/agents/messages.ts';
 import type { Obstacle, Prerequisite, ProbeAnswer } from '#protocol/agents/prerequisites.ts';
+import { decodeAccount } from '#protocol/auth/accounts.ts';
 import type { AgentId, Epoch } from '#protocol/core/ids.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { LaunchObstacles } from '../../client/system/launch-host.ts';
@@ -144,9 +146,9 @@ export class ObstacleTracker implements LaunchObstacles {
     const request = this.requests.get(requestId);
     if (request === undefined) return;
     // An agent of release 1.2 requires a path.
-    const { kind, account, path = '' } = request.entry.prerequisite;
-    const message = { type: 'probeDirectory', requestId, kind, account, path, markerFile } as const;
-    this.deps.messenger.send(agentId, message);
+    const { kind, account, isUid, path = '' } = request.entry.prerequisite;
+    const probe = { requestId, kind, account, isUid, path, markerFile };
+    this.deps.messenger.send(agentId, { type: 'probeDirectory', ...probe });
   }
 
   onReply(reply: AgentMessages['directoryProbed']): void {
@@ -157,10 +159,10 @@ export class ObstacleTracker implements LaunchObstacles {
     if (reply.fingerprint && this.deps.hosts.findAgent(agentId))
       this.lastProved.set(getAgentName(agentId), entry.prerequisite);
     // Every probe also tells about its account.
-    const { kind, account, isUnproved } = entry.prerequisite;
+    const { kind, account, isUid, isUnproved } = entry.prerequisite;
     if (kind !== 'directory' || account === undefined || (error && !obstacle)) return;
     const answer = obstacle?.kind === 'account' ? { obstacle } : {};
-    this.record(this.use({ kind: 'account', account, isUnproved }), agentId, answer, atMs);
+    this.record(this.use({ kind: 'account', account, isUid, isUnproved }), agentId, answer, atMs);
   }
 
   /** Records a rejection. Returns a failure instead if the user has named what no agent has. */
@@ -299,8 +301,8 @@ export class ObstacleTracker implements LaunchObstacles {
   }
 }
 
-function toKey({ kind, account, path }: Prerequisite): string {
-  return JSON.stringify([kind, account, path]);
+function toKey({ kind, account, isUid, path }: Prerequisite): string {
+  return JSON.stringify([kind, decodeAccount(account, isUid), path]);
 }
 
 /** No task goes to an agent that has never had its directory, so that needs no further probe. */

@@ -5,7 +5,7 @@
 
 import { agentStatusMachine } from '#machines/scheduling/agent-status.ts';
 import type { AgentInfo, AgentMessages } from '#protocol/agents/messages.ts';
-import { canRunAs } from '#protocol/auth/accounts.ts';
+import { type AccountId, canRunAs } from '#protocol/auth/accounts.ts';
 import type { AgentView, LendingView } from '#protocol/cluster/cluster-api.ts';
 import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { isSupported } from '#protocol/core/formats.ts';
@@ -186,7 +186,7 @@ export class AgentRegistry {
   }
 
   /** Whether there are agents, and none can run tasks as this account. */
-  noneRunsAs(account: string): boolean {
+  noneRunsAs(account: AccountId): boolean {
     for (const { info } of this.agents.values()) if (canRunAs(info?.account, account)) return false;
     return this.agents.size > 0;
   }

@@ -28,7 +28,7 @@ export const executionFields = {
     .optional()
     .describe('The working directory, as a path on the agent; default: the sandbox'),
   ...processSettingFields,
-  user: accountName.optional().describe('Account to run as, by name or number'),
+  user: accountName.optional().describe('Account to run as, by name; root may also give a uid'),
   uris: urisRequest.optional(),
   volumes: namedVolumes
     .optional()

@@ -2,7 +2,9 @@
  * Public schemas for task files: the output and artifact fields of a request, and the agent's file
  * API (decision 30).
  */
+
 import { z } from 'zod';
+import type { AccountId } from '../../auth/accounts.ts';
 import type { SessionUser } from '../../auth/user-api.ts';
 import { limits } from '../../core/limits.ts';
 import { isPattern, PATTERNS_EXPECTED } from './file-patterns.ts';
@@ -74,13 +76,19 @@ export interface InputSource {
  */
 export type Grant = { readonly agentId: string; readonly untilMs: number } & Granted;
 export type Granted =
-  | ({ readonly to: 'attempt'; readonly grantee?: SessionUser } & AttemptLocation)
+  | (AttemptLocation & {
+      readonly to: 'attempt';
+      readonly grantee?: SessionUser;
+      /** These two are the result of `encodeAccount`. */
+      readonly user?: string | undefined;
+      readonly isUid?: true | undefined;
+    })
   | { readonly to: 'artifacts'; readonly submission: string };
 
 /** The location and owner of an attempt's files. */
 export interface AttemptLocation {
   readonly attemptId: string;
-  readonly user?: string | undefined;
+  readonly user?: AccountId | undefined;
   readonly directory?: string | undefined;
   readonly output?: OutputFiles | undefined;
   /** The attempt's volumes: each id, and the path at which the task sees the volume. */

@@ -25,6 +25,7 @@ import type {
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import type { ProbeAnswer } from '#protocol/agents/prerequisites.ts';
 import { REVOCABLE_ATTRIBUTE, REVOCABLE_IMAGES_ATTRIBUTE } from '#protocol/agents/revocation.ts';
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
@@ -383,9 +384,9 @@ export class ContainerProcesses extends LinuxProcesses {
   }
 
   /** Resolves with undefined for the agent's own account. Rejects with LAUNCH_FAILED. */
-  private async resolveOtherUser(name: string | undefined): Promise<User | undefined> {
-    if (name === undefined) return undefined;
-    const found = await new Promise<UserLookupResult>((done) => this.users.find(name, done));
+  private async resolveOtherUser(account: AccountId | undefined): Promise<User | undefined> {
+    if (account === undefined) return undefined;
+    const found = await new Promise<UserLookupResult>((done) => this.users.find(account, done));
     if ('failure' in found) throw new MesozooError('LAUNCH_FAILED', found.failure);
     if (found.uid === process.getuid!()) return undefined;
     if (process.getuid!() === 0) return found;

@@ -5,6 +5,7 @@
  */
 
 import { type ChildProcess, fork } from 'node:child_process';
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import { type ErrorBody, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
@@ -41,7 +42,7 @@ export class ReaderPool {
   private isClosed = false;
 
   /** Without an account, reads as the agent's own. `lookupCode` is that of a failed lookup. */
-  forAccount(account: string | undefined, lookupCode?: ErrorCode): Read {
+  forAccount(account: AccountId | undefined, lookupCode?: ErrorCode): Read {
     const call = async (name: keyof Operations, args: readonly unknown[]) => {
       const user = await this.resolveOtherUser(account, lookupCode);
       // Retry once: the account can kill the reader, or it may have hung on another request.
@@ -61,7 +62,7 @@ export class ReaderPool {
    * switch to the account.
    */
   async resolveOtherUser(
-    account: string | undefined,
+    account: AccountId | undefined,
     lookupCode: ErrorCode = 'NO_FILE',
   ): Promise<User | undefined> {
     // The agent's own account may be missing from the user database.

@@ -1,5 +1,9 @@
 /** Looks up users through the system's name service (files, LDAP, …), and caches the results. */
+
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';
+import type { AccountId } from '#protocol/auth/accounts.ts';
+import { getCurrentAccount } from '../../auth/current-account.ts';
+import { buildLookupArgs, NOT_FOUND_STATUS } from '../../auth/passwd.ts';
 import { runProgram } from '../wrapper/launcher.ts';
 
 export interface User {
@@ -17,8 +21,8 @@ const TIMED_OUT = 142;
 const LOOKUP_OPTIONS = { timeoutSeconds: 10 };
 
 export class UserResolver {
-  private readonly cache = new Map<string, { readonly user: User; readonly atMs: number }>();
-  private readonly pending = new Map<string, Promise<UserLookupResult>>();
+  private readonly cache = new Map<AccountId, { readonly user: User; readonly atMs: number }>();
+  private readonly pending = new Map<AccountId, Promise<UserLookupResult>>();
   private readonly lookUp: typeof lookUp;
 
   constructor(nameService = lookUp) {
@@ -26,23 +30,24 @@ export class UserResolver {
   }
 
   /** For a task that already runs as the account: its checks and steps need no name service. */
-  findKnown(name: string, done: (result: UserLookupResult) => void): void {
-    const known = this.cache.get(name);
-    if (known === undefined) this.find(name, done);
+  findKnown(account: AccountId, done: (result: UserLookupResult) => void): void {
+    const known = this.cache.get(account);
+    if (known === undefined) this.find(account, done);
     else done(known.user);
   }
 
-  find(name: string, done: (result: UserLookupResult) => void): void {
-    const cache = this.cache.get(name);
+  find(account: AccountId, done: (result: UserLookupResult) => void): void {
+    const cache = this.cache.get(account);
     if (cache !== undefined && performance.now() - cache.atMs < CACHE_TTL_MS) {
       done(cache.user);
       return;
     }
-    const pending = this.pending.get(name) ?? this.lookUp(name);
-    this.pending.set(name, pending);
+    const pending = this.pending.get(account) ?? this.lookUp(account);
+    this.pending.set(account, pending);
     void pending.then((result) => {
-      this.pending.delete(name);
-      if (!('failure' in result)) this.cache.set(name, { user: result, atMs: performance.now() });
+      this.pending.delete(account);
+      if (!('failure' in result))
+        this.cache.set(account, { user: result, atMs: performance.now() });
       done(result);
     });
   }
@@ -58,18 +63,32 @@ function toFailure(failure: string, isMissing?: true): UserLookupResult {
   return { failure, obstacle: { kind: 'account', message: failure, isMissing } };
 }
 
-async function lookUp(name: string): Promise<UserLookupResult> {
+async function lookUp(account: AccountId): Promise<UserLookupResult> {
   const failed = ({ status, output }: { status: number; output: string }) => {
     const cause = status === TIMED_OUT ? 'the name service does not answer' : output.trim();
-    return toFailure(`the user "${name}" could not be looked up: ${cause || `status ${status}`}`);
+    return toFailure(
+      `the user "${account}" could not be looked up: ${cause || `status ${status}`}`,
+    );
   };
-  const entry = await runProgram(['getent', 'passwd', '--', name], LOOKUP_OPTIONS);
-  if (entry.status === 2) return toFailure(`the user "${name}" does not exist on this agent`, true);
+  // The agent's own account needs no entry, as in a container with an arbitrary uid.
+  if (account === process.getuid!() || account === getCurrentAccount())
+    return { uid: process.getuid!(), gid: process.getgid!(), groups: process.getgroups!() };
+  const entry = await runProgram(['perl', ...buildLookupArgs(account)], LOOKUP_OPTIONS);
+  if (entry.status === NOT_FOUND_STATUS) {
+    // Whoever may choose a uid may choose any account, and so also one whose name is that number.
+    if (typeof account === 'number') return lookUp(String(account));
+    return toFailure(`the user "${account}" does not exist on this agent`, true);
+  }
   // name:password:uid:gid:…
-  const [, login, uid, gid] = /^([^:\n]+):[^:]*:(\d+):(\d+):/m.exec(entry.output) ?? [];
-  if (entry.status !== 0 || login === undefined) return failed(entry);
-  const member = await runProgram(['id', '-G', '--', login], LOOKUP_OPTIONS);
-  const [groups] = /^\d+( \d+)*$/m.exec(member.output) ?? [];
-  if (member.status !== 0 || groups === undefined) return failed(member);
-  return { uid: Number(uid), gid: Number(gid), groups: groups.split(' ').map(Number) };
+  const [, name, uid, gid] = /^([^:\n]+):[^:]*:(\d+):(\d+):/m.exec(entry.output) ?? [];
+  if (entry.status !== 0 || name === undefined) return failed(entry);
+  // A directory service may ignore case or know aliases, so that "ROOT" finds root.
+  if (typeof account === 'string' && name !== account)
+    return toFailure(`the user "${account}" does not exist on this agent, only "${name}"`, true);
+  // Unlike `id`, this takes its argument only as a name. It prints the name, and the other groups.
+  const member = await runProgram(['getent', 'initgroups', '--', name], LOOKUP_OPTIONS);
+  const line = member.output.split('\n').find((each) => each.startsWith(name));
+  if (member.status !== 0 || line === undefined) return failed(member);
+  const groups = new Set([gid, ...(line.slice(name.length).match(/\d+/g) ?? [])]);
+  return { uid: Number(uid), gid: Number(gid), groups: [...groups].map(Number) };
 }

@@ -2,10 +2,12 @@
  * Probes an account and a directory. Each probe has a process of its own (probe.pl), so one that
  * hangs delays no other, and it is not repeated until that process has ended.
  */
+
 import { text } from 'node:stream/consumers';
 import { getSystemErrorName } from 'node:util';
 import type { ProbeRequest } from '#actors/ports/processes.ts';
 import type { Obstacle, Prerequisite, ProbeAnswer } from '#protocol/agents/prerequisites.ts';
+import { decodeAccount } from '#protocol/auth/accounts.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { formatOwner, type UserLookupResult, type UserResolver } from '../host/users.ts';
 import { forkAs } from '../wrapper/launcher.ts';
@@ -42,7 +44,8 @@ export class Prober {
 
   /** Never rejects. */
   async probe(request: ProbeRequest): Promise<ProbeAnswer> {
-    const { kind, account = this.currentAccount, path = this.sandboxes, markerFile = '' } = request;
+    const { kind, path = this.sandboxes, markerFile = '' } = request;
+    const account = decodeAccount(request.account, request.isUid) ?? this.currentAccount;
     // The agent's own account may be missing from the user database.
     const user = await new Promise<UserLookupResult | undefined>((found) =>
       account === this.currentAccount ? found(undefined) : this.users.find(account, found),

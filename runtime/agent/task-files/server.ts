@@ -6,6 +6,7 @@
 import { resolve } from 'node:path';
 import type { z } from 'zod';
 import type { Seal } from '#actors/shared/auth/seal.ts';
+import { decodeAccount } from '#protocol/auth/accounts.ts';
 import { decode, detectFormat, encode, toJsonData } from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -114,14 +115,15 @@ export class FileServer {
   private execute(request: Request, grant: Grant, channel: Channel): Promise<object> {
     const { store, readers, getRoots, expandPattern, runAsRoot } = this.deps;
     if (grant.to === 'attempt') {
-      const read = readers.forAccount(grant.user);
+      const account = decodeAccount(grant.user, grant.isUid);
+      const read = readers.forAccount(account);
       const roots = getRoots(grant);
       const mounts = grant.volumes?.map(({ id, path }) => ({
         directory: locateVolume(this.deps.volumes, id),
         path,
       }));
       const openClosed = async (path: string, error: unknown) => {
-        const isRoot = process.getuid!() === 0 && !(await readers.resolveOtherUser(grant.user));
+        const isRoot = process.getuid!() === 0 && !(await readers.resolveOtherUser(account));
         const file = !isRoot && runAsRoot && findClosedFile(runAsRoot, roots, path, mounts ?? []);
         if (!file) throw error;
         return file;

@@ -198,10 +198,10 @@ export class LocalTaskFiles implements TaskFiles {
       (failure) => done({ failure }),
     );
 
-  readonly fetchUris: TaskFiles['fetchUris'] = ({ info, ...fetch }, done) =>
+  readonly fetchUris: TaskFiles['fetchUris'] = ({ info, user: account, ...fetch }, done) =>
     this.transfer(
       async (signal) => {
-        const { uris = [], user: account } = info.command!;
+        const { uris = [] } = info.command!;
         const user = await this.readers.resolveOtherUser(account);
         return this.fetcher.fetch(
           { ...fetch, uris, user, reserved: this.listPayloadNames(info) },
@@ -373,7 +373,7 @@ export class LocalTaskFiles implements TaskFiles {
   ];
 
   private readonly expandPattern = ({ user }: AttemptLocation, pattern: string): string =>
-    finishPattern(pattern, user ?? this.account);
+    finishPattern(pattern, String(user ?? this.account));
 
   private readonly warn = ({ message }: Error): void =>
     this.ports.log.warn('failed to serve or remove task files', { reason: message });

@@ -9,6 +9,7 @@ import { textResponse } from '#actors/shared/http/responses.ts';
 import { deriveContainerId } from '#actors/shared/scheduler/container-status.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { AttemptRecord } from '../../attempts/attempt-history.ts';
+import { getTaskAccount } from '../../model/task.ts';
 import type { AgentContext } from '../context/context.ts';
 import { type ExecutorView, groupByExecutor } from './executors.ts';
 
@@ -55,9 +56,13 @@ export function locate(
     root += `/${name}`;
     const record = paths.get(root);
     if (record === undefined) continue;
-    const { attemptId, info } = record;
+    const { attemptId } = record;
     context.sandboxes.markRead(attemptId);
-    const where = { attemptId, user: info.command!.user, path: names.slice(index + 1).join('/') };
+    const where = {
+      attemptId,
+      user: getTaskAccount(record),
+      path: names.slice(index + 1).join('/'),
+    };
     return { files: context.ports.files!.sandboxes, where };
   }
   reply(fileErrorResponse({ refused: 'missing' }, requested));

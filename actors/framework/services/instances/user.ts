@@ -1,6 +1,12 @@
 /** Decides as whom a version's image runs, and explains that decision (decision 128). */
 
-import { isAccount, isRoot } from '#protocol/auth/accounts.ts';
+import {
+  type AccountId,
+  isAccount,
+  isRoot,
+  parseRequestedAccount,
+  parseUid,
+} from '#protocol/auth/accounts.ts';
 import type { ContainerUser } from '#protocol/services/spec/container-user.ts';
 import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
 import { type Definition, hasWorked, listLiveVersions, type Service } from '../model/records.ts';
@@ -39,15 +45,17 @@ export function explainUser(deps: Deps, definition: Definition, owner: string): 
   const ordinary = findOrdinaryAccount(deps, { owner, definition });
   const isOverridden = getParameterValues(request.container?.parameters, 'user').length > 0;
   if (ordinary === undefined && (containerUser === 'auto' || isOverridden)) return;
-  const account = request.user ?? deps.getAccount(owner);
+  const account = parseRequestedAccount(request.user, owner, deps.getAccount(owner));
   const expected = image.declarations.user ?? 'root';
-  if (account !== undefined && isRoot(account) && isRoot(expected.split(':')[0]!)) return;
+  const declared = expected.split(':')[0]!;
+  if (account !== undefined && isRoot(account) && isRoot(parseUid(declared) ?? declared)) return;
   return `the image expects to run as ${expected}, but runs as the account ${account ?? 'of the agent'}; to change that, set runAs: image`;
 }
 
 /** Returns the service's account, unless that is root or the agents' own, for which `auto` suffices. */
-function findOrdinaryAccount(deps: Deps, task: NextTask): string | undefined {
-  const account = task.definition.request.user ?? deps.getAccount(task.owner);
+function findOrdinaryAccount(deps: Deps, task: NextTask): AccountId | undefined {
+  const { owner, definition } = task;
+  const account = parseRequestedAccount(definition.request.user, owner, deps.getAccount(owner));
   if (account === undefined || isRoot(account)) return undefined;
   const agents = listAllowedAgents(deps, [task], IMPLIED_RULES);
   const isOwn = agents.length > 0 && agents.every((agent) => isAccount(agent.account, account));

@@ -7,6 +7,7 @@ import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
+import { encodeAccount, parseRequestedAccount } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
@@ -55,7 +56,8 @@ export function grantTaskFiles(
   const rankAttempt = (attempt.ranks ?? [attempt])[rank];
   if (rankAttempt === undefined)
     throw new MesozooError('BAD_REQUEST', `rank: task ${id} has no rank ${rank}`);
-  const user = request.user ?? deps.getAccount(task.owner);
+  const account = parseRequestedAccount(request.user, task.owner, deps.getAccount(task.owner));
+  const { account: user, isUid } = encodeAccount(account);
   const grantee = {
     name,
     asOperator: name !== task.owner,
@@ -65,6 +67,7 @@ export function grantTaskFiles(
     to: 'attempt',
     attemptId: rankAttempt.attemptId,
     user,
+    isUid,
     directory: request.cwd,
     volumes: request.volumes?.flatMap(({ name: volume, path = volume }) => {
       const volumeId = deps.getVolumeId(volume, task.owner);

@@ -2,6 +2,7 @@
 
 import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
+import { encodeAccount, parseRequestedAccount } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
@@ -11,22 +12,23 @@ export function listPrerequisites(host: LaunchHost, task: Task): Prerequisite[] 
   const { directoryAgents, payload, owner } = getSubmittedTask(task);
   const own = host.getAccount(owner);
   // A probe must not act as an account that the owner may not use.
-  const account = owner === LOCAL_USER ? (user ?? own) : (own ?? user);
+  const account = owner === LOCAL_USER ? parseRequestedAccount(user, owner, own) : (own ?? user);
+  const encoded = encodeAccount(account);
   const all: Prerequisite[] = [];
-  if (account !== undefined) all.push({ kind: 'account', account, isUnproved: account !== own });
+  if (account !== undefined) all.push({ kind: 'account', ...encoded, isUnproved: account !== own });
   const isUnproved = directoryAgents === undefined;
   // A container's directory may exist only inside one of its mounts.
   const kind = isUnproved && (sandbox || image !== undefined) ? 'fileSystem' : 'directory';
-  if (cwd !== undefined) all.push({ kind, account, path: cwd, isUnproved });
+  if (cwd !== undefined) all.push({ kind, ...encoded, path: cwd, isUnproved });
   const others = [output?.stdout, output?.stderr]
     .map((pattern) => getFixedDirectory(pattern, cwd))
     .concat(container?.mounts?.map(({ source }) => source) ?? []);
   for (const path of new Set(others))
-    if (path?.startsWith('/') && path !== cwd) all.push({ kind: 'fileSystem', account, path });
+    if (path?.startsWith('/') && path !== cwd) all.push({ kind: 'fileSystem', ...encoded, path });
   // Any other task enters its sandbox before its account changes.
   const usesSandboxPath = sandbox || volumes?.length || (cwd && payload?.files.length);
   if (image !== undefined) all.push({ kind: 'engine' });
-  else if (account !== undefined && usesSandboxPath) all.push({ kind: 'sandbox', account });
+  else if (account !== undefined && usesSandboxPath) all.push({ kind: 'sandbox', ...encoded });
   return all;
 }
 

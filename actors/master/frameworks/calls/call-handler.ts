@@ -3,7 +3,7 @@
 import type { LendingFields, PlacementRequest } from '#actors/client/system/launch-host.ts';
 import { requirePriority } from '#actors/shared/auth/caller.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
-import { canRunAs } from '#protocol/auth/accounts.ts';
+import { type AccountId, canRunAs, parseRequestedAccount } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
@@ -377,10 +377,11 @@ function resolveRoles(
  */
 function resolveAccount(
   { users, agents, hosts, leader }: CallHandlerDeps,
-  requested: string | undefined,
+  text: string | undefined,
   owner: string,
-): string | undefined {
-  if (requested === undefined) return users.getAccount(owner);
+): AccountId | undefined {
+  const requested = parseRequestedAccount(text, owner, users.getAccount(owner));
+  if (text === undefined || requested === undefined) return requested;
   if (!leader.isSettled() || !agents.noneRunsAs(requested)) return requested;
   const mayWait = hosts.listAbsentAgents().some(({ account }) => canRunAs(account, requested));
   return mayWait ? requested : undefined;

@@ -63,7 +63,9 @@ export function getClassKey(demands: Demands): string {
     ? ''
     : JSON.stringify([others, constraints, isSpread && kind, gang, exclusive]);
   const size = `${cpus}${unnamed?.cpus ? '?' : ''} ${mem}${unnamed?.mem ? '?' : ''}`;
-  return `${size} ${disk} ${gpus} ${ports} ${placement ?? ''}${rest} ${demands.account ?? ''}`;
+  // The name "1000" and the uid 1000 fit different agents.
+  const account = typeof demands.account === 'number' ? `:${demands.account}` : demands.account;
+  return `${size} ${disk} ${gpus} ${ports} ${placement ?? ''}${rest} ${account ?? ''}`;
 }
 
 export class EquivalenceClass implements PlacementPredicate, Demand {

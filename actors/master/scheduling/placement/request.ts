@@ -1,5 +1,6 @@
 /** The allocator's input (requests and offer-based frameworks) and output (placements). */
 
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
@@ -21,7 +22,7 @@ export interface PendingRequest extends RequestedResources {
   readonly order: number;
   readonly constraints: readonly Constraint[];
   /** The Unix account that the task runs as. */
-  readonly account?: string | undefined;
+  readonly account?: AccountId | undefined;
   /** Requests of the same kind count against each other in `unique` and `atMost` constraints. */
   readonly kind?: string | undefined;
   /** Prefers the fullest or the emptiest agent. preference.ts has the default. */
