@@ -5,10 +5,12 @@
  */
 
 import { type ChildProcess, fork } from 'node:child_process';
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import { type ErrorBody, type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
 import { getProgramArgs } from '../../process/programs.ts';
+import { buildForkOptions } from '../host/user-processes.ts';
 import { type User, UserResolver } from '../host/users.ts';
 import type { operations } from './operations.ts';
 
@@ -40,7 +42,7 @@ export class ReaderPool {
   private isClosed = false;
 
   /** Without an account, reads as the agent's own. `lookupCode` is that of a failed lookup. */
-  forAccount(account: string | undefined, lookupCode?: ErrorCode): Read {
+  forAccount(account: AccountId | undefined, lookupCode?: ErrorCode): Read {
     const call = async (name: keyof Operations, args: readonly unknown[]) => {
       const user = await this.resolveOtherUser(account, lookupCode);
       // Retry once: the account can kill the reader, or it may have hung on another request.
@@ -60,7 +62,7 @@ export class ReaderPool {
    * switch to the account.
    */
   async resolveOtherUser(
-    account: string | undefined,
+    account: AccountId | undefined,
     lookupCode: ErrorCode = 'NO_FILE',
   ): Promise<User | undefined> {
     // The agent's own account may be missing from the user database.
@@ -97,14 +99,13 @@ class Reader {
   private lastId = 0;
 
   constructor(user: User | undefined, ended: () => void) {
-    const account = user === undefined ? [] : [String(user.uid), String(user.gid)];
+    const account = user === undefined ? [] : [String(user.uid)];
     const [file, source] = getProgramArgs('file-reader');
     // The reader inherits no variables; the agent's environment may hold secrets.
     this.child = fork(file, [source, ...account], {
-      cwd: '/',
+      ...buildForkOptions(user, 3),
       // Each call that hangs occupies a thread, and must not delay the account's other directories.
       env: { UV_THREADPOOL_SIZE: '64' },
-      execArgv: [],
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });

@@ -6,11 +6,13 @@
  * a connection, and would admit every user if the answer were root. So a small process with the
  * task's account makes the connection, and relays it (../wrapper/connection.pl).
  */
+
 import { lookup } from 'node:dns/promises';
 import { connect, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { getSystemErrorName } from 'node:util';
 import ipaddr from 'ipaddr.js';
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatOwner, type UserLookupResult, type UserResolver } from '../host/users.ts';
 import { forkAs } from '../wrapper/launcher.ts';
@@ -20,14 +22,14 @@ const RELAYS_PER_ACCOUNT_MAX = 1024;
 
 export interface ConnectionOrigin {
   /** The task's account; undefined for the agent's own. */
-  readonly account: string | undefined;
+  readonly account: AccountId | undefined;
   /** A process of a rootless container, whose network the host has no route to. */
   readonly insidePid?: number | undefined;
 }
 
 export class TaskConnector {
   private readonly users: UserResolver;
-  private readonly relayCounts = new Map<string | undefined, number>();
+  private readonly relayCounts = new Map<AccountId | undefined, number>();
 
   constructor(users: UserResolver) {
     this.users = users;

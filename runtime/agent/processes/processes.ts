@@ -5,6 +5,7 @@
  * The wrapper reports the exit to the agent process that launched the command; adopted.ts polls all
  * other commands.
  */
+
 import { lstatSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Logger, TcpEnds } from '#actors/ports/actor.ts';
@@ -21,6 +22,7 @@ import type {
   Recipients,
 } from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { wrapSocketAsPipe } from '../../net/pipe.ts';
@@ -273,7 +275,7 @@ export class LinuxProcesses implements Processes {
     return command;
   }
 
-  probe(account: string | undefined, target: ProbeTarget, done: (result: ProbeResult) => void) {
+  probe(account: AccountId | undefined, target: ProbeTarget, done: (result: ProbeResult) => void) {
     const origin = { account, insidePid: this.findNetworkPid(target) };
     return probe(target, () => this.connector.connect(origin, target.host, target.port), done);
   }
