@@ -18,6 +18,8 @@ export type UserLookupResult = User | { readonly failure: string; readonly obsta
 const CACHE_TTL_MS = 5_000;
 /** The status of a program that SIGALRM has ended. */
 const TIMED_OUT = 142;
+/** A status of getent(1). */
+const UNKNOWN_DATABASE = 1;
 const LOOKUP_OPTIONS = { timeoutSeconds: 10 };
 
 export class UserResolver {
@@ -86,9 +88,17 @@ async function lookUp(account: AccountId): Promise<UserLookupResult> {
   if (typeof account === 'string' && name !== account)
     return toFailure(`the user "${account}" does not exist on this agent, only "${name}"`, true);
   // Unlike `id`, this takes its argument only as a name. It prints the name, and the other groups.
-  const member = await runProgram(['getent', 'initgroups', '--', name], LOOKUP_OPTIONS);
-  const line = member.output.split('\n').find((each) => each.startsWith(name));
+  let member = await runProgram(['getent', 'initgroups', '--', name], LOOKUP_OPTIONS);
+  let line = member.output
+    .split('\n')
+    .find((each) => each.startsWith(name))
+    ?.slice(name.length);
+  // Only glibc's getent has that database. `id` tries the name first, and we know that it exists.
+  if (member.status === UNKNOWN_DATABASE) {
+    member = await runProgram(['id', '-G', '--', name], LOOKUP_OPTIONS);
+    line = /^\d+( \d+)*$/m.exec(member.output)?.[0];
+  }
   if (member.status !== 0 || line === undefined) return failed(member);
-  const groups = new Set([gid, ...(line.slice(name.length).match(/\d+/g) ?? [])]);
+  const groups = new Set([gid, ...(line.match(/\d+/g) ?? [])]);
   return { uid: Number(uid), gid: Number(gid), groups: [...groups].map(Number) };
 }
