@@ -37,7 +37,7 @@ import { ReaderPool } from '../file-readers/reader-pool.ts';
 import { measureDiskSpace } from '../host/disk-space.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
 import { OutputRotator } from '../rotation/rotation.ts';
-import { adjustReserve } from '../sandbox/disk-reserve.ts';
+import { adjustReserve, freeDisk } from '../sandbox/disk-reserve.ts';
 import { getWorkDirectory } from '../sandbox/layout.ts';
 import { ArtifactStore } from './artifact-store.ts';
 import {
@@ -91,6 +91,7 @@ export class LocalTaskFiles implements TaskFiles {
   private readonly readers = new ReaderPool();
   private readonly account = getCurrentAccount();
   private readonly transfers = new Set<AbortController>();
+  private freeing: Promise<void> | undefined;
   private opened:
     | {
         agentId: string;
@@ -217,11 +218,27 @@ export class LocalTaskFiles implements TaskFiles {
       adjustReserve(this.options.data);
       if (missingBytes() === 0) return 0;
       this.fetcher.cache.evict(missingBytes());
+      this.freeFullDisk();
       return missingBytes();
     } catch (error) {
       this.warn(error as Error);
       return 0;
     }
+  }
+
+  /**
+   * A task has filled the disk and ended, and the coords on that disk have stopped. Its sandbox would
+   * be removed only once a master has acknowledged its end, and no master leads until there is space.
+   * So we delete its files now, unless they may still be needed for artifacts.
+   */
+  private freeFullDisk(): void {
+    if (this.transfers.size > 0) return;
+    const { data, sandboxes } = this.options;
+    this.freeing ??= freeDisk(data, sandboxes, this.ports.log)
+      .catch(this.warn)
+      .finally(() => {
+        this.freeing = undefined;
+      });
   }
 
   finalize(exit: AttemptExit, done: (failure: string | undefined) => void): Transfer {
