@@ -2,33 +2,20 @@
  * Accounts whose names look like numbers, on a cluster that root has started carelessly. The accounts
  * exist only in the mount namespaces of this test.
  */
-import { execFile } from 'node:child_process';
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { promisify } from 'node:util';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { wrapWithUser } from '#runtime/agent/host/user-processes.ts';
 import { tryRead } from '#runtime/basics/try-read.ts';
-import { reservePortOffset } from '../support/nats-server.ts';
+import { root, startTrustCluster, type TrustCluster } from './cluster.ts';
 import {
   buildExpectedReport,
-  expectOnlyListedInheritance,
   parseReport,
   REPORT_PROGRAM,
   wrapWithInheritance,
 } from './inheritance.ts';
 
-const root = resolve(import.meta.dirname, '../..');
 const ADA = 41_001;
 /** Each account has a group of its own, with the same number. */
 const UIDS = {
@@ -44,34 +31,16 @@ const NAMELESS = 41_008;
 /** Only ada belongs to it. */
 const LAB = 41_100;
 let directory: string;
-let offset: number;
+let cluster: TrustCluster;
 
 const getAccount = (name: string) => {
   const uid = UIDS[name]!;
   return { uid, gid: uid, groups: name === 'ada' ? [uid, LAB] : [uid] };
 };
 
-/** The clone may be inaccessible to the accounts, so it is mounted elsewhere. */
-async function run(argv: readonly string[]): Promise<string> {
-  const script = `mount --bind passwd /etc/passwd && mount --bind group /etc/group &&
-mount --rbind "$0" clone && exec "$@"`;
-  const env = {
-    PATH: process.env.PATH,
-    HOME: '/nonexistent',
-    MESOZOO_NATS: `nats://127.0.0.1:${4222 + offset}`,
-  };
-  const args = ['--mount', 'sh', '-c', script, root, ...argv];
-  return (await promisify(execFile)('unshare', args, { env, cwd: directory })).stdout.trim();
-}
-
-const asRoot = (...args: string[]) => run([join(root, 'cli/mesozoo'), ...args]);
-const asUid =
-  (uid: number) =>
-  (...args: string[]) => {
-    // setpriv would take plain digits for a name.
-    const ids = [`--reuid=+${uid}`, `--regid=+${uid}`, '--clear-groups'];
-    return run(['setpriv', ...ids, join(directory, 'clone/cli/mesozoo'), ...args]);
-  };
+const run: TrustCluster['run'] = (argv) => cluster.run(argv);
+const asRoot = (...args: string[]) => cluster.asRoot(...args);
+const asUid = (uid: number) => cluster.asUid(uid);
 const as = (name: string) => asUid(UIDS[name]!);
 
 /** Returns the processes whose arguments name the test's directory. */
@@ -83,26 +52,12 @@ function listClusterPids(): string[] {
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'mesozoo-numeric-accounts-'));
-  chmodSync(directory, 0o777);
-  mkdirSync(join(directory, 'clone'));
   const accounts = [...Object.entries(UIDS), ['ada', SECOND_ADA] as const];
-  const extend = (file: string, lines: string[]) => {
-    const text = `${readFileSync(`/etc/${file}`, 'utf8')}${lines.join('\n')}\n`;
-    writeFileSync(join(directory, file), text);
-  };
-  extend(
-    'passwd',
-    accounts.map(([name, uid]) => `${name}:x:${uid}:${uid}::/nonexistent:/bin/sh`),
-  );
-  extend('group', [...accounts.map(([name, uid]) => `${name}:x:${uid}:`), `lab:x:${LAB}:ada`]);
-  offset = await reservePortOffset(1, [4222, 5050, 5051, 5150, 5151, 5251]);
-  const up = [join(root, 'cli/mesozoo'), 'up', '--detach', '--no-example', '--coords', '1'];
-  const place = ['--data', join(directory, 'data'), '--port-offset', String(offset)];
-  await run(wrapWithInheritance([...up, ...place], directory));
+  cluster = await startTrustCluster({ directory, accounts, groups: [`lab:x:${LAB}:ada`] });
 }, 300_000);
 
 afterAll(async () => {
-  await asRoot('down', '--data', 'data');
+  await cluster?.stop();
   rmSync(directory, { recursive: true });
 });
 
@@ -163,11 +118,6 @@ it.each([
 process.setuid(${uid}); console.log(getCurrentAccount());`;
   expect(await run([process.execPath, '--input-type=module', '-e', program])).toBe(name);
 });
-
-it.each(['ada', `${ADA}`])(
-  'a task, a check and an exec command of "%s" inherit only the list',
-  (name) => expectOnlyListedInheritance(as(name), getAccount(name), directory),
-);
 
 it('a program that the agent runs for an account inherits only the list', async () => {
   const account = getAccount('ada');

@@ -1,4 +1,4 @@
-"""Writes a line of JSON to RECORD for each open(2) on a mount, until standard input ends.
+"""Writes a line of JSON to RECORD for each open(2) on a file system, until standard input ends.
 
     python3 record-opens.py MOUNT RECORD
 
@@ -14,14 +14,14 @@ import struct
 import sys
 
 FAN_CLOEXEC, FAN_CLASS_CONTENT, FAN_REPORT_TID = 0x1, 0x4, 0x100
-FAN_MARK_ADD, FAN_MARK_MOUNT = 0x1, 0x10
+FAN_MARK_ADD, FAN_MARK_FILESYSTEM = 0x1, 0x100
 FAN_OPEN_PERM, FAN_ONDIR, FAN_ALLOW = 0x10000, 0x40000000, 0x1
 EVENT = struct.Struct("IBBHQii")
 
 libc = ctypes.CDLL(None, use_errno=True)
 group = libc.fanotify_init(FAN_CLOEXEC | FAN_CLASS_CONTENT | FAN_REPORT_TID, os.O_RDONLY | os.O_NONBLOCK)
 mask = ctypes.c_uint64(FAN_OPEN_PERM | FAN_ONDIR)
-if group < 0 or libc.fanotify_mark(group, FAN_MARK_ADD | FAN_MARK_MOUNT, mask, -1, sys.argv[1].encode()) < 0:
+if group < 0 or libc.fanotify_mark(group, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, mask, -1, sys.argv[1].encode()) < 0:
     sys.exit(f"fanotify: {os.strerror(ctypes.get_errno())}")
 
 

@@ -1,7 +1,7 @@
 /** Records, as the kernel sees it, which uid opens a file and which connects to a port. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdtempSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -22,7 +22,6 @@ export interface Open {
 export async function mountRecordedDirectory() {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-trust-'));
   execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', directory]);
-  chmodSync(directory, 0o755);
   // Not a pipe: it would fill up while this process waits in an open for the recorder's answer.
   const record = `${directory}.jsonl`;
   const script = join(import.meta.dirname, 'record-opens.py');

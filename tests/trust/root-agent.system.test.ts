@@ -1,20 +1,34 @@
 /**
- * What an agent that is root does for the tasks of two ordinary accounts. The kernel reports the uid
- * of every open in the cluster's directory, and of every connection to our servers.
+ * What an agent that is root does for the tasks of two ordinary accounts, and what it passes on to
+ * them. The kernel reports the uid of every open in the cluster's directory, and of every connection
+ * to our servers.
  */
-import { chmodSync, chownSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  readFileSync,
+  statfsSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Connection } from '#runtime/nats/client-connection.ts';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { type Connection, connectCluster } from '#runtime/nats/client-connection.ts';
 import { createCommandRunners } from '../cluster/command-runner.ts';
-import { startCluster, type TestCluster } from '../cluster/harness.ts';
 import { reservePort } from '../support/nats-server.ts';
+import { startTrustCluster, type TrustCluster } from './cluster.ts';
+import { expectOnlyListedInheritance } from './inheritance.ts';
 import { mountRecordedDirectory, type Open, startRecordingServer } from './recorders.ts';
 
-/** Accounts that every Debian system has. */
+const [ADA, STAFF] = [42_001, 42_002];
+/** Only ada belongs to it. */
+const LAB = 42_100;
+/** The second one's name is a staff number, which happens to be the first one's uid. */
 const ACCOUNTS = [
-  { name: 'daemon', uid: 1, otherUid: 65534 },
-  { name: 'nobody', uid: 65534, otherUid: 1 },
+  { name: 'ada', uid: ADA, groups: [ADA, LAB], otherUid: STAFF },
+  { name: String(ADA), uid: STAFF, groups: [STAFF], otherUid: ADA },
 ];
 const PATIENT = { timeout: 45_000 };
 const PRIVATE_TEXT = 'of another account';
@@ -22,31 +36,30 @@ const PRIVATE_TEXT = 'of another account';
 const PRIVATE_GID = 4242;
 
 let recorded: Awaited<ReturnType<typeof mountRecordedDirectory>>;
-let cluster: TestCluster;
+let cluster: TrustCluster;
 
 beforeAll(async () => {
   recorded = await mountRecordedDirectory();
-  vi.stubEnv('TMPDIR', recorded.directory);
-  const env = { MESOZOO_STREAM_MIB: '1' };
-  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, auth: true, http: true, env });
-  vi.unstubAllEnvs();
-});
+  cluster = await startTrustCluster({
+    directory: recorded.directory,
+    accounts: ACCOUNTS.map(({ name, uid }) => [name, uid]),
+    groups: [`lab:x:${LAB}:ada`],
+    env: { MESOZOO_STREAM_MIB: '1' },
+  });
+}, 300_000);
 
 afterAll(async () => {
   await cluster?.stop();
   await recorded?.close();
 });
 
-describe.each(ACCOUNTS)('for $name', ({ name, uid, otherUid }) => {
+describe.each(ACCOUNTS)('for $name', ({ name, uid, groups, otherUid }) => {
   let user: Connection;
+  let password: string;
   const { mesozoo } = createCommandRunners(() =>
-    cluster.natsUrl.replace('//', `//${name}:${user.login!.password}@`),
+    cluster.natsUrl.replace('//', `//${name}:${password}@`),
   );
-  const run = async (...args: string[]) => {
-    const command = mesozoo('ignore', ...args);
-    await command.exit;
-    return command.output;
-  };
+  const run = (...args: string[]) => cluster.asUid(uid)(...args);
 
   /**
    * Returns a directory that everybody may write, with a private file of the other account and a
@@ -64,8 +77,15 @@ describe.each(ACCOUNTS)('for $name', ({ name, uid, otherUid }) => {
   }
 
   beforeAll(async () => {
-    user = await cluster.connectAs(name);
+    password = /:([^:@]+)@/.exec(await run('whoami', '--env'))![1]!;
+    const credentials = { kind: 'user', user: name, password } as const;
+    user = await connectCluster({ url: cluster.natsUrl, cluster: 'mz', credentials });
   });
+
+  afterAll(() => user?.close());
+
+  it('a task, a check and an exec command inherit only the list', () =>
+    expectOnlyListedInheritance(run, { uid, gid: uid, groups }, recorded.directory));
 
   it('checks, downloads and forwarded connections come from the account', async () => {
     const server = await startRecordingServer();
@@ -106,7 +126,7 @@ describe.each(ACCOUNTS)('for $name', ({ name, uid, otherUid }) => {
     });
     await run('wait', taskId);
     expect([await run('logs', first.taskId), await run('logs', taskId)]).toEqual([
-      'text\n',
+      'text',
       'payload',
     ]);
     const { tasks } = await user.call('task.wait', { taskIds: [first.taskId] });
@@ -127,9 +147,13 @@ describe.each(ACCOUNTS)('for $name', ({ name, uid, otherUid }) => {
       const { tasks } = await user.call('task.wait', { taskIds: [taskId] });
       expect(tasks).toMatchObject([{ state: 'TASK_FINISHED' }]);
       const output = await user.call('task.output', { taskId, stream }).catch(String);
-      expect(JSON.stringify([tasks, output, await run('logs', taskId, ...(stream === 'stderr' ? ['--stderr'] : []))])).not.toContain(
-        PRIVATE_TEXT,
-      );
+      expect(
+        JSON.stringify([
+          tasks,
+          output,
+          await run('logs', taskId, ...(stream === 'stderr' ? ['--stderr'] : [])).catch(String),
+        ]),
+      ).not.toContain(PRIVATE_TEXT);
     },
   );
 
@@ -152,7 +176,7 @@ describe.each(ACCOUNTS)('for $name', ({ name, uid, otherUid }) => {
 
   it("a changed configuration replaces another account's file, and enters none of its directories", async () => {
     const shared = createSharedDirectory('config');
-    const [service, key] = [`${name}-service`, `${name}/key`];
+    const [service, key] = [`service-${name}`, `of-${name}/key`];
     await user.call('config.set', { key, value: 'old' });
     await user.call('service.apply', {
       name: service,
@@ -186,10 +210,42 @@ it("root has opened only the account's own output and configuration in the tasks
     .filter((open) => getName(open) !== undefined && !open.isDirectory);
   const byRoot = inTasks.filter((open) => open.uid === 0);
   const ofAccounts = byRoot.filter(({ owner }) => owner !== 0);
-  expect(new Set(inTasks.map((open) => open.uid))).toEqual(new Set([0, 1, 65534]));
+  expect(new Set(inTasks.map((open) => open.uid))).toEqual(new Set([0, ADA, STAFF]));
   // What root still owns, it is creating: before the launch, or as a new configuration file.
   // It compares the configuration file `a` only if the master has repeated its message by now.
   const names = ofAccounts.map(getName).filter((name) => name !== 'a');
   expect(new Set(names)).toEqual(new Set(['stdout', 'stderr', 'report']));
   expect(inTasks.filter(({ group }) => group === PRIVATE_GID)).toEqual([]);
 });
+
+it('the cluster recovers by itself after a task has filled the disk of its coord, and ended', async () => {
+  const { directory } = recorded;
+  const ada = cluster.asUid(ADA);
+  execFileSync('mount', ['-o', 'remount,size=128m', directory]);
+  const fill = `until [ -e ${directory}/stop ]; do cat /dev/zero >> large; sleep 0.05; done; exit 1`;
+  await ada('submit', '--detach', '--no-cwd', '--', fill);
+  await expect
+    .poll(
+      () => statSync(join(directory, 'data/agent-1/reserve'), { throwIfNoEntry: false }),
+      PATIENT,
+    )
+    .toBeUndefined();
+  await expect.poll(() => statfsSync(directory).bavail, PATIENT).toBe(0);
+  const credentials = {
+    kind: 'user',
+    user: 'local',
+    password: readFileSync(join(directory, 'data/password'), 'utf8').trim(),
+  } as const;
+  const local = await connectCluster({ url: cluster.natsUrl, cluster: 'mz', credentials });
+  onTestFinished(() => local.close());
+  const request = { path: '/filler', data: 'x'.repeat(500_000), sequential: true };
+  const write = () =>
+    local.call('znode.create', request, { deadlineMs: 2000 }).then(
+      () => 'written',
+      () => 'failed',
+    );
+  // The coord first uses up the space that it has allocated ahead.
+  await expect.poll(write, PATIENT).toBe('failed');
+  writeFileSync(join(directory, 'stop'), '');
+  await expect.poll(write, { timeout: 90_000 }).toBe('written');
+}, 180_000);
