@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { digestIdentity } from '../coord/api/identities.ts';
+import { digestIdentity } from '../coord/api/access/identities.ts';
 import { digestId, systemAcl } from './system-acl.ts';
 
 test('anyone may read, and the digest identity may do everything', () => {

@@ -11,6 +11,7 @@ import { openSasl } from '#runtime/auth/sasl.ts';
 import { followKeyring } from '#runtime/auth/secrets-file.ts';
 import { pauseEventLoop, systemClock } from '#runtime/basics/clock.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
+import { measureCoordCapacity } from '#runtime/coord/capacity.ts';
 import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { connectRole } from '#runtime/nats/role-connection.ts';
 import { openHttp } from '#runtime/net/http/http.ts';
@@ -114,6 +115,11 @@ void runProcess({
           version,
           clusterId: config.clusterId,
           systemDigest: toSystemDigest(secret),
+          access: {
+            capacityBytes: measureCoordCapacity(config.data, storage.list(), config.coordsPerHost),
+            limitBytes: config.znodeDataMib && config.znodeDataMib * 1024 * 1024,
+            requiresLogin: config.zookeeperLogin === 'required',
+          },
           timing: {
             containerCheckIntervalMs: settings.containerCheckIntervalMs,
             containerUnusedMs: settings.containerUnusedMs,

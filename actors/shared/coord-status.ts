@@ -99,6 +99,9 @@ export class CoordStatusCollector {
         members,
         observers,
         version,
+        ...(reply.requiresLogin && { requiresLogin: true }),
+        ...(reply.dataWarning && { dataWarning: reply.dataWarning }),
+        ...(reply.sessionWarning && { sessionWarning: reply.sessionWarning }),
         ...(reply.clientAddress && { clientAddress: reply.clientAddress }),
       });
     } catch (error) {

@@ -38,6 +38,12 @@ export function getInboxPrefix(owner: string, isVouched = false): string {
   return `_MZ_INBOX.user.${escapeToken(owner)}${isVouched ? '~host' : ''}`;
 }
 
+/** Returns the user whose inbox the subject is in. Anybody can name it as a reply subject. */
+export function parseInboxOwner(subject: string): string | undefined {
+  const token = /^_MZ_INBOX\.user\.([^.]+?)(~host)?\./.exec(subject)?.[1];
+  return token && unescapeToken(token);
+}
+
 const ORIGIN_LENGTH_MAX = 64;
 
 /**

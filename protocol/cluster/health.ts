@@ -12,6 +12,7 @@ export interface Problem {
     | 'NO_QUORUM'
     | 'NO_MASTER'
     | 'COORD_FAILED'
+    | 'COORD_WARNING'
     | 'AGENT_UNREACHABLE'
     | 'AGENT_FAULT'
     | 'SERVICE_DEGRADED'
@@ -43,6 +44,11 @@ export interface CoordReport {
   /** `HOST:PORT` for ZooKeeper clients, even if `/zookeeper/config` does not publish it. */
   readonly clientAddress?: string | undefined;
   readonly version?: string | undefined;
+  /** Whether its ZooKeeper port refuses clients without a login. Release 1.3 cannot. */
+  readonly requiresLogin?: boolean | undefined;
+  /** Set if the clients' znodes, or the sessions, are near their limit. */
+  readonly dataWarning?: string | undefined;
+  readonly sessionWarning?: string | undefined;
 }
 
 type AgentProblems = Pick<AgentView, 'fault' | 'launchProblems'>;
@@ -93,6 +99,7 @@ export function assessHealth(input: HealthInput): Health {
           ? `the leading master on ${electedHost} does not respond: that host is down, or this NATS server has no route to it. Run "mesozoo status" on another host`
           : 'the coords respond, but there is no leading master: start one, or see its log',
     });
+  for (const message of listCoordWarnings(coords)) problems.push(degrade('COORD_WARNING', message));
   if (state !== undefined) problems.push(...findHostProblems(state));
   for (const message of [...(state?.warnings ?? []), ...(state?.copyWarnings ?? [])])
     problems.push(degrade('MASTER_WARNING', message));
@@ -103,7 +110,8 @@ export function assessHealth(input: HealthInput): Health {
 
 /**
  * Returns a problem that makes it unsafe to restart a host. A fault of a host or service does not,
- * and the upgrade or rollback may be its cure. Nor does a copy that was refused.
+ * and the upgrade or rollback may be its cure. Nor does a copy that was refused, or a limit that
+ * clients have reached.
  */
 export function findUpgradeObstacle(coords: readonly CoordReport[], state: HealthInput['state']) {
   const input = {
@@ -111,12 +119,26 @@ export function findUpgradeObstacle(coords: readonly CoordReport[], state: Healt
     hasQuorum: true,
     state: state && { ...state, hosts: [], copyWarnings: [] },
   };
-  return assessHealth(input).problems.find(({ code }) => code !== 'AGENT_FAULT');
+  return assessHealth(input).problems.find(
+    ({ code }) => code !== 'AGENT_FAULT' && code !== 'COORD_WARNING',
+  );
 }
 
 /** Lists what keeps a connected agent from launching some or all tasks. */
 export function listAgentProblems({ fault, launchProblems = [] }: AgentProblems): string[] {
   return [...(fault ? [fault.reason] : []), ...launchProblems];
+}
+
+/** All coords have the same tree and sessions, so one warning of each kind is enough. */
+function listCoordWarnings(coords: readonly CoordReport[]): string[] {
+  const open = coords.filter(({ requiresLogin }) => !requiresLogin).map(({ id }) => id);
+  const isPartlyOpen = open.length > 0 && open.length < coords.length;
+  return [
+    coords.find(({ dataWarning }) => dataWarning)?.dataWarning,
+    coords.find(({ sessionWarning }) => sessionWarning)?.sessionWarning,
+    isPartlyOpen &&
+      `ZooKeeper clients need a login, except at coord ${open.join(', ')}: upgrade its host, or see its log`,
+  ].filter((warning) => typeof warning === 'string');
 }
 
 function* findHostProblems({ agents, hosts = [] }: NonNullable<HealthInput['state']>) {

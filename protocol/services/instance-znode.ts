@@ -3,6 +3,8 @@
 export const SERVICES_PATH = '/services';
 /** Configuration values are published below it. */
 export const CONFIG_ROOT = '/config';
+/** The default `rootKey` of Traefik's ZooKeeper provider. */
+export const TRAEFIK_ROOT = '/traefik';
 
 /**
  * Returns the instance as JSON, with the fields of Curator's `ServiceInstance` added. Curator ignores

@@ -258,3 +258,11 @@ export interface Configuration {
    */
   readonly request?: string;
 }
+
+/**
+ * Whether this is the identity of the system or of an operator, for whom a coord keeps reserves. The
+ * super users of a zoo.cfg have no id: with `skipACL`, every client is one.
+ */
+export function hasReserve({ scheme, id }: Identity): boolean {
+  return scheme === 'super' && id !== '';
+}

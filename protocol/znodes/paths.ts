@@ -1,5 +1,5 @@
 /** The paths of the system's own znodes (public), and path validation. */
-import type { AgentId, AttemptId, FrameworkId, TaskId } from '../core/ids.ts';
+import type { AgentId, AttemptId, FrameworkId, MemberId, TaskId } from '../core/ids.ts';
 import { limits } from '../core/limits.ts';
 
 export const treePaths = {
@@ -45,6 +45,8 @@ export const treePaths = {
   endTerms: '/mesozoo/end-terms',
   /** Receipts of the latest task requests. Created when the cluster first has a standby master. */
   receipts: '/mesozoo/receipts',
+  /** The settings of a coord that concern all coords. Each writes its own. */
+  coord: (id: MemberId) => `/mesozoo/coord-${id}`,
   agent: (id: AgentId) => `/mesozoo/agents/${id}`,
   /** The task request, written once. */
   task: (id: TaskId) => `/mesozoo/tasks/${hashToBucket(id)}/${id}`,

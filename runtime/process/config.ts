@@ -191,6 +191,12 @@ const schemas = {
       zookeeperAdminPort: port.optional(),
       zookeeperMetricsPort: port.optional(),
       zooCfg: z.string().min(1).optional(),
+      /** `required` closes the ZooKeeper port of every coord to clients without a login. */
+      zookeeperLogin: z.enum(['optional', 'required']).default('optional'),
+      /** The limit on the znodes of clients. The lowest that any coord was given applies. */
+      znodeDataMib: integer.min(1).optional(),
+      /** The coords that share this host's memory and disk, for the default of that limit. */
+      coordsPerHost: integer.min(1).default(1),
       /** These two options bootstrap a new cluster. Use them only for its first start. */
       bootstrapCluster: token.optional(),
       bootstrapMembers: z

@@ -52,6 +52,7 @@ const appliedErrors: ReadonlySet<ErrorCode> = new Set([
   'NO_CHILDREN_FOR_EPHEMERALS',
   'NODE_EXISTS',
   'NOT_EMPTY',
+  'QUOTA_EXCEEDED',
   'RUNTIME_INCONSISTENCY',
   'REPLY_EXPIRED',
 ]);

@@ -6,6 +6,8 @@ import type { OperationDone } from '../replication/forwarding.ts';
 import type { SessionStart } from '../sessions/member-session.ts';
 import type { WorkScheduler } from '../timing/work-scheduler.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
+import type { ClientAccess } from './access/client-access.ts';
+import type { SessionHolder } from './access/session-shares.ts';
 
 export interface Quorum {
   readonly member: MemberId;
@@ -13,6 +15,8 @@ export interface Quorum {
   readonly reportIntervalMs: number;
   /** A request may read the tree only when the scheduler allows it. */
   readonly scheduler: WorkScheduler;
+  /** Every write and every new session below passes its checks. */
+  readonly access: ClientAccess;
   /** Do not keep the result: the state object is replaced when a snapshot is installed. */
   state(): ZnodeState;
   /** Throws TOO_MANY_REQUESTS or PAYLOAD_TOO_LARGE, in which case nothing was submitted. */
@@ -26,8 +30,16 @@ export interface Quorum {
    * Submits a write that has no session, using the coord's own session. May also throw UNAVAILABLE.
    */
   submitForMember(body: WriteOperation, identities: readonly Identity[], done: OperationDone): void;
-  /** Opens a new session, or attaches one to this coord. Throws TOO_MANY_REQUESTS. */
-  startSession(session: SessionId, body: SessionStart, done: OperationDone): void;
+  /**
+   * Opens a new session, or attaches one to this coord. A new session counts against `holder`, whose
+   * tag replaces the start of `body.password`. Throws TOO_MANY_REQUESTS.
+   */
+  startSession(
+    session: SessionId,
+    body: SessionStart,
+    holder: SessionHolder,
+    done: OperationDone,
+  ): void;
   /**
    * Read index: calls `done` once the local state includes everything committed before this call.
    * Never calls it while there is no majority.

@@ -30,6 +30,8 @@ export interface CoordLimits {
   readonly memoryBytes: number;
   /** Estimated cpu time of the requests, and of the operations, that one turn handles. */
   readonly workSliceUs: number;
+  /** The number of sessions that the holders' shares are parts of. */
+  readonly sessions: number;
 }
 
 export const defaultLimits: CoordLimits = {
@@ -46,4 +48,5 @@ export const defaultLimits: CoordLimits = {
   keptSlots: 4096,
   memoryBytes: 256 * 1024,
   workSliceUs: 15_000,
+  sessions: limits.sessions,
 };

@@ -174,6 +174,23 @@ describe('the stream from a session owner to the leader', () => {
     expect(inbox.receive(forwards[1]!)).toBe(0);
   });
 
+  it('keeps a reserve for the system and operators, and none for the super users of a zoo.cfg', () => {
+    const outbox = new Outbox(1 as MemberId, 'run', 0);
+    const submit = (id: string) => () => {
+      const body = { kind: 'delete', path: '/a', version: -1 } as const;
+      const identities = [{ scheme: 'super', id }];
+      outbox.submit(
+        { session, incarnation: 1 as SessionIncarnation, number: 3, identities, body },
+        () => undefined,
+      );
+    };
+    add(outbox, 1, Buffer.allocUnsafe(limits.waitingBytes));
+    expect(submit('')).toThrow('already waiting');
+    expect(submit('system')).not.toThrow();
+    add(outbox, 2, Buffer.allocUnsafe(limits.waitingBytes / 4));
+    expect(submit('system')).toThrow('already waiting');
+  });
+
   it('delivers every operation once and in order despite loss, duplication and delay', () => {
     const event = fc.record({
       add: fc.nat({ max: 3 }),

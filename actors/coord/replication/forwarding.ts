@@ -11,7 +11,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { Ballot, MemberId, SessionId, Zxid } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { ENTRY_HEADROOM_BYTES } from '#protocol/nats/payload-sizes.ts';
-import type { Operation, OperationResult } from '#protocol/znodes/operations.ts';
+import { hasReserve, type Operation, type OperationResult } from '#protocol/znodes/operations.ts';
 import type { Forward, Resend } from '../peers/peer-messages.ts';
 import { encodeTagged } from '../znodes/codec/operation-codec.ts';
 import { encodeFrames } from '../znodes/codec/operation-frames.ts';
@@ -29,6 +29,9 @@ export interface PendingOperation {
   /** Sequence number in the current stream; 0 until it is sent. */
   lastSequence: number;
 }
+
+/** Clients can keep the queue full. The cluster's servers and its operators may then exceed it. */
+const RESERVE_FACTOR = 1.25;
 
 /** The session owner's operations in flight. */
 export class Outbox {
@@ -64,15 +67,17 @@ export class Outbox {
     return this.inFlight.get(tag) !== undefined;
   }
 
-  isFull(): boolean {
+  /** `factor` raises both limits. */
+  isFull(factor = 1): boolean {
     return (
-      this.inFlight.size >= limits.operationsWaiting || this.bytesInFlight >= limits.waitingBytes
+      this.inFlight.size >= factor * limits.operationsWaiting ||
+      this.bytesInFlight >= factor * limits.waitingBytes
     );
   }
 
   /** Throws TOO_MANY_REQUESTS, PAYLOAD_TOO_LARGE. */
   submit(operation: Omit<Operation, 'tag'>, done: OperationDone): void {
-    this.assertCapacity();
+    this.assertCapacity(operation);
     const tag = this.takeTag();
     const bytes = encodeTagged(operation, tag);
     assertSize(bytes, limits.multiBytes);
@@ -84,7 +89,7 @@ export class Outbox {
    * how many write numbers it has used.
    */
   submitInParts(write: Omit<Operation, 'tag'>, done: OperationDone): number {
-    this.assertCapacity();
+    this.assertCapacity(write);
     const firstTag = this.takeTag();
     const bytes = encodeTagged(write, firstTag);
     if (bytes.length <= this.operationBytesMax && !exceedsApplyLimits(write.body)) {
@@ -110,8 +115,9 @@ export class Outbox {
     return Math.min(limits.multiBytes, this.messageBytesMax - ENTRY_HEADROOM_BYTES);
   }
 
-  private assertCapacity(): void {
+  private assertCapacity({ identities }: Pick<Operation, 'identities'>): void {
     if (!this.isFull()) return;
+    if (identities.some(hasReserve) && !this.isFull(RESERVE_FACTOR)) return;
     throw new MesozooError(
       'TOO_MANY_REQUESTS',
       `${this.size} operations are already waiting for the quorum at this member; retry later`,

@@ -1,5 +1,6 @@
 /** The components of a coord whose data directory is open. */
 
+import type { ClientAccess } from '../api/access/client-access.ts';
 import type { ClientApi } from '../api/client-api.ts';
 import type { NatsApi } from '../api/nats/nats-api.ts';
 import type { DigestLog } from '../api/zookeeper/stats/digest-log.ts';
@@ -48,4 +49,5 @@ export interface Components {
   /** All client APIs, including `nats`. */
   readonly clientApis: readonly ClientApi[];
   readonly nats: NatsApi;
+  readonly access: ClientAccess;
 }

@@ -7,8 +7,8 @@ import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Ports } from '../../ports/actor.ts';
+import { ANONYMOUS, superIdentity } from '../api/access/identities.ts';
 import type { Readiness } from '../api/client-api.ts';
-import { ANONYMOUS, superIdentity } from '../api/identities.ts';
 import type { CoordTiming } from '../config/timing.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 import type { PeerMessage } from '../peers/peer-messages.ts';
@@ -44,6 +44,8 @@ export class Housekeeper {
   private isCreatingSystemTree = false;
   /** The last zxid at which all system znodes were found to exist. */
   private systemTreeCheckedZxid: number | undefined;
+  private isPublishingSettings = false;
+  private settingsReadZxid: number | undefined;
   private staleCheckedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: HousekeeperDeps) {
@@ -74,8 +76,10 @@ export class Housekeeper {
     }
     if (components.log.identity.clusterId === '') requestClusterId();
     // An unfinished multi may still be rolled back.
-    if (!components.scheduler.isWriting)
+    if (!components.scheduler.isWriting) {
       components.log.raiseClusterVersion(readClusterVersion(this.deps.tree()));
+      this.refreshAccess(mayWrite && isCurrent);
+    }
     const readiness = this.readiness(status, isCurrent);
     for (const api of components.clientApis) api.sweep(readiness);
     components.snapshots.snapshotIfDue(this.deps.tree());
@@ -143,6 +147,26 @@ export class Housekeeper {
       if (result.kind === 'error')
         ports.log.warn('failed to create system znodes', { error: result.error });
       else ports.log.info('system znodes created', { nodes: operations.length });
+    });
+  }
+
+  /** Reads the settings of all coords, and publishes this coord's own if they have changed. */
+  private refreshAccess(mayWrite: boolean): void {
+    const { components, tree } = this.deps;
+    const { access, memberSession, log } = components;
+    access.logins.clearCache();
+    if (tree().zxid === this.settingsReadZxid) return;
+    const { clusterId } = log.identity;
+    access.settings.refresh(tree(), clusterId);
+    // The member's session opens once it has applied all earlier slots, so the tree is complete.
+    if (!mayWrite || !memberSession.isOpen || this.isPublishingSettings || clusterId === '') return;
+    this.settingsReadZxid = tree().zxid;
+    const write = access.settings.planRecord(tree(), clusterId, access.data.usedBytes);
+    if (write === undefined) return;
+    this.isPublishingSettings = true;
+    // A write that fails changes the zxid too, and so is tried again.
+    memberSession.write(write, [superIdentity], () => {
+      this.isPublishingSettings = false;
     });
   }
 

@@ -22,7 +22,7 @@ export function describeMember(
   components: Components,
   state: ZnodeState,
 ): MemberState & Record<string, unknown> {
-  const { paxos, log, nats, outbox } = components;
+  const { paxos, log, nats, outbox, access } = components;
   const status = paxos.status();
   const { members, observers = [] } = status.configuration;
   return {
@@ -40,6 +40,9 @@ export function describeMember(
     sessionsHeld: nats.sessionCount,
     operationsWaiting: outbox.size,
     isServing: nats.isSubscribed,
+    requiresLogin: access.settings.requiresLogin,
+    dataWarning: access.data.findWarning(),
+    sessionWarning: access.sessions.findWarning(),
     disk: log.identity.disk,
     members: members.map((member) => member.id),
     observers: observers.map((observer) => observer.id),

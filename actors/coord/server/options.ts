@@ -3,6 +3,7 @@
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Gss, Http, Ports, Storage, Tcp, Transport } from '../../ports/actor.ts';
+import type { AccessSettings } from '../api/access/coord-settings.ts';
 import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';
 import type { ZooCfgServer } from '../api/zookeeper/config/zoo-cfg-server.ts';
 import type { ProcessInfo } from '../api/zookeeper/stats/server-info.ts';
@@ -39,6 +40,8 @@ export interface CoordOptions {
   readonly clusterId?: string | undefined;
   /** The `user:password` in the ACL of the system znodes. */
   readonly systemDigest: SecretSource;
+  /** Without it, only the settings of the other coords apply. */
+  readonly access?: AccessSettings | undefined;
   /** The ZooKeeper API. */
   readonly zookeeper?: {
     readonly host: string;

@@ -9,7 +9,7 @@ import {
 import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
 import { systemAcl } from '../../client/system-acl.ts';
-import { superIdentity } from '../api/identities.ts';
+import { superIdentity } from '../api/access/identities.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 
 const NO_DATA = new Uint8Array(0);

@@ -6,6 +6,7 @@ import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
 import { expiryGraceMs, urgentReportAfterMs } from '../../core/session-margins.ts';
 import { toMetricFamily } from '../../shared/prometheus.ts';
+import { ClientAccess } from '../api/access/client-access.ts';
 import { NatsApi } from '../api/nats/nats-api.ts';
 import type { Quorum } from '../api/quorum.ts';
 import { toSummaryFamily } from '../api/zookeeper/admin/prometheus.ts';
@@ -190,18 +191,32 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   );
   const pings = new PendingPings(reports);
   const scheduler = new WorkScheduler(clock, coordLimits.workSliceUs);
+  const access = new ClientAccess({
+    member,
+    state: tree,
+    systemDigest: options.systemDigest,
+    settings: options.access,
+    sessionsMax: coordLimits.sessions,
+  });
   const quorum: Quorum = {
     member,
+    access,
     scheduler,
     reportIntervalMs: timing.housekeepingMs,
     state: tree,
-    submit,
+    submit: (operation, done) => access.admit(operation, done, submit),
     submitInParts: (write, done) => {
       quiescence.unquiesce();
-      return outbox.submitInParts(write, done);
+      return access.admit(write, done, submitInParts);
     },
-    startSession: (session, body, done) => memberSession.startSession(session, body, done),
-    submitForMember: (body, identities, done) => memberSession.write(body, identities, done),
+    startSession: (session, body, holder, done) =>
+      access.admitSession(body, holder, done, (identities, onDone) =>
+        memberSession.startSession(session, body, identities, onDone),
+      ),
+    submitForMember: (body, identities, done) =>
+      access.admit({ body, identities }, done, (write, onDone) =>
+        memberSession.write(write.body, identities, onDone),
+      ),
     readIndex: (done) => {
       quiescence.unquiesce();
       readIndex.request(done);
@@ -286,6 +301,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   });
   const firstTag = Math.floor(random.next() * 2 ** 32);
   const outbox = new Outbox(member, runId, firstTag, messageBytesMax);
+  const submitInParts = outbox.submitInParts.bind(outbox);
   const inbox = new Inbox(messageBytesMax);
   const expiry: SessionExpiry = new SessionExpiry(
     2 * timing.heartbeatMs,
@@ -303,6 +319,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     outbox,
     digests,
     nats,
+    access,
     clientApis: gateway === undefined ? [nats] : [nats, gateway],
     inbox,
     groupCommit: new GroupCommit({ paxos, inbox, clock, coordLimits, timing }),

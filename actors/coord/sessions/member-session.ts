@@ -39,7 +39,7 @@ export class MemberSession {
   private number = 0;
   private isOpening = false;
   /** Clients' sessions that can be opened once this one is. */
-  private readonly waiting: { id: SessionId; body: SessionStart; done: OperationDone }[] = [];
+  private readonly waiting: Parameters<MemberSession['startSession']>[] = [];
 
   constructor(member: MemberId, submit: Submit, tree: () => ZnodeState, log: Logger) {
     this.id = memberSessionId(member);
@@ -72,20 +72,25 @@ export class MemberSession {
   }
 
   /** Opens or attaches a client's session. Throws TOO_MANY_REQUESTS. */
-  startSession(id: SessionId, body: SessionStart, done: OperationDone): void {
+  startSession(
+    id: SessionId,
+    body: SessionStart,
+    identities: readonly Identity[],
+    done: OperationDone,
+  ): void {
     const isNew = body.kind === 'openSession';
     if (isNew && !this.isOpen) {
       if (this.waiting.length >= limits.operationsWaiting)
         throw new MesozooError('TOO_MANY_REQUESTS', NOT_OPEN);
-      this.waiting.push({ id, body, done });
-    } else if (isNew) this.write({ ...body, kind: 'createSession', id }, [], done);
-    else this.submit({ session: id, ...UNNUMBERED, body }, done);
+      this.waiting.push([id, body, identities, done]);
+    } else if (isNew) this.write({ ...body, kind: 'createSession', id }, identities, done);
+    else this.submit({ session: id, ...UNNUMBERED, identities, body }, done);
   }
 
   private startWaiting(): void {
-    for (const { id, body, done } of this.waiting.splice(0)) {
+    for (const [id, body, identities, done] of this.waiting.splice(0)) {
       try {
-        this.startSession(id, body, done);
+        this.startSession(id, body, identities, done);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         done({ kind: 'error', error: error.toBody() }, this.tree().zxid);

@@ -14,6 +14,7 @@ import { SimulatedDisk } from '#simulation/world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '#simulation/world/process.ts';
 import { World } from '#simulation/world/world.ts';
 import type { Delivery } from '../../ports/actor.ts';
+import type { AccessSettings } from '../api/access/coord-settings.ts';
 import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';
 import type { CoordLimits } from '../config/limits.ts';
 import type { CoordTiming } from '../config/timing.ts';
@@ -42,6 +43,8 @@ export interface ClusterOptions {
   /** Enables the ZooKeeper API. */
   readonly hasGateway?: boolean;
   readonly gatewaySettings?: Partial<GatewaySettings>;
+  /** Called at each start of a member. */
+  readonly access?: (member: number) => AccessSettings;
   readonly print?: (line: string) => void;
 }
 
@@ -169,6 +172,7 @@ export class Cluster {
             systemDigest: options.systemDigest ?? SYSTEM_DIGEST,
             ...(member.bootstrap && { bootstrap: { clusterId: CLUSTER_ID, members } }),
             ...(options.limits && { limits: options.limits }),
+            access: options.access?.(id),
             ...(options.timing && { timing: options.timing }),
             ...(options.hasGateway === true && {
               zookeeper: {

@@ -56,6 +56,7 @@ import { type Session, SessionStore } from './sessions/sessions.ts';
 import { damaged, SnapshotRestore } from './snapshot/restore.ts';
 import { Snapshot } from './snapshot/snapshot.ts';
 import { Tree } from './store/tree.ts';
+import { measureNode } from './store/usage.ts';
 
 class ZnodeStateMachine implements ZnodeState {
   zxid: Zxid;
@@ -219,6 +220,25 @@ class ZnodeStateMachine implements ZnodeState {
 
   get clientSessionCount(): number {
     return this.sessionStore.clientCount;
+  }
+
+  get sessionsByHolder(): ZnodeState['sessionsByHolder'] {
+    return this.sessionStore.byHolder;
+  }
+
+  countClientBytes(systemId: string): number {
+    return this.tree.usage.countClientBytes(systemId);
+  }
+
+  measure(path: string): ReturnType<ZnodeState['measure']> {
+    const found = this.tree.find(path);
+    if (found === undefined) return { node: 0, data: 0, acl: 0 };
+    const { owner, dataLength, acl } = found;
+    return { node: measureNode(path, owner !== ''), data: dataLength, acl: acl.byteLength };
+  }
+
+  isOwnedBy(path: string, systemId: string): boolean {
+    return this.tree.find(path)?.acl.systemId === systemId;
   }
 
   ephemerals(session: SessionId): Iterable<string> {

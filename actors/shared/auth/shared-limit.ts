@@ -18,6 +18,8 @@ export type Allowance = 'share' | 'unreserved' | 'all';
 export interface Holder {
   readonly name: string;
   readonly allowance: Allowance;
+  /** False for a holder that is no user, such as a client's address. */
+  readonly canBeGranted?: boolean;
 }
 
 export interface TableUsage {
@@ -70,9 +72,10 @@ export class SharedLimit {
     const { name } = holder;
     const own = byOwner.get(name) ?? 0;
     if (own + amount <= this.share) return undefined;
+    const grant = `, or ask an operator for "mesozoo grant ${name} exceed-share"`;
     return new MesozooError(
       code,
-      `${name} would have ${own + amount} ${what}, but one user's share is ${this.share} of ${limit}${formatLargest(byOwner)}: ${remedy}, or ask an operator for "mesozoo grant ${name} exceed-share"`,
+      `${name} would have ${own + amount} ${what}, but one user's share is ${this.share} of ${limit}${formatLargest(byOwner)}: ${remedy}${holder.canBeGranted === false ? '' : grant}`,
     );
   }
 

@@ -12,12 +12,11 @@ import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { SessionId, Zxid } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
-import type { TreeEvent } from '#protocol/znodes/operations.ts';
+import { hasReserve, type TreeEvent } from '#protocol/znodes/operations.ts';
 import { type ZnodeRequestName, znodeRequests } from '#protocol/znodes/znode-api.ts';
 import type { WatchTable } from '../../znodes/model/contract.ts';
 import { createWatchTable } from '../../znodes/sessions/watches.ts';
 import type { ClientApi, Readiness, ReconfigRules, SessionEnd } from '../client-api.ts';
-import { toIdentities } from '../identities.ts';
 import type { Quorum } from '../quorum.ts';
 import { type PendingRequest, PendingRequestTable } from './pending-request.ts';
 import { QueueSubscription } from './queue-subscription.ts';
@@ -50,7 +49,6 @@ export class NatsApi implements ClientApi {
   private readonly subjects: Subjects;
   private readonly run: string;
   private readonly reconfig: ReconfigRules;
-  private readonly systemDigest: SecretSource;
   private readonly pending: PendingRequestTable;
   private readonly sessions: SessionTable;
   private readonly sessionRequests: SessionRequestHandler;
@@ -65,7 +63,6 @@ export class NatsApi implements ClientApi {
     this.subjects = subjects;
     this.run = run;
     this.reconfig = reconfig;
-    this.systemDigest = systemDigest;
     this.pending = new PendingRequestTable(ports.transport);
     this.watches = createWatchTable((steps) => quorum.scheduler.runInBackground(steps));
     this.sessions = new SessionTable(ports.transport, this.watches);
@@ -180,7 +177,7 @@ export class NatsApi implements ClientApi {
     try {
       const { format, value } = decode(delivery.payload);
       request = this.pending.create(name, delivery, format, nowMs);
-      if (this.pending.size >= PENDING_MAX) {
+      if (this.pending.size >= PENDING_MAX && !this.mayUseReserve(value)) {
         throw new MesozooError(
           'TOO_MANY_REQUESTS',
           `this coord already has ${PENDING_MAX} pending requests; retry later`,
@@ -195,6 +192,19 @@ export class NatsApi implements ClientApi {
         error,
       );
     }
+  }
+
+  /**
+   * Whether a request that is not validated yet is from a server or an operator. One that only names
+   * their session lacks its token or password, and is refused without waiting here.
+   */
+  private mayUseReserve({ sessionId, auth }: Record<string, unknown>): boolean {
+    const session = this.sessions.find(sessionId as SessionId);
+    if (session !== undefined) return session.options.identities.some(hasReserve);
+    const secret = Array.isArray(auth) ? auth[0]?.auth : undefined;
+    return (
+      typeof secret === 'string' && this.quorum.access.logins.find(secret)?.privilege !== undefined
+    );
   }
 
   private handleZnodeRequest(
@@ -284,7 +294,7 @@ export class NatsApi implements ClientApi {
     if (body.number !== undefined) {
       throw new MesozooError('BAD_REQUEST', 'the field "number" is only allowed in a session');
     }
-    const identities = toIdentities(body.auth, this.systemDigest);
+    const { identities } = this.quorum.access.logins.identify(body.auth);
     if (isWrite(name)) {
       const operation = toOperation(name, body);
       if (hasEphemeral(operation)) {

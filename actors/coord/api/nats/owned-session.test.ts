@@ -29,7 +29,7 @@ function createSession(number: number) {
   const session = new OwnedSession(quorum, {
     id: 'a'.repeat(16) as SessionId,
     password: '',
-    hasRetiredSecret: () => false,
+    hasRevokedSecret: () => false,
     token: '',
     incarnation: 1 as SessionIncarnation,
     timeoutMs: 10_000,

@@ -34,8 +34,8 @@ export interface OwnedSessionOptions {
    * The secret last token of the owner subject, which the client learns from the reply to `open`.
    */
   readonly token: string;
-  /** Whether the client attached with a system secret that has been retired since. */
-  readonly hasRetiredSecret: () => boolean;
+  /** Whether the client attached with a secret or a privilege that has been revoked since. */
+  readonly hasRevokedSecret: () => boolean;
   readonly incarnation: SessionIncarnation;
   readonly timeoutMs: number;
   readonly clientNumbered: boolean;

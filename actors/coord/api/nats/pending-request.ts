@@ -35,6 +35,11 @@ export class PendingRequest {
     this.deadlineAtMs = deadlineAtMs;
   }
 
+  /** The subject on which the first caller expects the reply. */
+  get replySubject(): string | undefined {
+    return this.callers[0]?.reply;
+  }
+
   /** Adds a recipient of the reply. Reply subjects other than inboxes are ignored. */
   addCaller(reply: string | undefined, format: PayloadFormat): void {
     if (reply !== undefined && isReplySubject(reply, this.transport.replyPrefixes))

@@ -2,8 +2,8 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Identity } from '#protocol/znodes/operations.ts';
 import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
+import { superIdentity } from '../access/identities.ts';
 import type { ReconfigRules } from '../client-api.ts';
-import { superIdentity } from '../identities.ts';
 import type { Quorum } from '../quorum.ts';
 import type { PendingRequest } from './pending-request.ts';
 import type { ZnodeBody } from './validation.ts';

@@ -2,6 +2,7 @@
 
 import type { Ports } from '#actors/ports/actor.ts';
 import { isRetired, type SecretSource } from '#protocol/auth/keyring.ts';
+import { LOCAL_USER, parseInboxOwner } from '#protocol/auth/owners.ts';
 import type { PayloadFormat } from '#protocol/core/codec.ts';
 import { assert, type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import type { SessionId } from '#protocol/core/ids.ts';
@@ -9,7 +10,9 @@ import { limits } from '#protocol/core/limits.ts';
 import { isInbox } from '#protocol/nats/subjects.ts';
 import type { OperationResult } from '#protocol/znodes/operations.ts';
 import { ownerPing, type SessionReplies, sessionRequests } from '#protocol/znodes/znode-api.ts';
-import { ANONYMOUS, toIdentities } from '../identities.ts';
+import { ANONYMOUS } from '../access/identities.ts';
+import type { Proof } from '../access/logins.ts';
+import type { SessionHolder } from '../access/session-shares.ts';
 import type { Quorum } from '../quorum.ts';
 import { OwnedSession } from './owned-session.ts';
 import type { PendingRequest } from './pending-request.ts';
@@ -64,26 +67,29 @@ export class SessionRequestHandler {
     if ((body.sessionId === undefined) !== (body.password === undefined)) {
       throw new MesozooError('BAD_REQUEST', 'pass both sessionId and password, or neither');
     }
-    const identities = toIdentities(body.auth, this.systemDigest);
+    const { identities, proof } = this.quorum.access.logins.identify(body.auth);
     const attaching = body.sessionId !== undefined;
     const id = (body.sessionId ?? this.randomHex(SESSION_ID_BYTES)) as SessionId;
-    const password = body.password ?? this.randomHex(PASSWORD_BYTES);
     const common = {
-      password: Buffer.from(password, 'hex'),
+      password: Buffer.from(body.password ?? this.randomHex(PASSWORD_BYTES), 'hex'),
       timeoutMs: clampTimeout(body.timeoutMs),
       owner: this.quorum.member,
     };
     const start = attaching
       ? ({ kind: 'attachSession', ...common } as const)
       : ({ kind: 'openSession', ...common, clientNumbered: body.numbered } as const);
-    this.quorum.startSession(id, start, (result) => {
+    this.quorum.startSession(id, start, this.findHolder(request, proof), (result) => {
       if (result.kind === 'error') {
         request.failWith(result.error);
         return;
       }
       assert(result.kind === 'session', `opening a session returned ${result.kind}`);
       const token = this.randomHex(TOKEN_BYTES);
-      this.register(id, { password, token, identities }, body, format, result);
+      const password = common.password.toString('hex');
+      const hasRevokedSecret = () =>
+        body.auth?.some(({ auth }) => isRetired(this.systemDigest, auth)) === true ||
+        (proof !== undefined && this.quorum.access.logins.isRevoked(proof));
+      this.register(id, { password, token, identities, hasRevokedSecret }, body, format, result);
       request.answer({
         sessionId: id,
         password,
@@ -99,9 +105,23 @@ export class SessionRequestHandler {
     request.isSubmitted = true;
   }
 
+  /**
+   * NATS does not say who has sent a request. Without a password we go by the reply subject. A user
+   * cannot read a reply in another's inbox, but can ask for one, so an inbox never opens the reserve.
+   */
+  private findHolder({ replySubject = '' }: PendingRequest, proof?: Proof): SessionHolder {
+    if (proof !== undefined) return { ...proof.login, evidence: 'login' };
+    const user = this.quorum.access.logins.findUser(parseInboxOwner(replySubject) ?? LOCAL_USER);
+    const allowance = user === undefined || user.allowance === 'share' ? 'share' : 'unreserved';
+    return { name: user?.name ?? 'an unknown user', allowance, evidence: 'inbox' };
+  }
+
   private register(
     id: SessionId,
-    secrets: Pick<OwnedSession['options'], 'password' | 'token' | 'identities'>,
+    secrets: Pick<
+      OwnedSession['options'],
+      'password' | 'token' | 'identities' | 'hasRevokedSecret'
+    >,
     body: SessionBody<'open'>,
     format: PayloadFormat,
     result: Extract<OperationResult, { kind: 'session' }>,
@@ -113,8 +133,6 @@ export class SessionRequestHandler {
       new OwnedSession(this.quorum, {
         id,
         ...secrets,
-        hasRetiredSecret: () =>
-          body.auth?.some(({ auth }) => isRetired(this.systemDigest, auth)) === true,
         incarnation: result.incarnation,
         timeoutMs: result.timeoutMs,
         clientNumbered: view.clientNumbered,
@@ -196,7 +214,7 @@ export class SessionRequestHandler {
       timeoutMs,
       owner: this.quorum.member,
     } as const;
-    this.quorum.startSession(id, body, (attached) => {
+    this.quorum.startSession(id, body, this.findHolder(request), (attached) => {
       if (attached.kind === 'error') {
         request.failWith(attached.error);
         return;

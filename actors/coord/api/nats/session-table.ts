@@ -41,7 +41,7 @@ export class SessionTable {
   /** Like `find`, but also requires the current attachment's token, and valid credentials. */
   findWithToken(id: SessionId, token: string | undefined): OwnedSession | undefined {
     const session = this.find(id);
-    if (session?.options.hasRetiredSecret()) return undefined;
+    if (session?.options.hasRevokedSecret()) return undefined;
     return session?.options.token === token ? session : undefined;
   }
 

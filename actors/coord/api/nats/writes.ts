@@ -7,7 +7,7 @@ import type {
   ZnodeOperation,
 } from '#protocol/znodes/operations.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
-import { OPEN_ACL } from '../identities.ts';
+import { OPEN_ACL } from '../access/identities.ts';
 import type { AnyZnodeBody, MultiOperationBody, ZnodeBody } from './validation.ts';
 
 const NO_DATA = new Uint8Array(0);

@@ -8,6 +8,9 @@ import {
 } from '#protocol/znodes/operations.ts';
 import { hasher } from './hash.ts';
 
+/** The objects of one entry, without its id. */
+const ENTRY_BYTES = 128;
+
 /** A valid, immutable ACL without duplicates. Equal ACLs are usually the same object. */
 export class Acl {
   readonly entries: readonly AclEntry[];
@@ -15,6 +18,9 @@ export class Acl {
   readonly world: number;
   readonly hashHigh: number;
   readonly hashLow: number;
+  readonly byteLength: number;
+  /** The id of the first entry for the digest user `system`, whatever its password. */
+  readonly systemId: string | undefined;
 
   constructor(entries: readonly AclEntry[], key: string) {
     this.entries = entries;
@@ -22,12 +28,28 @@ export class Acl {
       (sum, entry) => (entry.scheme === 'world' ? sum | entry.permissions : sum),
       0,
     );
+    this.byteLength = measureAcl(entries);
+    this.systemId = entries.find(({ id }) => id.startsWith('system:'))?.id;
     hasher.begin(1);
     hasher.text(key);
     hasher.end();
     this.hashHigh = hasher.high;
     this.hashLow = hasher.low;
   }
+}
+
+/**
+ * Estimates the memory of an ACL that no other znode shares, which a client can bring about. The open
+ * ACL costs nothing.
+ */
+export function measureAcl(entries: readonly AclEntry[]): number {
+  if (
+    entries.length === 1 &&
+    entries[0]!.permissions === permissions.all &&
+    entries[0]!.scheme === 'world'
+  )
+    return 0;
+  return entries.reduce((sum, { id }) => sum + ENTRY_BYTES + id.length, 0);
 }
 
 /** Size limit of the intern table. Correctness does not depend on its content. */

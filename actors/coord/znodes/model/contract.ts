@@ -5,6 +5,7 @@
  * `apply` is deterministic, including its failures. The time comes from the entry, so members at
  * the same slot have equal trees. Reads are local.
  */
+import type { TableUsage } from '#actors/shared/auth/shared-limit.ts';
 import type {
   Ballot,
   MemberId,
@@ -165,6 +166,14 @@ export interface ZnodeState {
   readonly ephemeralCount: number;
   /** Sessions other than the members' own. */
   readonly clientSessionCount: number;
+  /** The clients' sessions by the tag in their passwords (api/access/session-shares.ts). */
+  readonly sessionsByHolder: TableUsage;
+  /** The estimated memory of all znodes whose ACL does not name `systemId`. */
+  countClientBytes(systemId: string): number;
+  /** The parts of that estimate for one znode, in bytes. All are 0 if it does not exist. */
+  measure(path: string): { readonly node: number; readonly data: number; readonly acl: number };
+  /** Whether the znode exists, and its ACL names `systemId`. */
+  isOwnedBy(path: string, systemId: string): boolean;
   /** Interns node paths. Decoding a path through it makes the next lookup of that path free. */
   readonly paths: StringInterner;
   /** Size of all paths and data, as in ZooKeeper's `approximate_data_size`. */

@@ -5,6 +5,7 @@
  * An attach may reach the log twice, when the owner resends it to a new leader; its tag is
  * remembered, so the duplicate has no effect.
  */
+import { OwnerCounts } from '#actors/shared/auth/shared-limit.ts';
 import type { MemberId, SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { OperationResult } from '#protocol/znodes/operations.ts';
@@ -122,10 +123,22 @@ export class Session implements SessionRecord {
 /** Dirty sessions are hashed at this count, so that hashing causes no noticeable pause. */
 const DIRTY_SESSIONS_MAX = 4096;
 
+/** The first bytes of a password name the session's holder (api/access/session-shares.ts). */
+export const HOLDER_TAG_BYTES = 4;
+
+/**
+ * Returns the tag in hexadecimal. The passwords of older and imported sessions are random, and would
+ * each count as a holder; nearly all of them get the empty tag instead.
+ */
+function readHolderTag({ password }: Session): string {
+  const tag = Buffer.from(password.subarray(0, HOLDER_TAG_BYTES)).toString('hex');
+  return /^d[0-2]/.test(tag) ? tag : '';
+}
+
 export class SessionStore {
   readonly all = new Map<SessionId, Session>();
   /** Sessions other than the members' own. */
-  clientCount = 0;
+  readonly byHolder = new OwnerCounts();
   /** The last session found; a session's writes are usually adjacent. */
   private last: Session | undefined;
   private readonly sum = new HashSum();
@@ -146,6 +159,10 @@ export class SessionStore {
     this.replyBytesMax = replyBytesMax;
   }
 
+  get clientCount(): number {
+    return this.byHolder.total;
+  }
+
   find(id: SessionId): Session | undefined {
     if (this.last?.id !== id) this.last = this.all.get(id);
     return this.last;
@@ -155,7 +172,7 @@ export class SessionStore {
     session.snapshot = this.snapshot;
     this.replyBytes += session.replies.byteLength;
     this.all.set(session.id, session);
-    if (!session.isMemberSession) this.clientCount += 1;
+    if (!session.isMemberSession) this.byHolder.add(readHolderTag(session), 1);
     this.last = session;
     this.markDirty(session);
   }
@@ -188,7 +205,7 @@ export class SessionStore {
     this.prepareChange(session);
     this.replyBytes -= session.replies.byteLength;
     this.all.delete(session.id);
-    if (!session.isMemberSession) this.clientCount -= 1;
+    if (!session.isMemberSession) this.byHolder.add(readHolderTag(session), -1);
     this.last = undefined;
   }
 

@@ -17,6 +17,7 @@ import { NO_NODE, NodeStore } from './node-store.ts';
 import { NodeSum } from './node-sum.ts';
 import { PathIndex } from './path-index.ts';
 import { LIMITS_SUFFIX, parseQuotaPath } from './quota-paths.ts';
+import { measureNode, TreeUsage } from './usage.ts';
 import { type NodeRecord, Znode } from './znode.ts';
 
 export type { NodeBytes, NodeRecord, Znode } from './znode.ts';
@@ -51,6 +52,7 @@ export class Tree {
   readonly sum = new NodeSum(this.store);
   /** Total size of the paths and data of all nodes. */
   byteLength = 0;
+  readonly usage = new TreeUsage();
   totalEphemeralCount = 0;
   observer: TreeObserver | undefined;
   /** Snapshot generation for new nodes, so that a running snapshot skips them. */
@@ -182,6 +184,7 @@ export class Tree {
 
   private putData(node: Znode, data: Uint8Array): void {
     this.byteLength += data.length - node.dataLength;
+    this.usage.add(node.acl, data.length - node.dataLength);
     node.setData(data);
   }
 
@@ -191,17 +194,30 @@ export class Tree {
       const { acl: oldAcl, aversion } = node;
       this.journal.push(() => {
         this.beforeChange(node);
-        node.acl = oldAcl;
+        this.putAcl(node, oldAcl);
         node.aversion = aversion;
       });
     }
-    node.acl = acl;
+    this.putAcl(node, acl);
     node.aversion = nextVersion(node.aversion);
+  }
+
+  private putAcl(node: Znode, acl: Acl): void {
+    const { path, owner } = node;
+    this.countUsage(node, path, owner, -1);
+    node.acl = acl;
+    this.countUsage(node, path, owner, 1);
+  }
+
+  /** The callers have read `path` and `owner` already, and each read is a lookup. */
+  private countUsage({ acl, dataLength }: Znode, path: string, owner: string, sign: 1 | -1): void {
+    this.usage.add(acl, sign * (measureNode(path, owner !== '') + dataLength + acl.byteLength));
   }
 
   /** Sets fields to the values that another server has computed. It cannot be rolled back. */
   overwrite(node: Znode, fields: Partial<Pick<NodeRecord, MutableField>>): void {
     this.beforeChange(node);
+    if (fields.acl !== undefined) this.putAcl(node, fields.acl);
     Object.assign(node, fields);
   }
 
@@ -248,6 +264,7 @@ export class Tree {
     const { path, owner, number } = node;
     if (this.removed.size > 0) this.removed.delete(number);
     this.byteLength += path.length + node.dataLength;
+    this.countUsage(node, path, owner, 1);
     this.sum.add(node);
     if (parent !== undefined) node.attach();
     const quotaPaths = parseQuotaPath(path, LIMITS_SUFFIX);
@@ -267,6 +284,7 @@ export class Tree {
     if (this.lastParent?.number === number) this.lastParent = undefined;
     this.removed.add(number);
     this.byteLength -= path.length + node.dataLength;
+    this.countUsage(node, path, owner, -1);
     this.sum.remove(node);
     node.detach();
     const quotaPaths = parseQuotaPath(path, LIMITS_SUFFIX);

@@ -72,7 +72,7 @@ export interface GatewaySettings {
   readonly reconfigByAnyone: boolean;
   /**
    * While this returns true, `reconfigByAnyone` applies only to NATS, which has its own per-user
-   * permissions, and the system's znodes are withheld (connection/system-paths.ts).
+   * permissions, and the system's znodes are withheld (api/access/system-paths.ts).
    */
   readonly isLocked?: () => boolean;
   /**

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { TcpConnection } from '#actors/ports/actor.ts';
 import type { Identity } from '#protocol/znodes/operations.ts';
-import { digestIdentity, superIdentity } from '../../identities.ts';
+import { digestIdentity, superIdentity } from '../../access/identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 
 type Origin = Pick<TcpConnection, 'remoteAddress' | 'subject'>;

@@ -1,7 +1,7 @@
 /** The requests that wait for the quorum, and block all later ones of their connection meanwhile. */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Zxid } from '#protocol/core/ids.ts';
-import { ANONYMOUS } from '../../identities.ts';
+import { ANONYMOUS } from '../../access/identities.ts';
 import { opcodes } from '../wire/opcodes.ts';
 import { isDefinite, readReconfig, writeConfiguration } from '../wire/reconfig.ts';
 import type { ClientConnection } from './connection.ts';

@@ -2,13 +2,11 @@
 
 import type { WatchTable } from '#actors/coord/znodes/model/contract.ts';
 import type { Clock, Random } from '#actors/ports/actor.ts';
-import type { Quorum } from '../../quorum.ts';
 import type { TextPieces } from '../stats/text-output.ts';
 import type { ClientConnection } from './connection.ts';
 import type { CredentialsOptions } from './credentials.ts';
 
 export interface ConnectionOptions extends CredentialsOptions {
-  readonly quorum: Quorum;
   readonly random: Random;
   readonly clock: Clock;
   readonly watches: WatchTable;

@@ -291,6 +291,7 @@ export class ClientConnection implements TcpHandlers {
       random,
       log,
       admits,
+      holder: this.requests.credentials.holder,
       out: this.out,
       isAborted: () => this.state !== 'opening',
       established: (established) => this.established(established),

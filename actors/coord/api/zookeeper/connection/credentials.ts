@@ -4,7 +4,11 @@ import type { Logger, TcpConnection } from '#actors/ports/actor.ts';
 import { isRetired, type SecretSource } from '#protocol/auth/keyring.ts';
 import type { ErrorCode } from '#protocol/core/errors.ts';
 import type { Identity } from '#protocol/znodes/operations.ts';
-import { findSystemIdentity, superIdentity } from '../../identities.ts';
+import { findSystemIdentity, superIdentity } from '../../access/identities.ts';
+import type { Proof } from '../../access/logins.ts';
+import type { SessionHolder } from '../../access/session-shares.ts';
+import { type Access, isSystemPath } from '../../access/system-paths.ts';
+import type { Quorum } from '../../quorum.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { SaslExchange } from '../sasl/exchange.ts';
 import {
@@ -14,9 +18,9 @@ import {
   WRONG_ENSEMBLE,
   withIdentities,
 } from './auth.ts';
-import { type Access, isSystemPath } from './system-paths.ts';
 
 export interface CredentialsOptions {
+  readonly quorum: Quorum;
   readonly tcp: TcpConnection;
   readonly settings: GatewaySettings;
   readonly log: Logger;
@@ -31,6 +35,8 @@ export class Credentials {
   private readonly options: CredentialsOptions;
   /** The generation of the system secret that the client has presented, if any. */
   private systemSecret: string | undefined;
+  /** The first login by the system secret, or by a user's mesozoo password. */
+  private proof: Proof | undefined;
   private sasl: SaslExchange | undefined;
 
   constructor(options: CredentialsOptions) {
@@ -38,11 +44,34 @@ export class Credentials {
     this.identities = connectionIdentities(options.tcp, options.settings);
   }
 
-  /** Whether the connection has authenticated as `enforcedAuthSchemes` requires, and still is. */
+  /** Whom a new session counts against. Only a certificate is known before the session exists. */
+  get holder(): SessionHolder {
+    const { subject, remoteAddress } = this.options.tcp;
+    const name = `the ZooKeeper client ${subject ?? `at ${remoteAddress}`}`;
+    const evidence = subject === undefined ? 'address' : 'login';
+    return { name, allowance: 'share', canBeGranted: false, evidence };
+  }
+
+  /** Whether the connection has authenticated as the settings require, and still is. */
   get areSufficient(): boolean {
     if (this.systemSecret !== undefined && isRetired(this.options.systemDigest, this.systemSecret))
       return false;
+    const { logins, settings } = this.options.quorum.access;
+    if (this.proof !== undefined && logins.isRevoked(this.proof)) return false;
+    if (settings.requiresLogin && !this.hasLogin) return false;
     return satisfiesEnforcedAuth(this.identities, this.options.settings);
+  }
+
+  /**
+   * Whether the client has presented something that an operator has issued. The scheme `digest`
+   * accepts any name and password, so it counts only with those that the cluster or zoo.cfg knows.
+   */
+  private get hasLogin(): boolean {
+    if (this.proof !== undefined || this.systemSecret !== undefined) return true;
+    const { superDigest } = this.options.settings;
+    return this.identities.some(({ scheme, id }) =>
+      scheme === 'digest' ? id === superDigest : scheme === 'sasl' || scheme === 'x509',
+    );
   }
 
   /** Whether the path is denied to this connection whatever its ACL says. */
@@ -62,7 +91,13 @@ export class Credentials {
     else if (isRetired(systemDigest, secret)) return 'rejected';
     const identities = system ? [system] : authenticate(scheme, credentials, tcp, settings);
     if (identities === WRONG_ENSEMBLE) return 'wrongEnsemble';
-    return identities !== undefined && this.add(identities) ? 'accepted' : 'rejected';
+    if (identities === undefined) return 'rejected';
+    // Only one login is checked for revocation, so only that one may give a privilege.
+    const login =
+      isDigest && !this.proof ? this.options.quorum.access.logins.find(secret) : undefined;
+    if (login !== undefined) this.proof = { secret, login };
+    if (login?.privilege !== undefined) identities.push(login.privilege);
+    return this.add(identities) ? 'accepted' : 'rejected';
   }
 
   answerSasl(bytes: Buffer): SaslOutcome {

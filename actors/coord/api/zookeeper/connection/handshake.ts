@@ -9,6 +9,7 @@ import type { Logger, Random } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import type { OperationResult } from '#protocol/znodes/operations.ts';
+import type { SessionHolder } from '../../access/session-shares.ts';
 import type { Quorum } from '../../quorum.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { JuteReader, JuteWriter } from '../wire/jute.ts';
@@ -29,6 +30,7 @@ export interface HandshakeOptions {
   readonly log: Logger;
   /** Whether the connection throttle admits a new or resumed session. */
   readonly admits: (isRenewal: boolean) => boolean;
+  readonly holder: SessionHolder;
   readonly out: JuteWriter;
   /** True if the connection was closed during the handshake. */
   readonly isAborted: () => boolean;
@@ -64,7 +66,7 @@ export class Handshake {
     this.options = options;
   }
 
-  /** Throws MARSHALLING_ERROR, TOO_MANY_REQUESTS. */
+  /** Throws MARSHALLING_ERROR. */
   read(reader: JuteReader): void {
     const { quorum, admits, reject } = this.options;
     reader.int();
@@ -87,7 +89,7 @@ export class Handshake {
     };
     const isAhead = () => seenZxid > quorum.state().zxid;
     const rejectAsAhead = () => reject('the client has seen a later zxid than this coord');
-    if (!isAhead()) this.establish(request);
+    if (!isAhead()) this.establishOrReject(request);
     else if (this.needsReadOnlySession(request)) rejectAsAhead();
     // A coord that has just started or lags slightly catches up with a read index.
     else
@@ -134,7 +136,7 @@ export class Handshake {
           clientNumbered: false,
         }
       : { kind: 'attachSession', password, timeoutMs, owner: owner };
-    quorum.startSession(session, body, (result) => {
+    quorum.startSession(session, body, this.options.holder, (result) => {
       if (!this.options.isAborted()) this.handleResult(session, sessionPassword, result);
     });
   }

@@ -11,8 +11,11 @@ import { encodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
 import { runAtOnce } from '#actors/coord/znodes/model/steps.ts';
 import { znodeStates } from '#actors/coord/znodes/state-machine.ts';
 import type { Clock, Logger, Tcp, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
+import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { MemberId, SessionId, Slot } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
+import { ClientAccess } from '../../access/client-access.ts';
 import { notifyWatchers } from '../../client-api.ts';
 import type { Quorum } from '../../quorum.ts';
 import { developmentDefaults, type GatewaySettings } from '../config/settings.ts';
@@ -77,7 +80,7 @@ export class GatewayWorld {
       clock: this.clock(),
       random: { next: () => 0.5, bytes: (count) => this.bytes(count) },
       log: silent,
-      quorum: this.quorum(),
+      quorum: this.quorum(auth.systemDigest ?? 'system:secret'),
       settings: { ...developmentDefaults, ...settings },
       systemDigest: 'system:secret',
       ...auth,
@@ -177,9 +180,16 @@ export class GatewayWorld {
     for (const done of this.pendingReadIndexes.splice(0)) done();
   }
 
-  private quorum(): Quorum {
+  private quorum(systemDigest: SecretSource): Quorum {
     return {
       member,
+      access: new ClientAccess({
+        member,
+        state: () => this.state,
+        systemDigest,
+        settings: undefined,
+        sessionsMax: limits.sessions,
+      }),
       scheduler: this.scheduler,
       reportIntervalMs: 200,
       state: () => this.state,
@@ -188,7 +198,7 @@ export class GatewayWorld {
         this.submit(operation, done);
         return 1;
       },
-      startSession: (session, body, done) =>
+      startSession: (session, body, _holder, done) =>
         this.submit(
           { session, incarnation: NO_INCARNATION, number: 0, identities: [], body },
           done,

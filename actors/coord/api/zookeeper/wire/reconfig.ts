@@ -5,8 +5,8 @@ import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
 import { errorCatalogue, type MesozooError } from '#protocol/core/errors.ts';
 import type { Identity } from '#protocol/znodes/operations.ts';
 import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
+import { superIdentity } from '../../access/identities.ts';
 import type { ReconfigRules } from '../../client-api.ts';
-import { superIdentity } from '../../identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { JuteReader, JuteWriter } from './jute.ts';
 

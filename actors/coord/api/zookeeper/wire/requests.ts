@@ -11,12 +11,13 @@ import type { MutableCreate } from '#actors/coord/znodes/codec/operation-codec.t
 import { multiFailure } from '#actors/coord/znodes/codec/result-codec.ts';
 import { costsUs, type Steps } from '#actors/coord/znodes/model/steps.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type {
-  AclEntry,
-  Identity,
-  OperationResult,
-  WriteOperation,
-  ZnodeOperation,
+import {
+  type AclEntry,
+  hasReserve,
+  type Identity,
+  type OperationResult,
+  type WriteOperation,
+  type ZnodeOperation,
 } from '#protocol/znodes/operations.ts';
 import type { GatewaySettings } from '../config/settings.ts';
 import type { JuteReader } from './jute.ts';
@@ -157,7 +158,7 @@ function readOperation(type: number, reader: JuteReader, caller: Caller): ZnodeO
       const path = reader.path(caller.paths, '');
       const data = reader.buffer();
       const version = reader.int();
-      return caller.settings.enforceQuota
+      return isBoundByQuotas(caller)
         ? { kind: 'set', path, data, version, enforceQuota: true }
         : { kind: 'set', path, data, version };
     }
@@ -208,10 +209,15 @@ function readCreate(type: number, reader: JuteReader, caller: Caller): ZnodeOper
       flags === createFlags.ephemeralSequential ||
       flags === createFlags.sequentialTtl,
   };
-  if (caller.settings.enforceQuota) create.enforceQuota = true;
+  if (isBoundByQuotas(caller)) create.enforceQuota = true;
   if (isContainer) create.container = true;
   if (ttlMs !== undefined) create.ttlMs = ttlMs;
   return create;
+}
+
+/** Any client can set a quota, so none binds the system or an operator. */
+function isBoundByQuotas({ settings, identities }: Caller): boolean {
+  return settings.enforceQuota && !identities.some(hasReserve);
 }
 
 /** The limit of ZooKeeper's EphemeralType.TTL. */

@@ -1,9 +1,9 @@
 /** Client identities for ACL checks, and ZooKeeper's digest authentication scheme. */
 
+import { digestId } from '#actors/client/system-acl.ts';
 import { isRetired, readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type AclEntry, type Identity, permissions } from '#protocol/znodes/operations.ts';
-import { digestId } from '../../client/system-acl.ts';
 
 export type Auth = readonly { readonly scheme: 'digest'; readonly auth: string }[];
 
@@ -11,6 +11,13 @@ export const ANONYMOUS: readonly Identity[] = Object.freeze([]);
 
 /** Bypasses all ACLs. */
 export const superIdentity: Identity = { scheme: 'super', id: '' };
+
+/**
+ * These bypass all ACLs too. The state machine knows only the scheme, as it does in release 1.3; the
+ * coord that attaches them tells them apart by reference (client-access.ts).
+ */
+export const systemIdentity: Identity = { scheme: 'super', id: 'system' };
+export const operatorIdentity: Identity = { scheme: 'super', id: 'operator' };
 
 /**
  * Clients send the same credentials repeatedly, and hashing them each time would dominate the cost

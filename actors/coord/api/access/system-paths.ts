@@ -17,6 +17,6 @@ export function isSystemPath(path: string, access: Access): boolean {
   );
 }
 
-function isWithin(path: string, top: string): boolean {
+export function isWithin(path: string, top: string): boolean {
   return path.startsWith(top) && (path.length === top.length || path[top.length] === '/');
 }
