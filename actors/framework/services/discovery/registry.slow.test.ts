@@ -6,10 +6,12 @@ import { recipeWorld } from '#actors/client/recipes/testing/recipe-world.ts';
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { LeadershipScope } from '#actors/client/system/leadership-scope.ts';
 import { systemAcl } from '#actors/client/system-acl.ts';
+import { SYSTEM_DIGEST } from '#actors/coord/testing/cluster.ts';
+import { connectAs, LOCAL_SECRET } from '#actors/coord/testing/logins.ts';
 import { ServiceRegistry } from './registry.ts';
 import { getServersPath } from './traefik.ts';
 
-const digest = 'registry:secret';
+const digest = SYSTEM_DIGEST;
 const foreignAcl = [{ permissions: 31, scheme: 'digest', id: 'ann:hash' }];
 const SERVERS = getServersPath('web');
 
@@ -108,12 +110,12 @@ describe('instances', () => {
     expect(children('/services/web')).toEqual(['t1']);
   });
 
-  test('are written after a client has deleted their parents, and a coord has died', () => {
-    const { registry, settle, write, children, program } = setUp();
+  test('are written after an operator has deleted their parents, and a coord has died', () => {
+    const { cluster, registry, settle, children, program } = setUp();
     registry.publish(entry('web'), undefined);
     settle();
     for (const path of ['/services/web', '/services'])
-      expect(write('delete', { path }).error).toBeUndefined();
+      expect(connectAs(cluster, LOCAL_SECRET)('delete', { path }).error).toBeUndefined();
     program.owner().process.crash('process');
     registry.publish(entry('web', 1), undefined);
     settle();
@@ -121,23 +123,57 @@ describe('instances', () => {
   });
 
   test.each([
-    ['NO_AUTH', { acl: foreignAcl }],
-    ['NO_CHILDREN_FOR_EPHEMERALS', { ephemeral: true }],
-  ])('that are refused with %s block nothing, and are written later', (code, options) => {
+    ['has an ACL', { acl: foreignAcl }],
+    ['is ephemeral', { ephemeral: true }],
+  ])("are written although a client's znode is in the way, and %s", (_, options) => {
     const { cluster, registry, settle, write, children, open } = setUp();
     write('create', { path: '/services' });
-    open('other').client.request('create', { path: '/services/web', ...options }, () => undefined);
+    const { client } = open('other');
+    client.request('create', { path: '/services/web', ...options }, () => undefined);
+    client.request('acl.set', { path: '/services', acl: foreignAcl }, () => undefined);
+    cluster.run(200);
+    registry.publish(entry('web', 1), undefined);
+    settle();
+    expect([children('/services/web'), registry.listErrors('web')]).toEqual([['t1'], []]);
+  });
+
+  test("that an ephemeral znode with a client's data blocks delay nothing, and are written later", () => {
+    const { cluster, registry, settle, write, children, open } = setUp();
+    write('create', { path: '/services' });
+    const request = { path: '/services/web', ephemeral: true, data: 'own' };
+    open('other').client.request('create', request, () => undefined);
     cluster.run(200);
     registry.publish(entry('web', 1), undefined);
     registry.publish(entry('api', 2), undefined);
     settle();
     settle('api');
-    expect(registry.listErrors('web').join()).toContain(`cannot write /services/web (${code}`);
+    expect(registry.listErrors('web').join()).toContain('cannot write /services/web (NO_CHILDREN');
     expect(children('/services/api')).toEqual(['t2']);
     write('delete', { path: '/services/web' });
     cluster.until('it is retried', () => registry.listErrors('web').length === 0, 40_000);
     expect(children('/services/web')).toEqual(['t1']);
   });
+});
+
+test("an existing /traefik becomes the cluster's, and its other routers are reported and kept", () => {
+  const { cluster, registry, settle, write, read, children } = setUp();
+  const operator = connectAs(cluster, LOCAL_SECRET);
+  const routers = '/traefik/http/routers';
+  for (const path of ['/traefik', '/traefik/http', routers, `${routers}/other`, `${routers}/web`])
+    operator('create', { path });
+  operator('create', { path: `${routers}/web/rule`, data: 'Host(`other`)', acl: foreignAcl });
+  registry.publish(entry('web', 1), { rule: 'Host(`web`)' });
+  settle();
+  expect([read(`${routers}/web/rule`).data, children(routers)]).toEqual([
+    'Host(`web`)',
+    ['other', 'web'],
+  ]);
+  expect(registry.listErrors('web').join()).toContain(`${routers}/other belongs to another client`);
+  expect(write('create', { path: `${routers}/other/rule` })).toMatchObject({
+    error: { code: 'NO_AUTH' },
+  });
+  operator('delete', { path: `${routers}/other` });
+  cluster.until('the warning ends', () => registry.listErrors('web').length === 0, 40_000);
 });
 
 describe('a new leader', () => {
@@ -167,7 +203,12 @@ describe('a new leader', () => {
     registry.publishConfig('old/key', 'value');
     cluster.run(500);
     expect(children('/services/old')).toEqual(['own', 't3']);
-    expect(registry.listErrors('old').join()).toContain('/services/old belongs to another client');
+    expect(registry.listErrors('old').join()).toContain(
+      '/services/old/own belongs to another client',
+    );
+    expect(write('create', { path: '/services/old/more' })).toMatchObject({
+      error: { code: 'NO_AUTH' },
+    });
     scope.end();
     write('create', { path: '/config/open' });
     write('create', { path: '/config/private', acl: foreignAcl });

@@ -19,7 +19,10 @@ export class ServiceRegistry {
   private readonly values = new Map<string, Map<string, string>>();
 
   constructor(deps: MirrorDeps) {
-    this.services = new TreeMirror(deps, createSharedLayout(SERVICES_PATH));
+    this.services = new TreeMirror(deps, {
+      ...createSharedLayout(SERVICES_PATH),
+      takesOver: 'withoutData',
+    });
     this.traefik = new TreeMirror(deps, traefikLayout);
     this.config = new TreeMirror(deps, createSharedLayout(CONFIG_ROOT));
   }

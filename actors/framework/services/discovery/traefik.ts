@@ -4,6 +4,7 @@
  * route. So a server's slot is never deleted while its service exists: it gets weight 0, and is reused.
  */
 import { type CatalogEntry, formatHostPort } from '#protocol/services/catalog.ts';
+import { TRAEFIK_ROOT } from '#protocol/services/instance-znode.ts';
 import type { TraefikRouter } from '#protocol/services/network-spec.ts';
 import { getDefaultRule } from '#protocol/services/network-spec.ts';
 import { findSamePort, getTraefikPort } from '#protocol/services/ports.ts';
@@ -22,8 +23,9 @@ const PLACEHOLDER_URL = 'http://127.0.0.1:1';
 const RETRY_ATTEMPTS = '/traefik/http/middlewares/mesozoo-retry/retry/attempts';
 
 export const traefikLayout: TreeLayout = {
-  root: '/traefik',
+  root: TRAEFIK_ROOT,
   isShared: false,
+  takesOver: 'all',
   parents: [ROUTERS, SERVICES],
   // Traefik reads an empty znode six times, with a `sync` in between.
   directoryData: '-',

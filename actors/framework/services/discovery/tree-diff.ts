@@ -8,6 +8,12 @@ export interface TreeLayout {
   readonly root: string;
   /** Whether the root is created with the open ACL, so that clients can use it too. */
   readonly isShared: boolean;
+  /**
+   * Which foreign znodes the system makes its own where it needs their paths. They get its ACL, and
+   * keep their children. An ephemeral one can have none, and is replaced. By default, a foreign
+   * znode stays as it is, unless it is vacant.
+   */
+  readonly takesOver?: 'all' | 'withoutData';
   /** A group consists of the subtrees `<parent>/<group>`. */
   readonly parents: readonly string[];
   /** The data of a znode that exists only for its children. */
@@ -30,10 +36,14 @@ export type Change =
       readonly data?: undefined;
     };
 
-/** Returns the changes in a valid order, deletions last, and the desired paths that are foreign. */
+/**
+ * Returns the changes in a valid order, deletions last, and the desired paths that stay foreign. The
+ * znodes in `toTakeOver` must get the system's ACL first.
+ */
 export function diffGroup(layout: TreeLayout, tree: KnownTree, group: string, desired: Znodes) {
   const changes: Change[] = [];
   const foreign: string[] = [];
+  const toTakeOver: string[] = [];
   const kept = new Set(['/']);
   const deleted = new Set<string>();
 
@@ -50,7 +60,11 @@ export function diffGroup(layout: TreeLayout, tree: KnownTree, group: string, de
         { op: 'create', path, data },
       );
     else if (known.data === undefined) {
-      if (desired.has(path)) foreign.push(path);
+      const isEmptyGroup = known.stat?.dataLength === 0 && desired.has(path);
+      if (layout.takesOver !== 'all' && !(layout.takesOver === 'withoutData' && isEmptyGroup)) {
+        if (desired.has(path)) foreign.push(path);
+      } else if (!known.stat?.ephemeralOwner) toTakeOver.push(path);
+      else changes.push({ op: 'delete', path }, { op: 'create', path, data });
     } else if (known.data !== data) changes.push({ op: 'set', path, data });
   }
 
@@ -71,5 +85,5 @@ export function diffGroup(layout: TreeLayout, tree: KnownTree, group: string, de
     for (let path = parent; path !== layout.root; path = parentPath(path)) deleteIfUnused(path);
   }
   for (const path of deleted) changes.push({ op: 'delete', path });
-  return { changes, foreign };
+  return { changes, foreign, toTakeOver };
 }

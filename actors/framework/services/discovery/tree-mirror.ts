@@ -49,6 +49,8 @@ export class TreeMirror {
   private inFlight: readonly Change[] = [];
   private writtenAtMs = 0;
   private removesStale = false;
+  /** The foreign znodes at the last scan. */
+  private foreignPaths: readonly string[] = [];
 
   constructor(deps: MirrorDeps, layout: TreeLayout) {
     this.deps = deps;
@@ -117,6 +119,9 @@ export class TreeMirror {
     scanTree(this.deps, root, (result) => {
       if (result.ok) {
         this.tree = result.value;
+        this.foreignPaths = [...this.tree].flatMap(([path, { data }]) =>
+          data === undefined ? [path] : [],
+        );
         // The previous leader may have written just now.
         this.writtenAtMs = this.deps.clock.monotonicMs();
         this.markAllDirty(this.tree);
@@ -146,16 +151,43 @@ export class TreeMirror {
 
   private update(tree: KnownTree, group: string, guards: WriteGroup): void {
     const desired = this.desired.get(group)?.(tree) ?? new Map();
-    const { changes, foreign } = diffGroup(this.layout, tree, group, desired);
+    const { changes, foreign, toTakeOver } = diffGroup(this.layout, tree, group, desired);
     const waitMs =
       this.writtenAtMs + (this.layout.deleteDelayMs ?? 0) - this.deps.clock.monotonicMs();
-    if (changes.at(-1)?.op === 'delete' && waitMs > 0) this.schedule(Math.ceil(waitMs));
+    if (toTakeOver.length > 0) this.takeOver(group, toTakeOver);
+    else if (changes.at(-1)?.op === 'delete' && waitMs > 0) this.schedule(Math.ceil(waitMs));
     else if (changes.length > 0) this.write(tree, group, changes, guards);
-    else
+    else {
+      const path =
+        foreign[0] ?? (desired.size > 0 ? this.findForeignEntry(tree, group) : undefined);
       this.settle(
         group,
-        foreign[0] &&
-          `the znode ${foreign[0]} belongs to another client, which controls its content: delete it, or use another name`,
+        path &&
+          `the znode ${path} belongs to another client, which controls its content: delete it, or use another name`,
+      );
+    }
+  }
+
+  /**
+   * Returns a foreign znode that readers would take for the system's. It was there before the system
+   * took its parent over, and may be a real program's, so we report it and do not delete it.
+   */
+  private findForeignEntry(tree: KnownTree, group: string): string | undefined {
+    const { root, takesOver, isShared } = this.layout;
+    if (takesOver === undefined) return undefined;
+    const paths = isShared
+      ? [...(tree.get(`${root}/${group}`)?.children ?? [])]
+      : this.foreignPaths;
+    return paths.find((path) => tree.has(path) && tree.get(path)!.data === undefined);
+  }
+
+  /** Gives the znodes the system's ACL, one by one because a multi cannot, and then reads again. */
+  private takeOver(group: string, [path, ...others]: readonly string[]): void {
+    this.isBusy = true;
+    if (path === undefined) this.scanAgain();
+    else
+      this.deps.client.request('acl.set', { path, acl: [...this.deps.acl] }, (result) =>
+        result.ok ? this.takeOver(group, others) : this.onWriteFailed(group, result.error),
       );
   }
 

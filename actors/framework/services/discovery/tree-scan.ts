@@ -7,7 +7,7 @@ import type { CoordClient, Result } from '#actors/client/contract.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { parentPath } from '#protocol/znodes/paths.ts';
-import type { ZnodeReplies, ZnodeRequest } from '#protocol/znodes/znode-api.ts';
+import type { StatBody, ZnodeReplies, ZnodeRequest } from '#protocol/znodes/znode-api.ts';
 
 const CONCURRENT_READS_MAX = 16;
 
@@ -19,6 +19,8 @@ export interface KnownZnode {
    * Curator's cache creates one for a service that does not exist yet.
    */
   vacantVersion?: number;
+  /** What a foreign znode is, as far as it could be read. */
+  stat?: Pick<StatBody, 'dataLength' | 'ephemeralOwner'>;
   /** Full paths. */
   readonly children: Set<string>;
 }
@@ -68,6 +70,7 @@ export function scanTree(
       const add = (data?: string) => {
         addZnode(tree, path, data);
         const { numChildren, dataLength, ephemeralOwner } = reply.stat;
+        if (data === undefined) tree.get(path)!.stat = reply.stat;
         if (numChildren > 0) visitChildren({ path });
         else if (data === undefined && dataLength === 0 && !ephemeralOwner)
           tree.get(path)!.vacantVersion = reply.stat.version;
