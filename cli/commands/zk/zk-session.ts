@@ -8,6 +8,7 @@ import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { formatLocalClock } from '../../format/times.ts';
 import type { ZkOptions } from './zk.ts';
+import { findLoginSecret } from './zk-login.ts';
 
 const SESSION_TIMEOUT_MS = 6_000;
 /** If there is no session after this time, print a notice. */
@@ -15,6 +16,7 @@ const NOTICE_AFTER_MS = 2_000;
 
 async function openSession(context: Context, options: ZkOptions): Promise<CoordSession> {
   const { ports, cluster } = context.connection;
+  const digest = options.auth ?? findLoginSecret(context.connection);
   const noticeTimer = ports.clock.after(NOTICE_AFTER_MS, () =>
     context.report('mesozoo: no coord has responded yet; still trying'),
   );
@@ -23,7 +25,7 @@ async function openSession(context: Context, options: ZkOptions): Promise<CoordS
       cluster,
       timeoutMs: SESSION_TIMEOUT_MS,
       reopen: false,
-      ...(options.auth !== undefined && { digest: options.auth }),
+      ...(digest !== undefined && { digest }),
     });
   } finally {
     noticeTimer.cancel();

@@ -68,7 +68,20 @@ describe('zk', () => {
     cluster.replies['znode.create'] = ({ path }) => ({ path });
     expect(await cluster.run('zk', 'create', '-p', '/shut/a')).toMatchObject({ exitCode: 0 });
     expect(cluster.requests.at(-1)?.request).toMatchObject({ path: '/shut/a' });
-    expect(cluster.requests).toHaveLength(2);
+    expect(cluster.requests.filter(({ subject }) => subject.startsWith('znode.'))).toHaveLength(2);
+  });
+
+  test('asks for the password of `local` if an ACL denies a connection that has none', async () => {
+    const cluster = new FakeCluster();
+    cluster.replies['user.password'] = () => ({ name: 'local', password: 'word' });
+    cluster.replies['znode.delete'] = ({ auth }) => {
+      if (auth === undefined) throw new MesozooError('NO_AUTH');
+      return {};
+    };
+    expect(await cluster.run('zk', 'delete', '/locked')).toMatchObject({ exitCode: 0 });
+    expect(cluster.requests.at(-1)?.request.auth).toEqual([
+      { scheme: 'digest', auth: 'local:word' },
+    ]);
   });
 
   describe('delete -r', () => {

@@ -16,6 +16,7 @@ import { decodeReplyData } from '../../format/reply-bytes.ts';
 import { formatPairs } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
 import { formatAcl, parseAcl } from '../../format/znode-acl.ts';
+import { sendWithAuth } from './zk-login.ts';
 import { addMigration } from './zk-migration.ts';
 import { holdEphemeral, watchPath } from './zk-session.ts';
 
@@ -37,6 +38,7 @@ export function addZk(program: Command, deps: CommandDeps): void {
       'after',
       `
 If DATA is "-", it is read from stdin. With --auth user:password, requests are authenticated as that user.
+No ACL binds an operator, but only the cluster writes below /mesos and /mesozoo.
 
 Examples:
   mesozoo zk ls /
@@ -161,13 +163,11 @@ export function requestZnode<Name extends `znode.${ZnodeRequestName}`>(
   name: Name,
   request: CallRequest<Name>,
 ): Promise<CallReply<Name>> {
-  return connection.call<Name>(name, { ...request, ...toAuthFields(options) }).catch((error) => {
+  return sendWithAuth(connection, options.auth, (fields) =>
+    connection.call<Name>(name, { ...request, ...fields }),
+  ).catch((error) => {
     throw addPathToError(error, (request as { path?: string }).path);
   });
-}
-
-function toAuthFields({ auth }: ZkOptions) {
-  return auth === undefined ? {} : { auth: [{ scheme: 'digest' as const, auth }] };
 }
 
 /** Adds the path to errors such as "the znode does not exist". */
@@ -185,9 +185,11 @@ async function list(context: Context, options: ZkOptions, path = '/'): Promise<n
 }
 
 async function listChildren(context: Context, options: ZkOptions, path: string): Promise<string[]> {
-  const request = { path, ...toAuthFields(options) };
+  const { connection } = context;
   try {
-    return (await readAllPages(context.connection, 'znode.children', request)).children;
+    const read = (fields: object) =>
+      readAllPages(connection, 'znode.children', { path, ...fields });
+    return (await sendWithAuth(connection, options.auth, read)).children;
   } catch (error) {
     throw addPathToError(error, path);
   }
