@@ -38,6 +38,7 @@ x-coord-environment: &coord-environment
   # Same value as in supervisor/children/server-command.ts.
   NODE_OPTIONS: --max-semi-space-size=8
   MESOZOO_ZOO_CFG: /etc/mesozoo/zoo.cfg
+  MESOZOO_COORDS_PER_HOST: 3
   MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET:?generate the secrets first with "npm run secrets"}
 
 x-master: &master

@@ -81,6 +81,14 @@ export function addUp(program: Command): void {
     .option('--context <context>', 'use the external NATS server and the login of this context')
     .option('--config <file>', 'configuration file with that context (MESOZOO_CONFIG)')
     .option('--zoo-cfg <file>', "settings for ZooKeeper clients, in ZooKeeper's zoo.cfg format")
+    .option(
+      '--zookeeper-login <mode>',
+      'required closes the ZooKeeper port of every coord to clients without a login (default: optional)',
+    )
+    .option(
+      '--znode-data-mib <n>',
+      "limit on the size of all clients' znodes (default: what the smallest coord can hold, at most 1024)",
+    )
     .option('--credentials <file>', "credentials for the Mesos HTTP APIs, in Mesos' format")
     .option(
       '--anonymous <mode>',

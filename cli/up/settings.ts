@@ -9,8 +9,10 @@ import type { RawOptions, UpOptions } from '#supervisor/config/options.ts';
 import {
   changeSettings,
   pickSettings,
+  readSettingsFile,
   SETTINGS_FILE,
   type Settings,
+  splitSettings,
   writeSettingsFile,
 } from '#supervisor/config/settings.ts';
 import { readZooCfgFile } from '#supervisor/config/zoo-cfg-file.ts';
@@ -50,8 +52,9 @@ export function planStart(data: DataDirectory, rawOptions: RawOptions): StartPla
 
 function chooseSettings(data: DataDirectory, rawOptions: RawOptions): Omit<StartPlan, 'options'> {
   if (handover !== undefined) {
-    const settings =
+    const handed =
       handover.settings ?? pickSettings({ ...readEnrolledOptions(data), ...rawOptions });
+    const settings = { ...handed, ...splitSettings(readSettingsFile(data) ?? {}).newer };
     return { saved: settings, settings, hasChanges: false };
   }
   const saved = readSettings(data);

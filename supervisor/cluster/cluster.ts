@@ -370,6 +370,7 @@ export class Cluster {
       [`MESOZOO_${role.toUpperCase()}_SECRET`]: external?.servers ? '' : password,
       ...(serverLogins && { MESOZOO_NATS_LOGIN: serverLogins[role].user }),
       MESOZOO_SYSTEM_SECRET: secrets.system,
+      ...(role === 'coord' && { MESOZOO_COORDS_PER_HOST: String(this.coords.length) }),
     };
   }
 }

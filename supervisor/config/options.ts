@@ -51,6 +51,8 @@ const settings = {
   credentials: z.string().min(1).optional(),
   anonymous: z.enum(['auto', 'on', 'off']).default('auto'),
   zooCfg: z.string().min(1).optional(),
+  zookeeperLogin: z.enum(['optional', 'required']).optional(),
+  znodeDataMib: integerOption(1, 1_048_576).optional(),
   isolation: z.enum(['auto', 'required', 'none']).optional(),
   dockerSocket: z.string().min(1).optional(),
   /** Has no effect, but is kept for a rollback to release 1.2. */
@@ -136,12 +138,14 @@ export function assertOwnData(path: string, ownUid = process.getuid?.()): void {
 }
 
 /**
- * Translates the options for agents and masters into their environment variables (runtime/process/config.ts).
+ * Translates the options for the servers into their environment variables (runtime/process/config.ts).
  */
 export function buildChildEnv(options: UpOptions) {
   const { isolation, dockerSocket, proxyHost, dnsPort } = options;
-  const { agentRemoveSeconds, warningSecondsMax } = options;
+  const { agentRemoveSeconds, warningSecondsMax, zookeeperLogin, znodeDataMib } = options;
   return {
+    ...(zookeeperLogin !== undefined && { MESOZOO_ZOOKEEPER_LOGIN: zookeeperLogin }),
+    ...(znodeDataMib !== undefined && { MESOZOO_ZNODE_DATA_MIB: String(znodeDataMib) }),
     ...(agentRemoveSeconds !== undefined && {
       MESOZOO_AGENT_REMOVE_SECONDS: String(agentRemoveSeconds),
     }),

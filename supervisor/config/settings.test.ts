@@ -32,6 +32,18 @@ test('options change and unset settings, and those of one start are not kept', (
   expect(() => changeSettings({}, { unset: 'agents', agents: '1' })).toThrow('not both');
 });
 
+test('settings that release 1.3 would refuse stay out of its file until the upgrade is finalized', () => {
+  const settings = { masters: 1, zookeeperLogin: 'required', znodeDataMib: 64 };
+  data.write('cluster.json', { ...createClusterRecord([1]), version: '1.3.0' });
+  writeSettingsFile(data, settings);
+  expect([data.read(SETTINGS_FILE), readSettingsFile(data)]).toEqual([{ masters: 1 }, settings]);
+  expect(buildUpArguments(data, settings).join()).not.toMatch(/zookeeper|znode/);
+  data.write('cluster.json', createClusterRecord([1]));
+  writeSettingsFile(data, changeSettings(settings, { unset: 'zookeeper-login' }));
+  expect(data.read(SETTINGS_FILE)).toEqual({ masters: 1, 'znode-data-mib': 64 });
+  expect(readSettingsFile(data)).toEqual({ masters: 1, znodeDataMib: 64 });
+});
+
 test('a file written by hand may have relative paths, and admits a restore', () => {
   data.write(SETTINGS_FILE, { 'zoo-cfg': 'zoo.cfg', 'port-offset': '100' });
   expect(readSettingsFile(data)).toEqual({ zooCfg: data.resolve('zoo.cfg'), portOffset: 100 });

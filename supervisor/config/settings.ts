@@ -1,9 +1,10 @@
 /** Reads, changes and writes `settings.json`, which keeps a host's settings (decision 139). */
 
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { z } from 'zod';
+import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import { isOlderRelease } from '#runtime/process/version.ts';
@@ -12,21 +13,26 @@ import type { DataDirectory } from './data-directory.ts';
 import { parseUpOptions, type RawOptions, settingKeys, toOptionName } from './options.ts';
 
 export const SETTINGS_FILE = 'settings.json';
+/** Has the settings of `KEYS_SINCE_1_4` for as long as a rollback to release 1.3 is possible. */
+const NEWER_SETTINGS_FILE = 'settings-1.4.json';
 
 /** Only the settings that somebody has written, validated, and with the keys of `UpOptions`. */
 export type Settings = RawOptions;
 
 const settingsFile = z.record(z.string(), z.union([z.string(), z.number()]));
 const PATH_KEYS = ['zooCfg', 'credentials', 'dockerSocket', 'healthCheck'];
+/** The settings that release 1.3 would refuse, in `settings.json` or in a handover. */
+const KEYS_SINCE_1_4 = ['zookeeperLogin', 'znodeDataMib'];
 /** The settings that release 1.2 would refuse as options of `up`. */
-const KEYS_SINCE_1_3 = ['address'];
+const KEYS_SINCE_1_3 = ['address', ...KEYS_SINCE_1_4];
 
 /** Returns undefined if there is no file. Throws WRONG_DATA_DIRECTORY. */
 export function readSettingsFile(data: DataDirectory): Settings | undefined {
   const path = data.resolve(SETTINGS_FILE);
   if (!existsSync(path)) return undefined;
   try {
-    const entries = Object.entries(settingsFile.parse(data.read(SETTINGS_FILE)));
+    const files = [data.read(NEWER_SETTINGS_FILE) ?? {}, data.read(SETTINGS_FILE)];
+    const entries = files.flatMap((file) => Object.entries(settingsFile.parse(file)));
     const options = entries.map(([name, value]) => [toSettingKey(name), value]);
     return pickSettings(Object.fromEntries(options), data.path);
   } catch (error) {
@@ -41,8 +47,26 @@ export function readSettingsFile(data: DataDirectory): Settings | undefined {
 }
 
 export function writeSettingsFile(data: DataDirectory, settings: Settings): void {
-  const entries = Object.entries(settings).map(([key, value]) => [toOptionName(key), value]);
-  data.write(SETTINGS_FILE, Object.fromEntries(entries));
+  const write = (name: string, some: Settings) =>
+    data.write(
+      name,
+      Object.fromEntries(Object.entries(some).map(([key, value]) => [toOptionName(key), value])),
+    );
+  const { known, newer } = splitSettings(settings);
+  const mayRollBack = isOlderMinorRelease(data.readCluster()?.version ?? '', '1.4');
+  const isSplit = mayRollBack && Object.keys(newer).length > 0;
+  write(SETTINGS_FILE, isSplit ? known : settings);
+  if (isSplit) write(NEWER_SETTINGS_FILE, newer);
+  else rmSync(data.resolve(NEWER_SETTINGS_FILE), { force: true });
+}
+
+/** Separates the settings that release 1.3 knows from those that it would refuse. */
+export function splitSettings(settings: Settings): { known: Settings; newer: Settings } {
+  const pick = (isNewer: boolean) =>
+    Object.fromEntries(
+      Object.entries(settings).filter(([key]) => KEYS_SINCE_1_4.includes(key) === isNewer),
+    );
+  return { known: pick(false), newer: pick(true) };
 }
 
 /** Keeps the commands of other hosts away from the directory, if it is shared. */

@@ -8,7 +8,7 @@ import { version } from '#runtime/process/version.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterObserver } from '../cluster/observer.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
-import { buildUpArguments, type Settings } from '../config/settings.ts';
+import { buildUpArguments, type Settings, splitSettings } from '../config/settings.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LocalHost } from '../hosts/local-host.ts';
@@ -173,7 +173,8 @@ export class HostUpgrader {
     data.write(OUTCOME_FILE, { orderId, error: 'the supervisor was stopped during its restart' });
     stopping.throwIfAborted();
     return handOver(root, buildUpArguments(data, settings), {
-      settings,
+      // The successor may be release 1.3. A later one reads the other settings from the disk.
+      settings: splitSettings(settings).known,
       orderId,
       timeoutMs,
       ...(root !== ownRoot && !isForced && { fallback: ownRoot }),
