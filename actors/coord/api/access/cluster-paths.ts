@@ -16,6 +16,11 @@ export interface PathContext {
   readonly isOperator: boolean;
 }
 
+/** Every write of a client is checked, and one match is cheaper than the comparisons below. */
+const MAY_BE_RESERVED = new RegExp(
+  `^(?:${[treePaths.root, treePaths.masters, QUOTA_ROOT, TRAEFIK_ROOT, SERVICES_PATH, CONFIG_ROOT].join('|')})`,
+);
+
 /** Returns why the operation is refused, or undefined if the ACLs decide. */
 export function findPathViolation(
   operation: ZnodeOperation,
@@ -24,8 +29,11 @@ export function findPathViolation(
   const { state, systemId, isOperator } = context;
   const { kind, path } = operation;
   if (kind === 'check') return undefined;
-  if ('acl' in operation && operation.acl.some(({ id }) => id === systemId))
-    return "only the cluster may name the system's identity in an ACL";
+  if (kind === 'create' || kind === 'setAcl')
+    for (let at = 0; at < operation.acl.length; at++)
+      if (operation.acl[at]!.id === systemId)
+        return "only the cluster may name the system's identity in an ACL";
+  if (!MAY_BE_RESERVED.test(path)) return undefined;
   // Recipes create the parents that they need, and expect NODE_EXISTS. These two are never deleted.
   const isTop = path === treePaths.root || path === treePaths.masters;
   if (isTop && kind === 'create' && !operation.sequential && state.exists(path)) return undefined;
