@@ -15,6 +15,8 @@ export type { Allowance };
 export interface Holder {
   readonly name: string;
   readonly allowance: Allowance;
+  /** False for a holder that is no user, such as a client's address. */
+  readonly canBeGranted?: boolean;
 }
 
 export interface TableUsage {
@@ -77,9 +79,10 @@ export class SharedLimit {
         `${usage.total} of at most ${limit} ${what} are in use${reserve}${largest}: ${remedy}`,
       );
     }
+    const grant = `, or ask an operator for "mesozoo grant ${name} exceed-share"`;
     return new MesozooError(
       code,
-      `${name} would have ${getAmount(usage, name) + amount} ${what}, but one user's share is ${this.share} of ${limit}${largest}: ${remedy}, or ask an operator for "mesozoo grant ${name} exceed-share"`,
+      `${name} would have ${getAmount(usage, name) + amount} ${what}, but one user's share is ${this.share} of ${limit}${largest}: ${remedy}${holder.canBeGranted === false ? '' : grant}`,
     );
   }
 
