@@ -38,6 +38,9 @@ const FAILING_WRITE: WriteOperation = {
   operations: [{ kind: 'check', path: `${treePaths.root}/refused`, version: -1 }],
 };
 
+/** Enough for one session with all the watches that it may have, however low the limit on data is. */
+const WATCH_BYTES_MIN = 256 * 1024 * 1024;
+
 export class ClientAccess {
   readonly logins: Logins;
   readonly sessions: SessionShares;
@@ -53,6 +56,11 @@ export class ClientAccess {
     this.sessions = new SessionShares(state, sessionsMax);
     this.settings = new CoordSettings(member, settings, systemDigest);
     this.data = new DataLimit(state, this.settings, this.systemId);
+  }
+
+  /** The watches of each API may take as much memory as the clients' data. */
+  get watchBytesMax(): number {
+    return Math.max(WATCH_BYTES_MIN, this.settings.limitBytes);
   }
 
   /**

@@ -64,7 +64,10 @@ export class NatsApi implements ClientApi {
     this.run = run;
     this.reconfig = reconfig;
     this.pending = new PendingRequestTable(ports.transport);
-    this.watches = createWatchTable((steps) => quorum.scheduler.runInBackground(steps));
+    this.watches = createWatchTable(
+      (steps) => quorum.scheduler.runInBackground(steps),
+      () => quorum.access.watchBytesMax,
+    );
     this.sessions = new SessionTable(ports.transport, this.watches);
     this.sessionRequests = new SessionRequestHandler({
       quorum,

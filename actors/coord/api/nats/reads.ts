@@ -2,7 +2,7 @@
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { SessionId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { Identity } from '#protocol/znodes/operations.ts';
+import { hasReserve, type Identity } from '#protocol/znodes/operations.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { WorkScheduler } from '../../timing/work-scheduler.ts';
 import type { WatchTable, ZnodeState } from '../../znodes/model/contract.ts';
@@ -171,5 +171,10 @@ function setWatch(context: ReadContext, kind: 'data' | 'exist' | 'child', path: 
   if (context.watcher === undefined) {
     throw new MesozooError('BAD_REQUEST', 'a watch needs a session; open one and pass sessionId');
   }
-  context.watcher.watches.add(context.watcher.session, kind, path);
+  context.watcher.watches.add(
+    context.watcher.session,
+    kind,
+    path,
+    context.identities.some(hasReserve),
+  );
 }

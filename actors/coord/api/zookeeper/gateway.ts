@@ -90,7 +90,10 @@ export class Gateway implements ClientApi {
 
   constructor(options: GatewayOptions) {
     this.options = options;
-    this.watches = createWatchTable((steps) => options.quorum.scheduler.runInBackground(steps));
+    this.watches = createWatchTable(
+      (steps) => options.quorum.scheduler.runInBackground(steps),
+      () => options.quorum.access.watchBytesMax,
+    );
   }
 
   start(): void {

@@ -241,8 +241,11 @@ export type WatchRemoval = Exclude<WatchKind, 'exist'> | 'any';
 
 /** The watches of the sessions that one member owns. */
 export interface WatchTable {
-  /** Throws MesozooError TOO_MANY_REQUESTS beyond `limits.watchesPerSession`. */
-  add(session: SessionId, kind: WatchKind, path: string): void;
+  /**
+   * Throws TOO_MANY_REQUESTS beyond `limits.watchesPerSession`, and beyond the table's memory unless
+   * the session `usesReserve`.
+   */
+  add(session: SessionId, kind: WatchKind, path: string, usesReserve?: boolean): void;
   /** Returns false if there was no such watch. */
   remove(session: SessionId, kind: WatchRemoval, path: string): boolean;
   has(session: SessionId, kind: WatchKind | 'any', path: string): boolean;

@@ -6,6 +6,8 @@ import { costsUs, forEachInSteps, type Steps } from '../model/steps.ts';
 export class SessionPaths {
   /** Number of pairs. */
   size = 0;
+  /** The length of all their paths, with those that still await their sweep. */
+  pathCharacters = 0;
   /** May also have pairs that `removeSession` has ended, while `unswept` is not 0. */
   private readonly sessions = new SegmentedMap<string, Set<SessionId>>();
   private readonly paths = new SegmentedMap<SessionId, Set<string>>();
@@ -20,6 +22,7 @@ export class SessionPaths {
     put(this.sessions, path, session);
     put(this.paths, session, path);
     this.size += 1;
+    this.pathCharacters += path.length;
   }
 
   /** Returns false if the pair did not exist. */
@@ -28,6 +31,7 @@ export class SessionPaths {
     drop(this.sessions, path, session);
     drop(this.paths, session, path);
     this.size -= 1;
+    this.pathCharacters -= path.length;
     return true;
   }
 
@@ -54,6 +58,7 @@ export class SessionPaths {
     this.sessions.delete(path);
     for (const session of sessions) drop(this.paths, session, path);
     this.size -= sessions.size;
+    this.pathCharacters -= sessions.size * path.length;
     return sessions;
   }
 
@@ -69,6 +74,7 @@ export class SessionPaths {
 
   private *sweep(session: SessionId, paths: ReadonlySet<string>): Steps {
     yield* forEachInSteps(paths, costsUs.watch, (path) => {
+      this.pathCharacters -= path.length;
       // The session may have reconnected and set the watch again.
       if (!this.has(session, path)) drop(this.sessions, path, session);
     });

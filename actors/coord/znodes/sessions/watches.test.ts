@@ -243,3 +243,26 @@ test('the watch table behaves like a plain list of watches', () => {
     { numRuns: scaleRuns(300) },
   );
 });
+
+test('all sessions together are limited by the memory of their watches, except those with a reserve', () => {
+  const table = createWatchTable(undefined, () => 4000);
+  const [first, second, master] = ['1', '2', '3'] as SessionId[] as [
+    SessionId,
+    SessionId,
+    SessionId,
+  ];
+  const long = `/${'a'.repeat(4000)}`;
+  const removals = [
+    () => table.remove(first, 'data', long),
+    () => table.fire({ type: 'deleted', path: long }),
+    () => table.removeSession(first),
+  ];
+  for (const remove of removals) {
+    table.add(first, 'data', long);
+    expect(() => table.add(second, 'data', '/b')).toThrow('--znode-data-mib');
+    table.add(master, 'data', '/b', true);
+    remove();
+    table.add(second, 'data', '/b');
+    table.fire({ type: 'deleted', path: '/b' });
+  }
+});

@@ -18,6 +18,8 @@ import { SessionPaths } from './session-paths.ts';
 const NO_SESSIONS: readonly SessionId[] = Object.freeze([]);
 /** Small, because thousands of connections can close in one turn. */
 const SWEPT_AT_ONCE_MAX = 8;
+/** The memory of a watch, without its path. */
+const WATCH_BYTES = 350;
 
 class Watches implements WatchTable {
   private readonly nodes = new SessionPaths();
@@ -26,18 +28,27 @@ class Watches implements WatchTable {
   private readonly recursive = new SessionPaths();
   private readonly all = [this.nodes, this.children, this.persistent, this.recursive] as const;
   private readonly runInBackground: (steps: Steps) => void;
+  private readonly getBytesMax: () => number;
 
-  constructor(runInBackground: (steps: Steps) => void) {
+  constructor(runInBackground: (steps: Steps) => void, getBytesMax: () => number) {
+    this.getBytesMax = getBytesMax;
     this.runInBackground = runInBackground;
   }
 
-  add(session: SessionId, kind: WatchKind, path: string): void {
+  add(session: SessionId, kind: WatchKind, path: string, usesReserve = false): void {
     const table = this.selectTable(kind);
     if (table.has(session, path)) return;
     if (this.count(session) >= limits.watchesPerSession)
       throw new MesozooError(
         'TOO_MANY_REQUESTS',
         `a session has at most ${limits.watchesPerSession} watches`,
+      );
+    // A client can open thousands of sessions, and a coord that runs out of memory stops the
+    // scheduler too. The cluster's own watches must still be set when clients have reached this limit.
+    if (!usesReserve && this.bytes >= this.getBytesMax())
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        `the watches at this coord take all the memory that they may: close sessions, or raise the limit with "mesozoo up --znode-data-mib N"`,
       );
     table.add(session, path);
   }
@@ -124,6 +135,10 @@ class Watches implements WatchTable {
     );
   }
 
+  private get bytes(): number {
+    return this.all.reduce((sum, table) => sum + table.pathCharacters, this.total * WATCH_BYTES);
+  }
+
   private selectTable(kind: WatchKind): SessionPaths {
     switch (kind) {
       case 'data':
@@ -160,7 +175,10 @@ function* mergeSets<Value>(sets: readonly (ReadonlySet<Value> | undefined)[]): G
       if (sets.findIndex((each) => each?.has(value)) === index) yield value;
 }
 
-/** `add` throws TOO_MANY_REQUESTS beyond `limits.watchesPerSession`. */
-export function createWatchTable(runInBackground: (steps: Steps) => void = runAtOnce): WatchTable {
-  return new Watches(runInBackground);
+/** `getBytesMax` limits the memory of all watches together. */
+export function createWatchTable(
+  runInBackground: (steps: Steps) => void = runAtOnce,
+  getBytesMax = () => Number.POSITIVE_INFINITY,
+): WatchTable {
+  return new Watches(runInBackground, getBytesMax);
 }
