@@ -87,10 +87,11 @@ export interface ClusterState {
    */
   readonly imageWarnings?: readonly string[];
   /**
-   * Shared tables that are nearly full, and users who have nearly used up a share. These do not
-   * degrade the cluster's health either, or any user could halt an upgrade.
+   * Shared tables that are nearly full, users who have nearly used up a share, and configuration keys
+   * whose znodes a client has taken. These do not degrade the cluster's health either, or any user
+   * could halt an upgrade.
    */
-  readonly limitWarnings?: readonly string[];
+  readonly sharingWarnings?: readonly string[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

@@ -135,7 +135,7 @@ describe.each(tables)('$what', ({ what, limit = 20, add, remove, change }) => {
     if (!what.startsWith('volumes')) {
       const warning = expect.stringMatching(`${what} .*ada has used`);
       const state = users.do('eve', 'cluster.state');
-      expect(state).toMatchObject({ warnings: [], limitWarnings: [warning] });
+      expect(state).toMatchObject({ warnings: [], sharingWarnings: [warning] });
       expect(users.do('eve', 'cluster.overview').warnings).toEqual([warning]);
     }
     expectReserve(users, add, limit);
@@ -167,7 +167,9 @@ test('frameworks have shares, and one that exists subscribes again after a failo
   };
   const { names, refusal } = fill(users, 'ada', subscribe);
   expect([names.length, refusal]).toEqual([50, expect.stringContaining('largest holder is ada')]);
-  expect(`${users.do('eve', 'cluster.state').limitWarnings}`).toMatch(/frameworks .*ada has used/);
+  expect(`${users.do('eve', 'cluster.state').sharingWarnings}`).toMatch(
+    /frameworks .*ada has used/,
+  );
   expectReserve(users, subscribe, 100, 1);
   failOver(users);
   expect(subscribe(users, 'ada', names.at(-1)!)).toBeUndefined();

@@ -215,8 +215,8 @@ export interface BundledFramework {
   pastAllocations(): Iterable<PastAllocation>;
   /** Returns warnings for operators, each with cause and remedy. */
   warnings(): readonly string[];
-  /** See `ClusterState.limitWarnings`. */
-  listLimitWarnings(): readonly string[];
+  /** See `ClusterState.sharingWarnings`. */
+  listSharingWarnings(): readonly string[];
   /** See `ClusterState.imageWarnings`. */
   listImageWarnings(): readonly string[];
   /** Returns the id of a live task that uses this volume of `owner`. */

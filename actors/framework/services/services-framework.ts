@@ -76,8 +76,8 @@ export class ServicesFramework implements ServiceListener {
     deps.serviceHost.catalog.listener = this;
   }
 
-  listLimitWarnings(getHolder: (owner: string) => Holder): string[] {
-    return listShareWarnings(this.store, getHolder);
+  listSharingWarnings(getHolder: (owner: string) => Holder): string[] {
+    return [...listShareWarnings(this.store, getHolder), ...this.registry.listConfigErrors()];
   }
 
   /** Reconciles the services that have changed. Called at the end of each turn, after recovery. */

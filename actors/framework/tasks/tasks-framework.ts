@@ -314,12 +314,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     return this.health.warnings();
   }
 
-  listLimitWarnings(): readonly string[] {
+  listSharingWarnings(): readonly string[] {
     const { getHolder } = this;
     return [
       ...this.taskStore.liveLimit.listWarnings(),
       ...this.schedules.listWarnings(getHolder),
-      ...this.services.listLimitWarnings(getHolder),
+      ...this.services.listSharingWarnings(getHolder),
     ];
   }
 

@@ -246,7 +246,7 @@ export class Leadership implements ServingLeadership {
         ...this.bundled.listImageWarnings(),
         ...listImageWarnings(this.kernel, this.kernel.frameworks.all()),
       ],
-      limitWarnings: this.listLimitWarnings(),
+      sharingWarnings: this.listSharingWarnings(),
       tasks: this.bundled.countByState(),
     };
   }
@@ -279,9 +279,9 @@ export class Leadership implements ServingLeadership {
     return [...this.listServerWarnings(), ...this.kernel.duplicates.warnings()];
   }
 
-  listLimitWarnings(): readonly string[] {
+  listSharingWarnings(): readonly string[] {
     return [
-      ...this.bundled.listLimitWarnings(),
+      ...this.bundled.listSharingWarnings(),
       ...this.kernel.frameworks.listWarnings(),
       ...this.kernel.secrets.listWarnings(),
     ];

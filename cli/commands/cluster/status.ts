@@ -118,7 +118,7 @@ function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {
       message: formatMessage(message),
       covers: volumeAlerts && isCausedBy('volume', volumeAlerts[at]!.name),
     })),
-    ...[...(state?.imageWarnings ?? []), ...(state?.limitWarnings ?? [])].map((message) => ({
+    ...[...(state?.imageWarnings ?? []), ...(state?.sharingWarnings ?? [])].map((message) => ({
       message,
     })),
   ];

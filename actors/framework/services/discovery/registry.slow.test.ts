@@ -176,6 +176,18 @@ test("an existing /traefik becomes the cluster's, and its other routers are repo
   cluster.until('the warning ends', () => registry.listErrors('web').length === 0, 40_000);
 });
 
+test('a configuration key whose znode a client has taken is reported until that is deleted', () => {
+  const { cluster, lead, write } = setUp();
+  write('create', { path: '/config' });
+  write('create', { path: '/config/colour', data: 'red' });
+  const { registry } = lead();
+  registry.publishConfig('colour', 'blue');
+  cluster.until('the warning begins', () => registry.listConfigErrors().length > 0);
+  expect(registry.listConfigErrors().join()).toContain('/config/colour belongs to another client');
+  write('delete', { path: '/config/colour' });
+  cluster.until('the warning ends', () => registry.listConfigErrors().length === 0, 40_000);
+});
+
 describe('a new leader', () => {
   test('rewrites nothing, and bounds its requests', () => {
     const { cluster, lead, children } = setUp();

@@ -50,6 +50,14 @@ export class ServiceRegistry {
     return [this.services, this.traefik].flatMap((mirror) => mirror.getError(name) ?? []);
   }
 
+  /** Says which configuration keys are not published, because a client has taken their znodes. */
+  listConfigErrors(): string[] {
+    return [...this.values.keys()].flatMap((group) => {
+      const error = this.config.getError(group);
+      return error === undefined ? [] : `a configuration key is not published: ${error}`;
+    });
+  }
+
   /** Whether a client may still find the endpoint in a znode. True while the tree is being read. */
   isListed(name: string, endpointId: string): boolean {
     const parent = `${SERVICES_PATH}/${name}`;

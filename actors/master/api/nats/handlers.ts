@@ -25,7 +25,7 @@ export interface HandlerDeps {
     clusterState(): Omit<ClusterState, 'coords'>;
     metrics(): Metrics;
     warnings(): readonly string[];
-    listLimitWarnings(): readonly string[];
+    listSharingWarnings(): readonly string[];
   };
   /** The bundled task framework. */
   readonly tasks: BundledFramework;
@@ -50,7 +50,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     'cluster.overview': () =>
       buildOverview(kernel, agentRows, tasks, [
         ...leadership.warnings(),
-        ...leadership.listLimitWarnings(),
+        ...leadership.listSharingWarnings(),
       ]),
     'cluster.search': (request) => agentRows.search(request),
     'cluster.frameworks': (request) => listFrameworks(kernel, request),
