@@ -87,7 +87,7 @@ export const benchmarks: readonly Benchmark[] = [
     name: 'requests',
     file: 'tasks/requests/main.ts',
     measures:
-      'the cpu time of a task under three loads, beside HyperQueue and the previous release',
+      'the cpu time of a task under several loads, beside HyperQueue and the previous release',
   },
   {
     name: 'agent',

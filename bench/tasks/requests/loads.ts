@@ -13,6 +13,8 @@ export interface Load {
   readonly cpuRatioMax: number;
   /** For each user, how many of their tasks have been submitted and have not ended. */
   readonly inFlight: Readonly<Record<string, number>>;
+  /** The Unix account of the users' tasks; by default the benchmark's own. */
+  readonly account?: string;
   /** `random` returns a number from 0 to 1, in the same sequence in every run. */
   buildRequest(index: number, random: () => number): TaskRequest;
 }
@@ -50,4 +52,14 @@ export const loads: Readonly<Record<string, Load>> = {
       resources: SIZES[Math.floor(random() * SIZES.length)]!,
     }),
   },
+  // Only root can switch accounts.
+  ...(process.getuid?.() === 0 && {
+    account: {
+      label: 'as another account',
+      cpuRatioMax: 1.5,
+      inFlight: { ada: 256 },
+      account: 'nobody',
+      buildRequest: () => ({ name: 'bench', argv }),
+    },
+  }),
 };

@@ -102,12 +102,13 @@ async function runMesozoo(installation: string, run: Run): Promise<Sample> {
   const env = { XDG_CONFIG_HOME: run.directory, MESOZOO_NATS: url };
   const command = async (...args: string[]) =>
     (await runProgram(run.meter.wrap([...launcher, ...args]), env)).stdout;
-  // The users' tasks run as this account, so that the benchmark need not create others.
+  // The users share an account that exists, so that the benchmark need not create others.
+  const { account = userInfo().username } = loads[run.load]!;
   const logIn = async (user: string): Promise<Login> => {
     const args =
       user === LOCAL_USER
         ? ['whoami', '--credentials']
-        : ['user', 'add', user, '--account', userInfo().username];
+        : ['user', 'add', user, '--account', account];
     return { user, password: JSON.parse(await command(...args, '--json')).password };
   };
   const stop = registerInterruptCleanup(async () => void (await command('down', '--data', data)));
