@@ -37,8 +37,9 @@ import type { CoordPorts } from './server/options.ts';
  */
 const LOOPBACK = '127.0.0.1';
 /**
- * Keepalive interval of the bulk connection. It is nearly always idle, and no election or session
- * depends on it.
+ * Keepalive interval of the bulk connection: a second connection to NATS that carries snapshots and
+ * catch-up, so that heartbeats never queue behind them. It is nearly always idle, and no election
+ * or session depends on it, so a broken one may be noticed late.
  */
 const BULK_QUIET_MS = 5_000;
 
@@ -104,6 +105,8 @@ void runProcess({
         gss: sasl?.gss,
         pauseInput: pauseEventLoop,
       },
+      // A copied disk would vote as its original. Before the actor starts, the process asks on this
+      // subject whether a coord with its member id already runs, and exits if one answers.
       claim: {
         subject: createSubjects(config.cluster).coordClaim(config.member),
         transport: new ClusterFilter({ clock: systemClock, log }, identity).wrap(main.transport),

@@ -202,6 +202,8 @@ export class ByteWriter {
    */
   private grow(count: number): void {
     const needed = this.length - this.start + count;
+    // A writer that is used with `take` moves on whenever its buffer is full. Doubling each time
+    // would grow it without limit, so it gets buffers of a fixed size.
     const size = this.start === 0 ? this.bytes.length * 2 : POOL_BYTES;
     const next = Buffer.allocUnsafeSlow(Math.max(needed + TAIL_BYTES, size));
     next.set(this.bytes.subarray(this.start, this.length));

@@ -211,6 +211,8 @@ export function checkIdentity(
       `the data belong to member ${identity.member}, this is member ${expected.member}: give it its own data directory`,
     );
   }
+  // A member that joined with an empty disk may not have learned the cluster's id yet, and a coord
+  // may be started without an expected id. There is nothing to compare then.
   const known = identity.clusterId !== '' && expected.clusterId !== undefined;
   if (known && identity.clusterId !== expected.clusterId) {
     throw new MesozooError(

@@ -2,6 +2,10 @@
  * A member's write-ahead log. Writes the records of one turn as one batch with one sync, and
  * reports when they are durable. One batch is in flight at a time; records that arrive meanwhile
  * share the next sync.
+ *
+ * A turn is one batch of the coord's inputs. A token is the number that the Paxos core gives to a
+ * turn's records: it holds back the messages that depend on them until we report it as saved. The
+ * log consists of segment files, and a segment is sealed when writing moves on to the next.
  */
 
 import { isOlderMinorRelease, OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
@@ -72,7 +76,11 @@ export class CoordLog {
    */
   private urgent = false;
   private inFlight = false;
-  /** Whether the last batch is not yet followed by a sync marker. */
+  /**
+   * Whether the last batch is not yet followed by a sync marker, which records how far the file is
+   * synced. Without one, recovery would take damage in that batch for an interrupted write, and
+   * would drop acknowledged records without noticing the loss.
+   */
   private needsSyncMarker = false;
 
   constructor(deps: CoordLogDeps) {
@@ -130,7 +138,10 @@ export class CoordLog {
     this.replaceIdentity({ ...this.currentIdentity, format, clusterVersion });
   }
 
-  /** Records that a fetched snapshot covers the gap between the end of the log and `slot`. */
+  /**
+   * Called when a snapshot from a peer has replaced the tree. Our log ends before `slot`, and will
+   * continue after it. The identity file records that the snapshot covers this gap.
+   */
   onSnapshotInstalled(slot: Slot): void {
     this.decidedUpTo = Math.max(slot, this.decidedUpTo) as Slot;
     this.writtenDecidedUpTo = this.decidedUpTo;
@@ -156,6 +167,8 @@ export class CoordLog {
     const obsolete = this.sealed.splice(0, removed);
     const first = obsolete[obsolete.length - 1]!.number + 1;
     const compactedUpTo = Math.max(slot, this.currentIdentity.log.compactedUpTo) as Slot;
+    // The identity is saved first. If it still listed a removed segment after a crash, recovery
+    // would report lost data.
     this.replaceIdentity(this.withExtent({ first, compactedUpTo }));
     for (const { number } of obsolete) this.storage.remove(segmentName(number), stopOnFailure);
   }

@@ -78,6 +78,8 @@ export function openData(options: OpenOptions): OpenedData {
   removePartialSnapshot(storage);
   const content = readLog(storage, found.log);
   const contiguousEnd = contiguousUpTo(snapshot.slot, content);
+  // Each of these shows that slots were decided, even the name of a snapshot that we cannot read.
+  // If the snapshot and the log that we could read end earlier, this disk has lost data.
   const knownDecided = Math.max(
     content.decidedUpTo,
     found.log.compactedUpTo,
@@ -94,8 +96,8 @@ export function openData(options: OpenOptions): OpenedData {
   if (isNew || identity !== found || !hasIntactCopy(storage)) {
     saveIdentity(storage, identity, stopOnFailure);
   }
-  // Storage keeps the order of calls, so the identity is saved first. From then on this disk cannot
-  // create a cluster.
+  // The bootstrap file tells an empty disk to found a cluster. We remove it only after the identity
+  // is saved (storage keeps the order of calls), so a crash leaves at least one of them.
   if (hasBootstrapFile) storage.remove(BOOTSTRAP_FILE, stopOnFailure);
   for (const slot of snapshot.damaged) storage.remove(snapshotName(slot), stopOnFailure);
   const accepted = acceptedAbove(snapshot.slot, content);
@@ -103,6 +105,7 @@ export function openData(options: OpenOptions): OpenedData {
     disk: identity.disk,
     promised: Math.max(content.promised, snapshot.promised) as Ballot,
     accepted,
+    // After a loss the recorded commit index can lie beyond a gap. The core must fetch the gap.
     decidedUpTo: Math.min(contiguousEnd, Math.max(content.decidedUpTo, snapshot.slot)) as Slot,
     snapshotSlot: snapshot.slot,
     configuration: snapshot.state.configuration,

@@ -102,8 +102,9 @@ class LogReader implements LogContent {
     const bytes = this.storage.read(name);
     const scan = scanRecords(bytes, number);
     this.checkLengthBefore(number, scan.records[0]);
-    // The next segment's head may not have been synced, and then cannot reveal that this one is too
-    // short.
+    // The identity lists this segment, so its head was synced, and an empty file has lost data.
+    // `checkLengthBefore` may miss that: it needs the next segment's head, which a crash may have
+    // torn.
     if (number === this.extent.last && bytes.length < syncedUpTo(number, scan, this.extent)) {
       this.handleDamage(number, 'the segment is empty');
     }
@@ -145,6 +146,7 @@ class LogReader implements LogContent {
     const synced = syncedUpTo(number, scan, this.extent);
     const torn = scan.damage.find(({ from }) => from >= synced);
     const kept = torn?.from ?? bytes.length;
+    // The zeros at the end were preallocated, and are not worth reporting.
     this.tornBytes = bytes.findLastIndex((byte, index) => byte !== 0 || index < kept) + 1 - kept;
     this.storage.truncate(segmentName(number), kept, Math.min(synced, kept));
     return kept;
@@ -173,6 +175,8 @@ class LogReader implements LogContent {
     for (const slot of this.accepted.keys()) {
       if (slot > this.decidedUpTo) this.accepted.delete(slot);
     }
+    // A damaged segment stays on disk until it is compacted. If every start reported it again, the
+    // member would get a new disk id, and lose its vote, each time.
     if (segment > this.extent.damageKnownUpTo) this.damage.push({ segment, reason });
   }
 }

@@ -250,6 +250,8 @@ function* snapshotRecords(storage: Storage, name: string, slot: Slot): Generator
   let offset = 0;
   while (start + offset < size) {
     let record = recordAt(window, offset, fileNumber(slot));
+    // The record may only be cut off by the end of the window. It counts as damaged if it is still
+    // unreadable in a window that starts with it.
     if (record === undefined && offset > 0) {
       start += offset;
       offset = 0;
@@ -264,6 +266,7 @@ function* snapshotRecords(storage: Storage, name: string, slot: Slot): Generator
   }
 }
 
+/** Each record names its file in 32 bits, so that a stale block of another file is rejected. */
 function fileNumber(slot: Slot): number {
   return slot % 2 ** 32;
 }

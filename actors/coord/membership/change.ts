@@ -1,4 +1,10 @@
-/** Computes the membership that results from a reconfig request. Pure functions. */
+/**
+ * Computes the membership that results from a reconfig request. Pure functions.
+ *
+ * A server's address has the form `HOST:2888:3888;HOST:PORT;SOURCE`. The middle part is for
+ * ZooKeeper clients. The source says who chose it: an operator (`zooCfg`, `reconfig`), or nobody
+ * (`guess`).
+ */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { DiskId, MemberId } from '#protocol/core/ids.ts';
 import type {
@@ -58,7 +64,11 @@ export function applyMembershipChange(
   );
 }
 
-/** A supervisor states its host's new address without knowing whether an operator wrote one. */
+/**
+ * When a host's address changes, its supervisor sends a reconfig with a guessed address for the
+ * coord. It does not know whether an operator has written one, such as a DNS name. A guess must not
+ * replace that, so we keep the written address.
+ */
 function keepWrittenAddress(line: ServerLine, known: string | undefined): ServerLine {
   const isWritten = known !== undefined && getSource(known) !== 'guess';
   return isWritten && getSource(line.address) === 'guess' ? { ...line, address: known } : line;
@@ -90,6 +100,7 @@ function rejectDuplicateAddress(
   others: Iterable<QuorumObserver>,
 ): void {
   const client = address.split(';')[1]!;
+  // A line with only a port gets the wildcard host, which servers on different hosts can share.
   if (client.startsWith('0.0.0.0:')) return;
   for (const other of others)
     if (other.id !== id && other.address?.split(';')[1] === client)

@@ -5,6 +5,9 @@
  * configuration or rejects it. The member sees the configuration in the log, and replies once a
  * majority of the new members has stored the log up to that entry. Removed members can then be
  * stopped safely.
+ *
+ * An announcement is a periodic broadcast of a member's disk id, address and stored slot.
+ * Quiescence is the idle mode, in which the leader sends about one round of heartbeats per second.
  */
 import { type ErrorCode, errorCatalogue, MesozooError } from '#protocol/core/errors.ts';
 import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
@@ -76,7 +79,11 @@ export class MembershipManager {
   private requestCount = 0;
   /** At the leader: requests from all members, including itself. */
   private requests: ReconfigRequest[] = [];
-  /** Ids of the latest requests. Deciding a duplicate could reject a change that takes effect. */
+  /**
+   * Ids of the latest requests, because the network can deliver one twice. The copy would be
+   * rejected while the original is in progress, so the client would get a definite error for a
+   * change that takes effect. A late copy could also undo a later change.
+   */
   private readonly received = new Set<string>();
   /** At the leader: the id of the request that it proposed last. */
   private proposed: string | undefined;
@@ -102,6 +109,8 @@ export class MembershipManager {
     const { member, paxos } = this.deps;
     this.evictSilentMembers(nowMs);
     const isAnnounced = this.announcedAddress === this.address;
+    // An observer acknowledges no heartbeats, so it must keep announcing. So must a member whose
+    // address has changed.
     if (isQuiescent && isAnnounced && paxos.status().role !== 'observing')
       this.presenceTable.renew(member, nowMs, 0);
     else this.announce(nowMs);
@@ -180,8 +189,11 @@ export class MembershipManager {
   }
 
   /**
+   * A member that hangs stays connected to NATS, and keeps getting its share of the clients'
+   * requests. The leader therefore makes NATS disconnect ("evict") members that have gone silent.
+   *
    * Silence is judged as of the leader's own last announcement: a leader that was paused has not
-   * yet read what the others sent since then.
+   * yet read what the others sent since then, and would evict them all.
    */
   private evictSilentMembers(nowMs: number): void {
     const { member, paxos, evictStalledMember, allowanceMs } = this.deps;
@@ -262,6 +274,8 @@ export class MembershipManager {
 
   onReconfigRejected({ from, request, code, reason }: ReconfigRejected): void {
     const pending = this.pending.get(request);
+    // A rejection is stale if we have asked another leader since, or have seen the change in the
+    // log.
     if (pending?.sentTo !== from || pending.decided !== undefined) return;
     // Nothing was proposed, so it is safe to ask the next leader.
     if (code === 'NOT_LEADER') pending.sentTo = undefined;
@@ -329,10 +343,14 @@ export class MembershipManager {
       this.reject(message, 'NOT_LEADER', 'this member is not the leader');
       return true;
     }
+    // Only another client's request is a reason to refuse. The leader also proposes configurations
+    // by itself, for example to publish addresses, and a request waits for those.
     if (isReconfiguring && this.proposed !== undefined) {
       this.reject(message, 'RECONFIG_IN_PROGRESS', 'another reconfig is in progress');
       return true;
     }
+    // The sender may have applied more than we have, such as the ACL or the configuration version
+    // that its client relies on. We would wrongly reject the request, so it waits.
     if (tree().slot < message.after || !this.mayPropose()) return false;
     try {
       const requested = validateReconfig(

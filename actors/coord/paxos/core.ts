@@ -52,6 +52,7 @@ import {
 } from './roles/reconfiguration.ts';
 import { armElection, observeBallot, stepDown } from './roles/role.ts';
 
+/** Slots kept below a snapshot, so that a member that lags slightly needs no snapshot transfer. */
 const KEPT_SLOTS_MAX = 4096;
 
 export function createPaxos(options: PaxosOptions): Paxos {
@@ -95,6 +96,8 @@ export class PaxosCore implements Paxos {
   }
 
   receive(message: QuorumMessage): void {
+    // Our own votes arrive through `deliver` once they are durable. An echo of a broadcast is
+    // ignored.
     if (message.from === this.context.me || this.isStopped()) return;
     this.dispatch(message);
   }
@@ -211,6 +214,7 @@ export class PaxosCore implements Paxos {
   onSnapshotInstalled(slot: Slot, configuration: Configuration): void {
     const { context } = this;
     const { state } = context;
+    // We may have caught up through the log while the snapshot was being transferred.
     if (slot <= state.decidedUpTo) return;
     stepDown(context, 'SUPERSEDED');
     compactUpTo(state.log, slot);
@@ -240,6 +244,8 @@ export class PaxosCore implements Paxos {
     flushAccepted(this.context);
     const output = takeOutput(this.context);
     const { decidedUpTo } = this.context.state;
+    // The decided slots count as stored once all records so far are saved: at once, if none is
+    // waiting.
     if (output.token !== undefined) this.unsaved.push({ token: output.token, decidedUpTo });
     else if (this.unsaved.length === 0) this.storedUpTo = decidedUpTo;
     const { valuesOnDisk } = this.context.options;

@@ -101,6 +101,8 @@ function checkRole({ state, lifecycle, me, options }: Context): void {
       `slot ${slot} cannot be in flight`,
     );
     assert(
+      // `barrier` is the slot of the last proposed configuration. Until it is decided, nobody knows
+      // whose votes count for later slots.
       leadership.barrier <= state.decidedUpTo || slot <= leadership.barrier,
       `slot ${slot} was proposed beyond an undecided configuration`,
     );

@@ -92,6 +92,8 @@ export class LatencyTracker {
   }
 
   private isSlowInRound({ latencyMs }: Round, { leader, configuration }: LeaderInfo): boolean {
+    // `reachedByMajority` returns the highest value that a majority has reached. With negated
+    // latencies that is the time within which a majority has replied, ourselves included.
     const withoutLeader = new Map<MemberId, number>([[this.member, 0]]);
     for (const [member, ms] of latencyMs) if (member !== leader) withoutLeader.set(member, -ms);
     const othersMs = -reachedByMajority(configuration, withoutLeader);

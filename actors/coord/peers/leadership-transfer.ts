@@ -118,6 +118,8 @@ export class LeadershipTransfer {
       this.complaintMs.clear();
     }
     if (nowMs - this.lastTransferMs >= TENURE_RESET_MS) this.tenureMs = TENURE_MS.first;
+    // A majority of the members has complained at this time or later. One follower's complaint is
+    // not enough, because its own link to us may be the slow one.
     const complaintMs = reachedByMajority(configuration, this.complaintMs);
     if (nowMs - complaintMs < COMPLAINT_VALID_MS && nowMs - this.leadingSinceMs >= this.tenureMs)
       this.transfer(nowMs);

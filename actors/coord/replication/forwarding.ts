@@ -6,6 +6,9 @@
  * buffers nothing: after a gap it drops the message and requests a resend. So under one leader a
  * session's writes reach the log in order, and a leader change can at most duplicate operations,
  * which the state machine detects by their numbers and tags.
+ *
+ * The session owner is the coord that a client's session is attached to. A tag is the number by
+ * which that coord recognizes its own operation when the log applies it.
  */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Ballot, MemberId, SessionId, Zxid } from '#protocol/core/ids.ts';
@@ -117,6 +120,7 @@ export class Outbox {
 
   private assertCapacity({ identities }: Pick<Operation, 'identities'>): void {
     if (!this.isFull()) return;
+    // `hasReserve` holds for the identities of the cluster's servers and of operators.
     if (identities.some(hasReserve) && !this.isFull(RESERVE_FACTOR)) return;
     throw new MesozooError(
       'TOO_MANY_REQUESTS',
@@ -186,6 +190,8 @@ export class Outbox {
   takeForwards(): Forward[] {
     const batch = this.unsent;
     this.unsent = [];
+    // After a leader change, the new leader may have recovered an operation from the old one, and
+    // we may have applied it since it was queued for resending.
     const live = batch.filter((pending) => this.inFlight.get(pending.tag) === pending);
     for (const pending of live) {
       this.lastSequence += 1;
@@ -196,6 +202,7 @@ export class Outbox {
 
   /** Returns the operations that the leader has not received. */
   resend(request: Resend): Forward[] {
+    // The request is about an earlier stream. The current one has started with all operations.
     if (request.stream !== this.stream) return [];
     const missing = this.inFlight
       .oldestFirst()

@@ -56,6 +56,7 @@ export class GroupCommit {
     if (inbox.size === 0 && this.inFlightSizes.length === 0) return;
     for (let freeSlots = paxos.freeSlots(); freeSlots > 0; freeSlots = paxos.freeSlots()) {
       const slots = coordLimits.slotsInFlight - freeSlots;
+      // Fewer slots are in flight than we have proposed, so some were decided since the last call.
       if (slots < this.inFlightSizes.length) this.sampleWriters(slots);
       if (inbox.size === 0 || this.shouldDelay(slots)) return;
       const waiting = inbox.size;
@@ -90,6 +91,8 @@ export class GroupCommit {
     const writers = Math.min(...this.writerSamples);
     if (writers < coordLimits.concurrentWritersMin || inbox.size >= AWAITED_WRITERS_SHARE * writers)
       return false;
+    // The callback only records that the wait is over. Like any input it causes a turn, at whose
+    // end `propose` runs again.
     this.linger ??= clock.after(timing.groupCommitLingerMs, () => {
       this.linger = 'elapsed';
     });

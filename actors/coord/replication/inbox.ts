@@ -1,4 +1,9 @@
-/** The leader's side of forwarding (forwarding.ts). */
+/**
+ * The leader's side of forwarding (forwarding.ts).
+ *
+ * Each coord sends its clients' operations to the leader as a numbered stream. A probe is a forward
+ * without operations, which a coord sends periodically while it has unanswered ones.
+ */
 import { limits } from '#protocol/core/limits.ts';
 import { ENTRY_HEADROOM_BYTES } from '#protocol/nats/payload-sizes.ts';
 import type { Forward } from '../peers/peer-messages.ts';
@@ -51,14 +56,21 @@ export class Inbox {
    * which the owner must resend; this happens once per gap and once per probe.
    */
   receive(forward: Forward): number | undefined {
+    // We drop the message, and ask for no resend while there is no room. Once there is, the
+    // sender's next forward or probe shows the gap.
     if (this.isFull()) return undefined;
     const received = this.receivedUpTo.get(forward.stream) ?? 0;
     if (forward.after > received) {
       const isProbe = forward.operations.count === 0;
+      // After one lost message, every later one shows the same gap, and each request would make the
+      // sender resend everything. So we ask once, and again only at a probe, in case the request
+      // was lost.
       if (!isProbe && this.resendRequestedAt.get(forward.stream) === received) return undefined;
       this.resendRequestedAt.set(forward.stream, received);
       return received;
     }
+    // A resend can overlap what we have. `runs` has pairs of first sequence number and count, and
+    // the operations that we have already are at the start.
     let duplicates = 0;
     let last = received;
     for (let at = 0; at < forward.runs.length; at += 2) {

@@ -93,6 +93,7 @@ export class ReadIndex {
   /** Handles a confirmation by this member's Paxos core. */
   onConfirmed(id: number, slot: Slot): void {
     const callback = this.confirmationCallbacks.get(id);
+    // The id belongs to this leader's own reads, which `requestIndex` passes to the core directly.
     if (callback === undefined) {
       this.onReply(id, slot);
       return;
@@ -125,6 +126,7 @@ export class ReadIndex {
     const paxos = this.deps.paxos();
     const { role, leader } = paxos.status();
     if (role === 'leading') paxos.confirmLeadership(id, 'read');
+    // Without a leader nothing is sent, and `resend` tries again.
     else if (leader !== undefined) this.deps.sendRequest(leader, id);
   }
 

@@ -96,8 +96,10 @@ export class SnapshotManager {
     this.measureWriteRate();
     if (this.writer !== undefined || this.fetch !== undefined || state.slot === this.lastSlot)
       return;
-    // The size of the whole log counts from the start, but a snapshot early in the replay would
-    // free almost none of it.
+    // After a start the whole log counts toward the thresholds, so a snapshot may be due while we
+    // are still replaying it. That snapshot would free almost none of the log, so we wait for the
+    // end of the replay. We also wait while a slot is half applied, because that state belongs to
+    // no slot.
     if (state.slot < this.deps.replayUpTo || !state.isBetweenSlots) return;
     if (this.isDue(state, this.isQuiet ? 1 : BUSY_FACTOR)) this.startSnapshot(state);
   }
@@ -166,6 +168,7 @@ export class SnapshotManager {
     const { timing } = this.deps;
     let { slot } = state;
     return (workMs) => {
+      // A slot that was applied since the last chunk shows that clients are writing.
       const yields = state.slot > slot && !this.isDue(state, BUSY_FACTOR);
       slot = state.slot;
       const pauseMs = yields ? PAUSE_TO_WORK_RATIO * Math.min(workMs, WORK_MS_MAX) : 0;
@@ -177,6 +180,8 @@ export class SnapshotManager {
     const { storage, log, paxos } = this.deps;
     const bytesMax = Math.min(Math.max(this.lastBytes, KEPT_BYTES_MIN), KEPT_BYTES_MAX);
     const compactedUpTo = paxos.compactUpTo(slot, bytesMax);
+    // The log on disk must still reach back to the older snapshot, in case the newest is damaged,
+    // and must keep what the Paxos core still offers to lagging members.
     log.compactUpTo(Math.min(pruneSnapshots(storage), compactedUpTo) as Slot);
   }
 
@@ -205,6 +210,7 @@ export class SnapshotManager {
   private installFetched(state: ZnodeState): void {
     const { storage, clock, log, paxos, logger } = this.deps;
     const { slot, zxid } = state;
+    // We have caught up through the log during the transfer, so the snapshot would take us back.
     if (slot <= paxos.status().decidedUpTo) return;
     this.writer?.cancel();
     this.writer = undefined;

@@ -35,6 +35,8 @@ export function* readPieces(
     yield { ...piece, slot: NO_SLOT, offset: 0, size: 0, bytes: new Uint8Array(0) };
     return;
   }
+  // The receiver's first read names no snapshot, and a later one may name one that we have deleted
+  // since. Either way it gets our newest from the beginning.
   const start = file === requested ? read.offset : 0;
   const end = Math.min(file.bytes, start + Math.min(read.length, WINDOW_BYTES));
   for (let offset = start; offset < end; offset += pieceBytes) {
@@ -101,6 +103,7 @@ export class SnapshotFetch {
       return;
     }
     if (piece.slot !== this.slot) this.restart(piece);
+    // A duplicate, or a piece after a lost one. The timeout requests the missing bytes again.
     if (piece.offset !== this.received || piece.bytes.length === 0) return;
     this.received += piece.bytes.length;
     this.attempts = 0;
@@ -161,6 +164,7 @@ export class SnapshotFetch {
   private onTimeout(): void {
     if (this.ended) return;
     this.attempts += 1;
+    // `size` is 0 until the first piece has arrived, so we then repeat the first request.
     if (this.attempts > ATTEMPTS_MAX) this.fail('no answer');
     else this.request(this.received, this.size === 0 ? PIECE_BYTES : WINDOW_BYTES);
   }

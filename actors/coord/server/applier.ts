@@ -1,6 +1,10 @@
 /**
  * Applies decided slots to the tree in order, then fires watches and completes the waiting
  * operations.
+ *
+ * The work is done in time slices, so that a long operation does not delay heartbeats. The
+ * scheduler measures the slices, and keeps reads away while an operation is half applied
+ * (`isWriting`).
  */
 import type { Timer } from '../../ports/actor.ts';
 import { type ClientApi, notifyWatchers } from '../api/client-api.ts';
@@ -64,6 +68,8 @@ export class Applier implements ApplyListener {
     const state = this.deps.tree();
     components.paxos.onSnapshotInstalled(state.slot, state.configuration);
     components.paxos.observeBallot(state.ballot);
+    // We may have been in the middle of a slot. That work belonged to the old tree, and the
+    // snapshot contains its result.
     this.steps = undefined;
     components.scheduler.isWriting = false;
     this.decided = this.decided.filter(({ slot }) => slot > state.slot);
@@ -84,6 +90,7 @@ export class Applier implements ApplyListener {
   private applySlice(): boolean {
     const { scheduler, snapshots } = this.components;
     if (this.decided.length === 0) this.isBehind = false;
+    // A long read that spans several turns must see one state of the tree, so we wait for it.
     if (this.decided.length === 0 || scheduler.isReading) return false;
     const { clock } = this.deps.ports;
     const untilMs = clock.monotonicMs() + this.deps.timing.applySliceMs;
@@ -115,6 +122,7 @@ export class Applier implements ApplyListener {
     return true;
   }
 
+  /** The timer has no work of its own: it causes another turn, at whose end we continue. */
   private resumeSoon(): void {
     if (this.resumeTimer !== undefined) return;
     this.resumeTimer = this.deps.ports.clock.after(0, () => {
@@ -181,13 +189,16 @@ export class Applier implements ApplyListener {
       for (const api of this.components.clientApis) api.handleSessionEnd(ended);
       this.components.expiry.onSessionEnded(ended.session);
     }
+    // Only the leader has `leases`, and only it runs the sessions' timers.
     if (result.kind === 'session' && !applied.repeat && leases !== undefined)
       this.components.expiry.onSessionStarted(
         created ?? session,
         this.deps.ports.clock.monotonicMs(),
       );
     if (result.kind === 'error' && result.error.code === 'SEQUENCE_GAP') {
-      // An earlier write of the session was lost in a leader change. Both are resent in order.
+      // An earlier write of the session was lost in a leader change, so this one came too early and
+      // had no effect. We still hold both, and resend them in order. The client must not see this
+      // error.
       if (this.components.outbox.hasEarlier(applied.tag)) return;
     }
     this.components.outbox

@@ -5,6 +5,9 @@
  * Incoming messages (peer-dispatcher.ts) and requests accumulate during a turn. `endTurn` forwards
  * operations to the leader, proposes them (group commit), sends the core's messages, writes its log
  * records, applies decided slots (applier.ts) and finally replies to clients.
+ *
+ * A turn is one batch of inputs. Quiescence is the quorum's idle mode, in which heartbeats are
+ * rare; any request ends it (`unquiesce`).
  */
 
 import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
@@ -107,6 +110,7 @@ export class CoordActor implements Actor {
       ...(bootstrap !== undefined && { bootstrap }),
     });
     this.state = data.state;
+    // The disk of a member that is still joining has no cluster id yet.
     this.filter.setClusterId(data.identity.clusterId || (clusterId ?? ''));
     return wireComponents(data, {
       ports: this.ports,
@@ -234,6 +238,8 @@ export class CoordActor implements Actor {
     if (components.pings.takeUnreported() || components.reports.isUrgent)
       components.housekeeper.reportSessions();
     components.scheduler.startSlice();
+    // Applying a slot or confirming a read can create new work, such as a session's next write. We
+    // repeat until there is none, so that this work does not wait for another turn.
     for (let more = true; more; ) {
       components.leaderTracker.refresh();
       components.dispatcher.forward();
@@ -252,6 +258,11 @@ export class CoordActor implements Actor {
     this.finishShutdownIfDrained(components);
   }
 
+  /**
+   * Many clients send each write separately, and a turn for each costs more than the write. While
+   * only such writes arrive, we leave the sockets unread for up to 2 ms, so that the next turn gets
+   * a batch. Other work, such as a read, would only be delayed by that.
+   */
   private coalesceInput({ outbox, scheduler, readIndex, applier }: Running): void {
     const hasOtherWork =
       scheduler.spendCount > outbox.unsentCount || readIndex.hasUnsent || applier.hasMore;
@@ -283,6 +294,8 @@ export class CoordActor implements Actor {
   }
 
   private propose({ paxos, leaderTracker, membership, groupCommit }: Running): void {
+    // The fence is a new leader's first entry, which is empty. The state machine skips entries of
+    // earlier leaders that come after it, so our own operations wait until it is proposed.
     const fence = leaderTracker.leases?.fence;
     this.proposeConfiguration(paxos);
     fence?.propose(paxos, this.tree());
@@ -316,6 +329,9 @@ export class CoordActor implements Actor {
     leaderProbe.probeIfSilent(paxos.status(), ticker.time.nowMs, outbox.size > 0);
     components.leadershipTransfer.tick(nowMs);
     components.membership.tick(nowMs);
+    // During quiescence the reply to a ping waits until the leader has confirmed the session. If
+    // that confirmation is overdue, we reply with what is confirmed so far, or the clients would
+    // take us for dead.
     if (nowMs - components.reports.unansweredSinceMs > 2 * this.timing.heartbeatMs)
       components.pings.replyToAll();
     components.housekeeper.expireSessions(nowMs);

@@ -1,6 +1,9 @@
 /**
  * Periodic work of a member: deadlines, resends, session reports and expiry, system znodes,
  * snapshots, and the readiness of the client APIs.
+ *
+ * A member writes through its own session, `memberSession`. Opening that session is an entry in the
+ * log, so an open one also shows that the member has caught up since its start.
  */
 
 import type { SecretSource } from '#protocol/auth/keyring.ts';
@@ -62,6 +65,8 @@ export class Housekeeper {
     components.membership.housekeep(nowMs, components.quiescence.isQuiescent);
     const mayWrite = leader !== undefined && role !== 'catchingUp' && !components.outbox.isFull();
     if (mayWrite) components.memberSession.ensureOpen();
+    // If our last forward to the leader was lost, no later one shows the gap. This empty forward
+    // does, and makes the leader ask for a resend.
     if (leader !== undefined) {
       const probe = components.outbox.probe();
       if (probe !== undefined) send(leader, probe);
@@ -74,8 +79,10 @@ export class Housekeeper {
         this.checkStale(nowMs);
       }
     }
+    // A member that has joined with an empty disk learns the id from its peers.
     if (components.log.identity.clusterId === '') requestClusterId();
-    // An unfinished multi may still be rolled back.
+    // While a long multi is half applied, the tree shows changes that may still be rolled back. We
+    // must not store a cluster version or adopt settings from that state.
     if (!components.scheduler.isWriting) {
       components.log.raiseClusterVersion(readClusterVersion(this.deps.tree()));
       this.refreshAccess(mayWrite && isCurrent);
@@ -93,7 +100,10 @@ export class Housekeeper {
       send(leader, { type: 'sessionReport', from: member, ...report });
   }
 
-  /** Whether this member has nothing to do before the next round of quiescence. */
+  /**
+   * Whether this member has nothing to do before the next round of quiescence. Quiescence is the
+   * idle mode, in which this housekeeping runs only about once per second.
+   */
   canQuiesce(nowMs: number, isCurrent: boolean): boolean {
     const { components, timing } = this.deps;
     const status = components.paxos.status();
@@ -119,6 +129,8 @@ export class Housekeeper {
   expireSessions(nowMs: number): void {
     const { components, ports, tree, leaderTracker } = this.deps;
     const { leases } = leaderTracker;
+    // The fence is a new leader's first entry. Until it is applied, entries of earlier leaders may
+    // still change the sessions, so our tree is no basis for an expiry.
     if (leases === undefined || !leases.fence.isApplied(tree())) return;
     for (const session of components.expiry.collectExpired(tree(), nowMs)) {
       const operation = leases.expire(tree(), session);
@@ -200,6 +212,10 @@ export class Housekeeper {
     }
   }
 
+  /**
+   * `lagging` means that this member has a leader, but is fetching entries that it has missed, or
+   * that the system znodes of a new cluster do not exist yet.
+   */
   private readiness({ role, leader, isFetching }: PaxosStatus, isCurrent: boolean): Readiness {
     const { components, tree } = this.deps;
     const hasLeader =

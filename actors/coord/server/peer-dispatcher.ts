@@ -1,4 +1,9 @@
-/** Decodes messages from peers and dispatches each to the component that handles it. */
+/**
+ * Decodes messages from peers and dispatches each to the component that handles it.
+ *
+ * Quiescence is the quorum's idle mode, in which the leader sends about one round of heartbeats per
+ * second. The leader tracker resets the components when the leader or its ballot changes.
+ */
 
 import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -70,6 +75,8 @@ export class PeerDispatcher {
   forward(): void {
     if (this.components.outbox.unsentCount === 0) return;
     const { leader, leaderBallot } = this.components.paxos.status();
+    // Each ballot gets a new stream of operations. Until the tracker has started it, the leader
+    // would drop our messages, because they carry the old ballot.
     if (leader === undefined || leaderBallot !== this.leaderTracker.streamBallot) return;
     for (const forward of this.components.outbox.takeForwards()) this.sendTo(leader, forward);
   }
@@ -88,6 +95,7 @@ export class PeerDispatcher {
   receive(delivery: Delivery): void {
     if (delivery.sender === undefined && !this.admitUnnamedPeer()) return;
     const payload = this.fragments.receive(delivery.payload);
+    // A message above NATS' size limit comes in fragments, and this was not the last.
     if (payload === undefined) return;
     try {
       if (isPeerMessage(payload)) this.receivePeerMessage(decodePeerMessage(payload));
@@ -113,12 +121,15 @@ export class PeerDispatcher {
   private receiveQuorumMessage(message: QuorumMessage): void {
     const { quiescence, paxos, membership, leaderProbe } = this.components;
     if (message.from === this.member) return;
+    // Heartbeats and their acknowledgements are all that an idle quorum's Paxos sends. Idle voters
+    // do not announce themselves, so the acknowledgement is what shows that a member is alive.
     if (message.type === 'heartbeat') quiescence.onHeartbeat();
     else if (message.type !== 'heartbeatAcknowledged') quiescence.unquiesce();
     else if (quiescence.isQuiescent)
       membership.onRoundAcknowledged(message.from, quiescence.housekeepingDelayMs);
     paxos.receive(message);
-    // The candidate may have noticed first that the leader is gone.
+    // The candidate may have noticed first that the leader is gone. We refuse pre-votes while we
+    // believe in the leader, so we probe it now instead of waiting for our own timeout.
     if (message.type === 'preVote') leaderProbe.probe(paxos.status());
   }
 
@@ -164,6 +175,8 @@ export class PeerDispatcher {
         if (components.quiescence.isQuiescent)
           components.membership.onQuiescenceContinued(components.quiescence.housekeepingDelayMs);
         return;
+      // The leader sends these to fill the socket of a member that hangs, so that NATS disconnects
+      // it.
       case 'padding':
         return;
       case 'leaving':
@@ -212,8 +225,10 @@ export class PeerDispatcher {
 
   private receiveForward(forward: Forward): void {
     const { role, leaderBallot } = this.components.paxos.status();
+    // The sender keeps its operations, and sends them again once it knows the current ballot.
     if (role !== 'leading' || forward.ballot !== leaderBallot) return;
-    // The core may have been elected in this turn, before the leader tracker noticed.
+    // The core may have been elected in this turn, before the leader tracker noticed. The tracker
+    // then clears the inbox, which must happen before we add these operations.
     this.leaderTracker.refresh();
     const receivedUpTo = this.components.inbox.receive(forward);
     if (receivedUpTo === undefined) return;

@@ -86,6 +86,8 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     keptSlotsMax: coordLimits.keptSlots,
     valuesOnDisk: { memoryBytesMax: coordLimits.memoryBytes, read: (slot) => log.read(slot) },
   });
+  // The tree skips entries whose ballot is below the greatest that it has applied. That ballot may
+  // be known only from the snapshot, and our own must exceed it.
   paxos.observeBallot(data.state.ballot);
   // ZooKeeper's name, which its dashboards use.
   const syncLatency = new LatencySummary('fsynctime');
@@ -161,7 +163,9 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     tree,
     send: (to, message) => peers.send(to, message),
     evictStalledMember: (silent) => peers.evictStalledMember(silent, member),
-    // The padding of a needless eviction can stall a busy NATS server for seconds.
+    // The leader evicts a silent member by flooding its NATS connection with padding, which can
+    // stall a busy NATS server for seconds. On a host that pauses processes, a member is more
+    // likely slow than hung, so it gets four times the allowance that elections get.
     allowanceMs: () => 4 * ticker.allowanceMs,
   });
   const leaderProbe = new LeaderProbe({
@@ -230,6 +234,10 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
       quiescence.unquiesce();
       reports.touch(session);
     },
+    // A ping's reply normally reports the confirmation of the ping before it. While the quorum is
+    // quiescent (idle), clients ping rarely, and that would leave them too short a lease. So during
+    // quiescence and just after it, we hold the reply until a majority has confirmed this very
+    // ping. With too many reports in flight, quiescence saves nothing, and we end it.
     recordPing: (session, answer) => {
       if (quiescence.isQuiescent && pings.isFull) quiescence.unquiesce();
       if (quiescence.wasRecentlyQuiescent && !pings.isFull)
@@ -240,6 +248,8 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
       }
     },
     confirmedMs: (session) => reports.confirmedMs(session),
+    // A partitioned member may still hear the leader although the leader does not hear it. So our
+    // session reports must be answered too.
     isInContact: () =>
       ticker.withoutLeaderMs < timing.leaderContactTimeoutMs &&
       reports.isAnswered() &&

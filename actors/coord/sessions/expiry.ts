@@ -9,6 +9,9 @@
  * Shortly before a session of our own client expires, the leader grants it one more step of
  * extension, and takes that back if the probe shows that the client has not asked for it
  * (extension-probe.ts). Expiring late is always safe.
+ *
+ * "Our own client" is one that numbers its writes (`clientNumbered`), unlike a ZooKeeper client. A
+ * master asks for an extension while its host pauses it, so that it does not lose its leadership.
  */
 import type { SessionId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -88,6 +91,7 @@ export class SessionExpiry {
   /** Called when a session was opened or attached; its timeout may have changed. */
   onSessionStarted(session: SessionId, nowMs: number): void {
     const runningMs = this.readRunningTime(nowMs);
+    // We do not know the timeout here, so the first check comes after the shortest possible one.
     this.track(session, runningMs, runningMs + limits.sessionTimeoutMinMs);
   }
 
@@ -96,7 +100,8 @@ export class SessionExpiry {
     const tracked = this.tracked.get(session);
     if (tracked === undefined) return;
     const runningMs = this.readRunningTime(nowMs);
-    // `agoMs` may include the last pause.
+    // `agoMs` is real time, and may include our last pause, which running time omits. Subtracting
+    // all of it would date the activity too early, and expire the session too soon.
     const lastSeenMs = Math.max(runningMs - agoMs, this.lastPauseMs);
     if (lastSeenMs <= tracked.lastSeenMs) return;
     tracked.lastSeenMs = lastSeenMs;
@@ -106,6 +111,7 @@ export class SessionExpiry {
 
   onExtensionDeclined(session: SessionId, step: number): void {
     const tracked = this.tracked.get(session);
+    // With fewer steps, the answer is stale: the client has been heard since we sent the probe.
     if (tracked === undefined || tracked.steps < step) return;
     tracked.steps = step - 1;
     tracked.stepsMax = step - 1;
@@ -140,11 +146,13 @@ export class SessionExpiry {
       checksLeft -= sessions.length;
       for (const id of sessions) {
         const tracked = this.tracked.get(id);
+        // A session that is rescheduled or has ended is not removed from its old bucket.
         if (tracked?.bucket !== bucket) continue;
         const session = state.session(id);
         if (session === undefined || session.isMemberSession) this.tracked.delete(id);
         else if (this.isDue(tracked, session, runningMs)) expired.push(session);
       }
+      // If the limit of checks was reached within this bucket, the next call continues with it.
       if (rest.length === 0) continue;
       this.buckets.set(bucket, rest);
       this.nextBucket = bucket;
@@ -191,10 +199,14 @@ export class SessionExpiry {
     return lastSeenMs + timeoutMs + (clientNumbered ? 0 : this.graceMs);
   }
 
+  /**
+   * Returns true, and forgets the session, if it has expired. Otherwise schedules its next check.
+   */
   private isDue(tracked: TrackedSession, session: SessionView, nowMs: number): boolean {
     const { id } = session;
     const endMs = this.computeEndMs(tracked, session);
     if (session.clientNumbered && tracked.steps < tracked.stepsMax) {
+      // We grant the step before the probe is answered, because only a refusal gets an answer.
       const isProbeDue = nowMs >= endMs - PROBE_LEAD_MS;
       if (isProbeDue) this.probe(id, ++tracked.steps);
       this.schedule(

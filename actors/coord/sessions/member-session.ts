@@ -1,6 +1,9 @@
 /**
  * A member's own session, used to open clients' sessions and for writes of clients that have none.
  * Each restart opens a new incarnation, which fences the operations of the previous process.
+ *
+ * An incarnation is the number of a session's attachment. "Fenced" means that the state machine
+ * rejects a write because it names an older one.
  */
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
@@ -79,6 +82,9 @@ export class MemberSession {
     done: OperationDone,
   ): void {
     const isNew = body.kind === 'openSession';
+    // A new session is created by a numbered write of ours. A late copy of that write is then
+    // recognized as a duplicate, and cannot revive a session that has ended. Just after our start
+    // we cannot write yet, so the client waits. An attach needs no such write.
     if (isNew && !this.isOpen) {
       if (this.waiting.length >= limits.operationsWaiting)
         throw new MesozooError('TOO_MANY_REQUESTS', NOT_OPEN);
@@ -109,8 +115,11 @@ export class MemberSession {
     const number = this.number + 1;
     this.submit({ session: this.id, incarnation, number, identities, body }, (result, zxid) => {
       if (isFenced(result)) this.onFenced(incarnation);
+      // The error concerns our session, not the client's. Passed on, it would make the client give
+      // up its own, so the client gets an error that it can retry.
       done(isFenced(result) ? unavailable : result, zxid);
     });
+    // Only now, because `submit` may throw, and a skipped number would make all later writes fail.
     this.number = number;
   }
 

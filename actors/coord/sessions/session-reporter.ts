@@ -85,6 +85,7 @@ export class SessionReporter {
     const { lastSeen, deps } = this;
     const { size } = lastSeen;
     const nowMs = deps.clock.monotonicMs();
+    // If the map has not grown, the session was already due for the next report.
     if (lastSeen.set(session, nowMs).size === size) return;
     const silentMs = nowMs - (this.confirmed.get(session) ?? nowMs);
     if (silentMs > deps.urgentReportAfterMs(session)) this.hasUrgentSession = true;
@@ -107,7 +108,8 @@ export class SessionReporter {
   takeReports(ballot: Ballot): SessionReport[] {
     const nowMs = this.deps.clock.monotonicMs();
     this.createReports(nowMs);
-    // Without active clients, an empty report checks whether the leader replies again.
+    // Our last reports were dropped unanswered, so `isAnswered` may be false, and clients may have
+    // left. Only a reply resets it. Without active clients, an empty report asks for that reply.
     if (this.unanswered.size === 0 && this.unansweredSends > 0) this.addReport(new Map(), nowMs);
     if (this.unanswered.size > 0) this.unansweredSends += 1;
     const reports: SessionReport[] = [];

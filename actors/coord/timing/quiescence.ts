@@ -118,6 +118,7 @@ export class Quiescence {
     const { round, nowMs } = this;
     const { heartbeatMs, reportLingerMs } = this.deps.timing;
     const [lastMs] = this.reportTimesMs;
+    // Reports that arrive close together count as one group of pings.
     if (nowMs - lastMs > 2 * heartbeatMs) this.reportTimesMs = [nowMs, lastMs];
     if (round === undefined) return;
     const deadlineMs = Math.max(nowMs + reportLingerMs, round.startedMs + heartbeatMs);
@@ -127,12 +128,15 @@ export class Quiescence {
   /** Called before the Paxos core gets a heartbeat. Quiescence ends unless `quiesce` follows it. */
   onHeartbeat(): void {
     if (!this.isQuiescent) return;
+    // We are a quiescent leader, and another member sends heartbeats: one of us has been deposed.
     if (!this.chart.matches('quiescent.following')) {
       this.unquiesce();
       return;
     }
     const { ticker, timing } = this.deps;
     ticker.tickPaxos(timing.heartbeatMs);
+    // An idle leader sends `quiesce` right after its heartbeat. If none comes by this deadline, the
+    // leader is active again, and our tick wakes us.
     this.chart.send({ type: 'DEADLINE_MOVED', deadlineMs: this.nowMs + timing.heartbeatMs / 2 });
   }
 
@@ -142,8 +146,8 @@ export class Quiescence {
     if (leader !== from || leaderBallot !== ballot) return;
     const { nowMs } = this;
     const isFollower = role === 'following' || role === 'observing';
-    // Followers use half the idle threshold, because they see each request slightly later than the
-    // leader.
+    // We have work, or cannot follow, so the others must not sleep either. Followers use half the
+    // idle threshold, because they see each request slightly later than the leader.
     if (!isFollower || !this.isIdle(nowMs, timing.quiesceAfterMs / 2)) {
       this.wakeAll();
       return;
@@ -168,6 +172,9 @@ export class Quiescence {
       peers.send('all', { type: 'quiesce', from, ballot, intervalMs: round.intervalMs });
       this.chart.send({ type: 'ROUND_ANNOUNCED' });
     }
+    // We sleep until the next round, unless a reply is outstanding: the majority's acknowledgement
+    // of the round, or the leader's of a session report. A tick at its resend time wakes the
+    // quorum.
     ticker.scheduleTick(
       this.chart.matches('quiescent.confirming')
         ? round.startedMs + timing.resendMs
@@ -205,6 +212,8 @@ export class Quiescence {
 
   private startRound(nowMs: number): void {
     const { paxos, readIndex, ticker, timing, hooks } = this.deps;
+    // Two groups of pings within less than one long interval mean that some client has a short
+    // session. It could run out before a failed leader is noticed, so the rounds get shorter.
     const isPingedOften =
       nowMs - this.reportTimesMs[1] < timing.quiescentIntervalMs - 2 * timing.heartbeatMs;
     const intervalMs = isPingedOften ? timing.shortQuiescentIntervalMs : timing.quiescentIntervalMs;
@@ -216,6 +225,8 @@ export class Quiescence {
       // A confirmation that arrives after its round has ended says nothing about a later round.
       if (this.round?.startedMs === nowMs) this.chart.trySend({ type: 'ROUND_CONFIRMED' });
     });
+    // A whole round counts as one heartbeat interval. The first follows a regular tick, and so has
+    // that tick's limit of two.
     ticker.tickPaxos((this.isQuiescent ? 1 : 2) * timing.heartbeatMs);
     this.chart.send({ type: 'ROUND_STARTED', round });
   }

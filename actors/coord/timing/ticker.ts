@@ -2,6 +2,10 @@
  * The ticker: a member's single periodic timer. It drives the Paxos core, in pause-adjusted time,
  * and the housekeeping. An active member ticks twice per heartbeat interval; quiescence.ts
  * schedules the ticks of an idle one.
+ *
+ * Pause-adjusted time omits the pauses of this process, so a member that could not read its
+ * messages does not conclude that its peers have failed. Quiescence is the idle mode, with rare
+ * heartbeats.
  */
 import { LocalHealth } from '../../core/local-health.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
@@ -9,7 +13,11 @@ import type { CoordTiming } from '../config/timing.ts';
 import { ALLOWANCE_TIMEOUTS_MAX, type Paxos } from '../paxos/model/contract.ts';
 import { PauseAdjustedTime } from './pause-adjusted-time.ts';
 
-/** A leader has more work than a follower, so a busy host pauses it for longer. */
+/**
+ * A late tick shows that a busy host has paused this process. It probably pauses the leader too,
+ * and for longer, because a leader has more work. To avoid a needless election, we tolerate silence
+ * for about this many times our own lateness.
+ */
 const ALLOWANCE_FACTOR = 4;
 
 export interface PeriodicWork {
@@ -108,6 +116,7 @@ export class Ticker {
     const scheduledMs = clock.monotonicMs();
     this.timer = clock.after(Math.max(0, dueMs - scheduledMs), () => {
       const nowMs = clock.monotonicMs();
+      // A tick that was already overdue when it was scheduled is not late by the host's fault.
       this.health.record(nowMs - Math.max(dueMs, scheduledMs), nowMs);
       this.timer = undefined;
       this.onTimer?.();

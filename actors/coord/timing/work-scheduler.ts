@@ -4,6 +4,9 @@
  *
  * The scheduler is also the tree's lock. While a long read is unfinished no operation is applied,
  * and while a long write is unfinished no read is served.
+ *
+ * A turn is one batch of the coord's inputs, and a slice is the work allowed in it. Long work is a
+ * generator (`Steps`) that yields the estimated cost of each step in microseconds.
  */
 import Denque from 'denque';
 import { assert } from '#protocol/core/errors.ts';
@@ -96,6 +99,8 @@ export class WorkScheduler {
     this.startSlice();
     if (this.reader !== undefined) {
       if (this.advance(this.reader)) this.reader = undefined;
+      // A long read has had this slice. Waiting requests follow in the next turn, after the
+      // applier.
       this.endSlice();
     }
     while (this.isAvailable && !this.waiting.isEmpty()) this.waiting.shift()!();

@@ -95,8 +95,10 @@ class ZnodeStateMachine implements ZnodeState {
     this.isBetweenSlots = false;
     const reader = new ByteReader(entry);
     const head = isEntryComplete(entry) ? readEntryHead(reader) : undefined;
-    // A malformed entry is skipped entirely, and so is one of a deposed leader that comes after an
-    // entry of its successor (replication/ballot-fence.ts).
+    // A malformed entry is skipped entirely. So is one of a deposed leader that comes after an
+    // entry of its successor. Paxos allows that: a third leader may recover what only the first had
+    // stored, such as the expiry of a session that the second has confirmed since
+    // (replication/ballot-fence.ts).
     const isSkipped = head === undefined || head.ballot < this.ballot;
     if (!isSkipped) this.ballot = head.ballot;
     const { wallMs, count } = isSkipped ? EMPTY_ENTRY : head;
@@ -108,9 +110,12 @@ class ZnodeStateMachine implements ZnodeState {
       reader.end = end;
       const zxid = (this.zxid + 1) as Zxid;
       const started = this.executor.execute(reader, zxid, wallMs, listener);
+      // A short operation returns its outcome. A long one returns steps that produce it.
       const outcome = 'result' in started ? started : yield* started;
       const firing = listener.fireWatches?.(outcome);
       if (firing !== undefined) yield* firing;
+      // Only now, so that no client learns this zxid before the watch events of its change are
+      // queued.
       this.zxid = zxid;
       listener.onApplied(outcome);
       reader.position = end;

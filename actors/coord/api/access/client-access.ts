@@ -123,6 +123,8 @@ export class ClientAccess {
       this.data.inFlightBytes -= verdict.addedBytes;
       done(result, zxid);
     });
+    // The tree shows this write only once it is applied. Until then we count it here, or a burst of
+    // writes would all be admitted against the same free space.
     this.data.inFlightBytes += verdict.addedBytes;
     return submitted;
   }
@@ -137,6 +139,8 @@ function failWith(
 ): OperationDone {
   const count = write.kind === 'multi' ? write.operations.length : undefined;
   return (result, zxid) => {
+    // Any other result is not that of `FAILING_WRITE`: the session has ended, for example, or this
+    // was a retransmission that got its original result.
     if (result.kind !== 'error' || result.error.code !== 'NO_NODE') done(result, zxid);
     else
       done(

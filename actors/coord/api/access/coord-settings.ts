@@ -63,6 +63,8 @@ export class CoordSettings {
     const defaults = records.map((one) =>
       Math.max(one.capacityBytes, HEADROOM_FACTOR * one.foundBytes),
     );
+    // A limit that an operator has written on any coord replaces all defaults. Until the first
+    // record exists both lists can be empty, and there is no limit.
     this.limitBytes = Math.min(...(written.length > 0 ? written : defaults));
     this.foundBytes = Math.max(0, ...records.map(({ foundBytes }) => foundBytes));
     this.requiresLogin = all.some(({ requiresLogin }) => requiresLogin);

@@ -107,6 +107,7 @@ export class Logins {
     const identity = findSystemIdentity(secret, this.systemDigest);
     if (identity === undefined) return undefined;
     const state = this.state();
+    // A new cluster has no system znodes yet, so no other secret has written the tree.
     if (state.exists(treePaths.root) === undefined) return SYSTEM_LOGIN;
     const { acl } = state.acl(treePaths.root, [superIdentity]);
     return acl.some(({ id }) => id === identity.id) ? SYSTEM_LOGIN : undefined;

@@ -3,6 +3,10 @@
  *
  * Requests without a session reach any coord through a queue group. Requests in a session go to the
  * session owner's own subject, which changes each time that coord starts.
+ *
+ * The session owner is the coord that the session is attached to. Its subject contains a token that
+ * only the session's client knows. A read index is the leader's confirmation of how much of the log
+ * a coord must have applied before a read is up to date.
  */
 
 import type { Delivery, Logger, Ports, Subscription } from '#actors/ports/actor.ts';
@@ -243,6 +247,7 @@ export class NatsApi implements ClientApi {
       );
     }
     const session = this.sessions.findWithToken(id, token);
+    // The session has moved or ended, the token is wrong, or its credentials have been revoked.
     if (session === undefined) {
       this.sessionRequests.rejectNotOwned(request, id);
       return;
@@ -251,6 +256,7 @@ export class NatsApi implements ClientApi {
     if (session.options.events !== undefined) request.events = () => session.eventNumber;
     const nowMs = this.ports.clock.monotonicMs();
     if (isWrite(name)) {
+      // The client has resent a write that is still in the quorum. Both copies get the one reply.
       const earlier = session.findInFlight(body.number);
       if (earlier !== undefined) {
         request.mergeInto(earlier);
@@ -329,6 +335,7 @@ export class NatsApi implements ClientApi {
     reader: ReadContext,
   ): boolean {
     const { scheduler } = this.quorum;
+    // The request has reached its deadline while it waited.
     if (request.isAnswered) return true;
     if (!prepareRead(name, body, reader, scheduler)) return false;
     try {
@@ -389,5 +396,7 @@ function isLinearizable(name: ZnodeRequestName, body: AnyZnodeBody): boolean {
   // The leader validates a reconfig against its own state, so no read index is needed.
   if (name === 'reconfig') return false;
   const { linearizable } = body as Partial<ZnodeBody<'get'>>;
+  // Without a session, each request may reach another coord, which may not have applied the
+  // client's last write yet. So such reads are linearizable by default.
   return name === 'sync' || (linearizable ?? body.sessionId === undefined);
 }

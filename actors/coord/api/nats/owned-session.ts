@@ -4,6 +4,9 @@
  *
  * If the client numbers its writes, a write that arrives out of order waits briefly for the missing
  * ones. A duplicate number is submitted again, and `apply` returns the cached reply.
+ *
+ * A read index is the leader's confirmation of how much of the log this coord must have applied.
+ * The scheduler postpones a read while the tree is locked, or the turn's time is used up.
  */
 import type { PayloadFormat } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -113,6 +116,8 @@ export class OwnedSession {
 
   /** Drops expired requests, and fails writes that have waited too long for a gap to close. */
   sweep(nowMs: number): void {
+    // The read has timed out, for example without a leader. It must not block the session any
+    // longer.
     if (this.waitingRead?.isAnswered === true) this.waitingRead = undefined;
     const waiting = this.outOfOrder;
     if (waiting.length === 0) {
@@ -174,6 +179,10 @@ export class OwnedSession {
     }
   }
 
+  /**
+   * A request without a number, such as a read, must not overtake a write that arrived before it.
+   * So it waits whenever any request does.
+   */
   private isOutOfOrder(number: number | undefined): boolean {
     if (number !== undefined) return number > this.nextNumber;
     return this.outOfOrder.length > 0;
@@ -225,6 +234,7 @@ export class OwnedSession {
   }
 
   private resumeRead(task: SessionTask): void {
+    // The read has timed out or the session has ended, and another read may be waiting by now.
     if (this.waitingRead !== task.request) return;
     this.waitingRead = undefined;
     if (!task.request.isAnswered) this.executeRead(task);
@@ -256,6 +266,7 @@ export class OwnedSession {
     if (number > 0) this.submitted.set(number, task.request);
   }
   private assignNumber(task: SessionTask): number {
+    // A close has no write number.
     if (task.write === undefined) return 0;
     return task.write.number ?? this.lastNumber + 1;
   }
@@ -269,6 +280,8 @@ export class OwnedSession {
     if (number === undefined || number >= this.nextNumber || task.request.isSubmitted) return;
     // A duplicate of a write that this or an earlier owner has submitted.
     if (number <= Math.max(this.lastNumber, this.options.number)) return;
+    // We expect this number again. The writes that are queued behind it fail, and the client
+    // resends them in order.
     this.nextNumber = number;
     const behind = this.queue.filter((later) => (later.write?.number ?? 0) > number);
     this.queue = this.queue.filter((later) => !behind.includes(later));

@@ -189,6 +189,8 @@ export class PendingRequestTable {
       }
       this.head += 1;
     }
+    // Removing from the front of an array is slow, so we advance `head`, and copy only once most of
+    // the array lies before it.
     if (this.head > 1024 && this.head * 2 > this.queue.length) {
       this.queue = this.queue.slice(this.head);
       this.head = 0;

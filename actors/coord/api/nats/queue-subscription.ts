@@ -58,6 +58,8 @@ export class QueueSubscription {
     if (this.isEnded) return;
     const { ports, withdrawAfterMs } = this.options;
     const nowMs = ports.clock.monotonicMs();
+    // A `lagging` coord has a leader, but is fetching entries that it has missed. It can still
+    // serve, so it stays subscribed. But it subscribes only once it has caught up.
     if (readiness === 'ready' || (readiness === 'lagging' && this.isSubscribed)) {
       this.unavailableSinceMs = undefined;
       if (!this.isSubscribed) this.subscribe();

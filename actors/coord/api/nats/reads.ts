@@ -55,6 +55,7 @@ export function prepareRead(
   scheduler.spend(costsUs.natsRequest);
   if (name !== 'children') return true;
   const { path } = body as ZnodeBody<'children'>;
+  // The read will fail, and a client without permission must not make us sort a large directory.
   if (!state.mayRead(path, identities)) return true;
   for (let count = state.sortSomeChildren(path); count > 0; count = state.sortSomeChildren(path)) {
     scheduler.spend(count * costsUs.sortedName);

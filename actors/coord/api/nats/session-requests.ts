@@ -1,4 +1,9 @@
-/** Handles the requests that open, attach, ping and close sessions. */
+/**
+ * Handles the requests that open, attach, ping and close sessions.
+ *
+ * A session is attached to one coord, its owner, and each attachment is a new incarnation.
+ * Quiescence is the quorum's idle mode. A read index makes this coord catch up with the leader.
+ */
 
 import type { Ports } from '#actors/ports/actor.ts';
 import { isRetired, type SecretSource } from '#protocol/auth/keyring.ts';
@@ -86,6 +91,8 @@ export class SessionRequestHandler {
       assert(result.kind === 'session', `opening a session returned ${result.kind}`);
       const token = this.randomHex(TOKEN_BYTES);
       const password = common.password.toString('hex');
+      // A session can outlive the credentials that opened it, after a rotation or a user's removal.
+      // Each of its requests checks this, and is refused from then on.
       const hasRevokedSecret = () =>
         body.auth?.some(({ auth }) => isRetired(this.systemDigest, auth)) === true ||
         (proof !== undefined && this.quorum.access.logins.isRevoked(proof));
@@ -188,6 +195,8 @@ export class SessionRequestHandler {
     const { sessionId, password } = parseBody(sessionRequests.close, value);
     const id = sessionId as SessionId;
     const owned = this.sessions.find(id);
+    // A close comes through the queue group, so it usually reaches another coord than the owner.
+    // Only the current incarnation can close a session, so we attach it here first.
     if (owned === undefined) {
       this.ifSessionExists(id, request, () =>
         submitOrFail(request, () => this.attachAndClose(request, id, password)),
@@ -251,6 +260,8 @@ export class SessionRequestHandler {
       known();
       return;
     }
+    // Another coord may have just opened the session, and we may not have applied that yet.
+    // SESSION_EXPIRED would make the client give up a live session, so we catch up first.
     this.quorum.readIndex(() => {
       if (isKnown()) known();
       else request.fail(new MesozooError('SESSION_EXPIRED'));

@@ -1,4 +1,9 @@
-/** The sessions that this coord owns, with their watches. Publishes their events. */
+/**
+ * The sessions that this coord owns, with their watches. Publishes their events.
+ *
+ * Each attachment of a session to a coord is a new incarnation. The event `moved` tells a client
+ * that this coord no longer serves its attachment.
+ */
 
 import type { Transport } from '#actors/ports/actor.ts';
 import { encode } from '#protocol/core/codec.ts';
@@ -53,8 +58,9 @@ export class SessionTable {
     if (previous?.id === session.id && !isSameClient) {
       this.publish(previous, { event: 'moved', sessionId: previous.id });
     } else if (previous?.id === session.id) {
-      // The attach may be a duplicate from the network that the client does not know about.
-      // Skipping an event number makes the client re-register its watches.
+      // The same client has attached here again, which has dropped its watches. The attach may be a
+      // duplicate from the network, so the client may not know. We skip an event number: the client
+      // takes that for a lost event, and registers its watches again.
       session.eventNumber = previous.eventNumber + 1;
     }
     this.owned.set(session.id, session);
@@ -84,6 +90,7 @@ export class SessionTable {
     const session = this.owned.get(id);
     if (session === undefined || session.options.incarnation > incarnation) return;
     if (reason === 'moved') {
+      // Whether the client must be told depends on who has attached, which only `add` learns.
       if (staysHere) this.reattaching = session;
       else this.publish(session, { event: 'moved', sessionId: id });
       this.drop(id, new MesozooError('SESSION_MOVED'));

@@ -64,7 +64,10 @@ export interface GatewayOptions {
 
 /** After this long without a leader, clients are disconnected so that they try another coord. */
 const LEADERLESS_TIMEOUT_MS = 1500;
-/** Each costs a system call, and one change can notify every connection. */
+/**
+ * One change can notify every connection, and each write to a socket costs a system call. More than
+ * this in one turn (a batch of inputs) would delay heartbeats, so the rest waits for the next.
+ */
 const SOCKET_WRITES_PER_TURN = 512;
 
 export class Gateway implements ClientApi {
@@ -137,6 +140,7 @@ export class Gateway implements ClientApi {
     let [count, writes] = [0, 0];
     while (count < this.dirty.length && writes < SOCKET_WRITES_PER_TURN)
       if (this.dirty[count++]!.hasSendableOutput(nowMs)) writes += 1;
+    // A slice that is used up makes the scheduler start another turn, in which we flush the rest.
     if (count < this.dirty.length) this.options.quorum.scheduler.endSlice();
     for (const connection of this.dirty.splice(0, count)) connection.flush(nowMs);
   }
@@ -145,9 +149,13 @@ export class Gateway implements ClientApi {
     const nowMs = this.options.clock.monotonicMs();
     const isInContact = this.options.quorum.isInContact();
     if (isInContact) this.contactMs = nowMs;
-    // Disconnect read-only clients when the quorum is back, and read-write clients when it is lost.
+    // When the quorum is back, read-only clients must reconnect to get a real session. When it is
+    // lost, the others must try another coord. In between, for `LEADERLESS_TIMEOUT_MS`, nobody is
+    // disconnected, because an election is probably under way.
     if (isInContact || !this.isInQuorum())
       this.closeAll((each) => each.isReadOnly === isInContact && each.state !== 'handshaking');
+    // If no majority has confirmed a session for a while, the leader may soon expire it. We
+    // disconnect its client while it still has time to move the session to another coord.
     this.closeAll((each) => each.isLeaseExpiring(nowMs));
     this.closeSessionless(nowMs);
     this.counters.rotate(nowMs);
@@ -156,6 +164,7 @@ export class Gateway implements ClientApi {
   /** Closes connections that have not sent a ConnectRequest in time. */
   private closeSessionless(nowMs: number): void {
     const { sessionlessTimeoutMs } = this.options.settings;
+    // The check visits every connection, so it runs only ten times per timeout.
     if (nowMs - this.sessionlessCheckedMs < sessionlessTimeoutMs / 10) return;
     this.sessionlessCheckedMs = nowMs;
     for (const connection of [...this.connections])
@@ -349,6 +358,8 @@ export class Gateway implements ClientApi {
   }
 
   private forget(connection: ClientConnection): void {
+    // The client may have reconnected to this coord. The session and its watches then belong to the
+    // new connection, and must survive the close of the old one.
     if (this.sessions.get(connection.session) !== connection) return;
     this.sessions.delete(connection.session);
     this.watches.removeSession(connection.session);

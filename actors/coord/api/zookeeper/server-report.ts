@@ -127,6 +127,7 @@ function memberAddress({ configuration }: ZnodeState, id: MemberId) {
 }
 
 function toServerMode({ role, leader, members, observers }: MemberInfo, own: MemberId): ServerMode {
+  // Without a leader, a coord can serve only read-only sessions.
   if (leader === undefined) return 'read-only';
   if (observers.includes(own)) return 'observer';
   if (members.length === 1 && observers.length === 0) return 'standalone';

@@ -1,6 +1,9 @@
 /**
  * Output of the core. A message that depends on a save is deferred until the token of the preceding
  * records is saved. This also applies to a member's own vote.
+ *
+ * A token numbers the records of one output. The coord calls `saved(token)` once they are synced. A
+ * vote that left earlier could be forgotten in a crash, after a peer has counted it.
  */
 import { type Ballot, ballotMember, type MemberId, type Slot } from '#protocol/core/ids.ts';
 import type { LogRecord, PaxosOutput } from './contract.ts';
@@ -31,6 +34,8 @@ export function sendCommitIndex(context: Context): void {
 
 /** Returns the token whose save makes all records so far durable; 0 if they already are. */
 export function durableToken({ state }: Context): number {
+  // A `decided` record only holds the commit index, and is not synced at once. No message depends
+  // on it, so none waits for it.
   const waiting = state.records.some((entry) => entry.kind !== 'decided');
   const token = waiting ? state.nextToken : state.syncToken;
   return token > state.savedToken ? token : 0;

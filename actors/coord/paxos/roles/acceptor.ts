@@ -40,6 +40,8 @@ export function onPrepare(context: Context, message: Prepare): void {
     refuse(context, message.from, message.ballot);
     return;
   }
+  // The candidate lacks entries that we have compacted. Our promise could not report them, so the
+  // candidate might fill decided slots with other values. It must fetch a snapshot first.
   if (message.after < state.log.compactedUpTo) {
     send(context, message.from, {
       type: 'snapshotNeeded',
@@ -49,10 +51,14 @@ export function onPrepare(context: Context, message: Prepare): void {
     return;
   }
   const isRepeated = message.ballot === state.promised;
+  // The candidate has resent its prepare while our disk is still syncing the promise. The first
+  // reply is waiting for that sync, so a second one is not needed.
   if (isRepeated && isSavingPromise(context)) return;
   raisePromise(context, message.ballot);
   const isComplete = sendPromise(context, message.from, message.ballot, message.after);
-  // A candidate that does not receive the promise must not keep this member from campaigning.
+  // The candidate asks again although we have promised, so it may be unable to receive. If each
+  // repetition restarted our election timer, it would keep us from campaigning. An incomplete
+  // promise is different: the candidate is fetching a long log in parts, and needs the time.
   if (isRepeated && isComplete) return;
   stepDown(context, 'SUPERSEDED');
   armElection(context);
@@ -122,6 +128,8 @@ export function onAccept(context: Context, message: Accept): void {
 function storeProposal(context: Context, { slot, ballot, value }: Accept): boolean {
   const { state } = context;
   const entry = state.log.entries.get(slot);
+  // A leader may propose a slot that we already know to be decided, for example after an election.
+  // It still needs our vote, and Paxos guarantees that the value is the same.
   if (slot <= state.decidedUpTo || entry?.decided) {
     assert(
       entry === undefined || maybeSameValue(entry.value, value),
@@ -129,6 +137,7 @@ function storeProposal(context: Context, { slot, ballot, value }: Accept): boole
     );
     return true;
   }
+  // The leader has resent an accept that we have stored.
   if (entry?.ballot === ballot) return true;
   const isTooFar =
     slot > state.decidedUpTo + AHEAD_WINDOWS_MAX * context.options.slotsInFlightMax ||

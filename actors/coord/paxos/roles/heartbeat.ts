@@ -1,6 +1,9 @@
 /**
  * Heartbeats, and the leader's side of the read index. If a majority acknowledges a heartbeat round
  * that was sent after a read arrived, no greater ballot can have decided anything before that read.
+ *
+ * A read index is the slot that a member must have applied before it serves such a read. The leader
+ * also uses confirmations for leases: its promises not to expire the clients' sessions early.
  */
 import type { Slot } from '#protocol/core/ids.ts';
 import type { ConfirmationPurpose } from '../model/contract.ts';
@@ -53,6 +56,8 @@ export function sendHeartbeat(context: Context): void {
   leadership.heartbeatSentMs = state.nowMs;
   leadership.commitIndexSent = state.decidedUpTo;
   leadership.acknowledged.set(me, leadership.round);
+  // A new leader is still re-proposing the slots of earlier ballots, which may hold writes that
+  // clients have seen. Until those are decided, confirmations wait for a later round.
   if (isEstablished(context, leadership)) {
     for (const waiting of leadership.confirmations) {
       if (waiting.round !== NO_ROUND) continue;
@@ -103,6 +108,7 @@ export function onHeartbeatAcknowledged(context: Context, message: HeartbeatAckn
   const { leadership } = state;
   if (leadership === undefined || message.ballot !== state.candidacy?.ballot) return;
   recordContact(context, leadership, message);
+  // The sender was removed, or its disk is not the one that holds its vote.
   if (!votesIn(state.configuration, message.from, message.disk)) return;
   const before = leadership.acknowledged.get(message.from) ?? NO_ROUND;
   if (message.round > before) leadership.acknowledged.set(message.from, message.round);
@@ -146,6 +152,7 @@ export function finishTurn(context: Context): void {
   const isRoundInFlight = leadership.confirmations.some(
     ({ round, purpose }) => purpose === 'read' && round !== NO_ROUND,
   );
+  // Reads start only one round at a time. Those that arrive meanwhile share the next.
   if (isWaiting && !isRoundInFlight && isEstablished(context, leadership)) sendHeartbeat(context);
   if (leadership.commitIndexSent < configurationSlot) sendCommitIndex(context);
 }

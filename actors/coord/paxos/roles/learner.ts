@@ -33,8 +33,9 @@ export function followLeader(
   if (ballot > state.leaderBallot) state.votes.clear();
   state.leaderBallot = ballot;
   const ownBallot = state.candidacy?.ballot;
+  // A configuration that we have decided removes this leader, which may not know that yet. It steps
+  // down as soon as it learns of it, so following it would only delay the election.
   if (isKnownRemoved(context, leader, decidedUpTo)) {
-    // A removed leader steps down as soon as it learns of its removal, so do not follow it.
     state.leader = undefined;
     if (ownBallot !== undefined && ownBallot < ballot) stepDown(context, 'SUPERSEDED');
     return;
@@ -124,6 +125,7 @@ export function learnDecided(context: Context, entries: readonly ReportedEntry[]
     if (slot <= state.decidedUpTo || slot > state.decidedUpTo + LEARN_AHEAD_SLOTS_MAX) continue;
     const entry = state.log.entries.get(slot);
     if (entry?.decided) continue;
+    // `value` is undefined if the peer has omitted it because we hold the slot under that ballot.
     if (entry !== undefined && entry.ballot >= ballot) {
       // Every ballot from the deciding one onwards proposes the same value.
       assert(

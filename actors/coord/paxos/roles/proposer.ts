@@ -2,6 +2,9 @@
  * The proposer. A new leader first re-proposes the slots that earlier ballots may have chosen, then
  * new values. Each slot takes one round trip, and slots are pipelined up to the window size. The
  * leader's own vote counts once it is saved.
+ *
+ * `barrier` is the slot of the last proposed configuration. Nothing is proposed beyond it until it
+ * is decided, because it determines whose votes count for the later slots.
  */
 import { assert } from '#protocol/core/errors.ts';
 import { type Ballot, NO_SLOT, type Slot } from '#protocol/core/ids.ts';
@@ -39,8 +42,12 @@ export function onPromise(context: Context, message: Promised): void {
     context,
     message.entries.filter((entry) => entry.slot <= message.decidedUpTo),
   );
+  // This promise has arrived after we were elected. It is recorded all the same: after a change of
+  // membership we may keep leading only with promises from a majority of the new members.
   if (lifecycle.role() !== 'preparing') return;
   if (
+    // The others may be a majority before our own promise is on disk. If we led now and crashed, we
+    // could choose the same ballot again, and propose other values under it.
     state.candidacy.isOwnPromiseSaved &&
     isMajority(state.configuration, completePromises(context))
   ) {
@@ -99,6 +106,7 @@ function proposeRecovered(context: Context, leadership: Leadership): void {
       leadership.nextSlot = (slot + 1) as Slot;
       if (known.value.kind === 'configuration') leadership.barrier = slot;
     } else {
+      // If no promise reports a value for this slot, none was chosen, and a no-op fills the gap.
       proposeNext(context, leadership, reportedAt(context, slot)?.value ?? NOOP);
     }
   }
@@ -203,7 +211,8 @@ function decideVoted(context: Context, leadership: Leadership, ballot: Ballot): 
     assert(entry?.ballot === ballot, 'a slot was lost while it was in flight');
     markDecided(state.log, entry);
     advance(context);
-    // The followers count on the leader's vote, but its disk is slower than theirs.
+    // The followers have decided this slot without us, because our disk is slower. With three
+    // members they do not see each other's votes, and would wait for ours. So we tell them now.
     if (!proposal.votes.has(me) && state.leadership === leadership) sendCommitIndex(context);
   }
 }
@@ -250,6 +259,7 @@ function resendAccepts(context: Context, leadership: Leadership): void {
   for (const proposal of leadership.inFlight.values()) {
     if (state.nowMs - proposal.sentMs < computeResendDelayMs(context, proposal)) continue;
     bytes += valueBytes(proposal.value);
+    // The first accept is resent whatever its size, or a large one would never be.
     if (bytes > RESEND_BYTES_MAX && bytes > valueBytes(proposal.value)) return;
     proposal.sentMs = state.nowMs;
     for (const { id } of state.configuration.members) {

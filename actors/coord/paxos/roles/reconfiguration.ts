@@ -36,6 +36,7 @@ export function onConfigurationDecided(
 function updateRole(context: Context): void {
   const { state } = context;
   if (state.leadership === undefined) {
+    // The new configuration may have taken our vote while we were running for election.
     if (!mayCampaign(context)) stepDown(context, 'ELECTION_TIMED_OUT');
     loseRemovedLeader(context);
     return;
@@ -132,6 +133,7 @@ export function admitWhenDurable(context: Context): void {
  */
 function acknowledgePending(context: Context): void {
   const { log, leader, leaderBallot, promised, decidedUpTo } = context.state;
+  // If we have promised a higher ballot since, we must not vote under the leader's any more.
   if (leader === undefined || promised !== leaderBallot) return;
   for (const { slot, ballot } of entriesBetween(log, decidedUpTo, log.lastSlot))
     if (ballot === leaderBallot) acknowledgeAccept(context, ballot, slot);
@@ -141,6 +143,8 @@ export function requestAdmission(context: Context): void {
   const { state, me, disk, options } = context;
   const { configuration } = state;
   if (state.leader === undefined || state.leader === me) return;
+  // A new disk knows no configuration yet. A wiped or damaged one finds its member listed with the
+  // former disk id. A member that is not listed at all must be added by an operator.
   const isUnknown = configuration.members.length === 0;
   const isOtherDisk = isMember(configuration, me) && !votesIn(configuration, me, disk);
   if (!isUnknown && !isOtherDisk) return;

@@ -106,6 +106,7 @@ export function createEvent(type: TreeEvent['type'], path: string, acl: Acl): Tr
   return (acl.world & permissions.read) !== 0 ? { type, path } : { type, path, acl: acl.entries };
 }
 
+/** An event has no `acl` if everybody may read its znode. */
 export function mayNotify({ acl }: TreeEvent, identities: readonly Identity[]): boolean {
   return acl === undefined || grants(acl, permissions.read, identities);
 }

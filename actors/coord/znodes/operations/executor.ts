@@ -1,4 +1,9 @@
-/** Decodes one operation of an entry, checks it against its session, and executes it. */
+/**
+ * Decodes one operation of an entry, checks it against its session, and executes it.
+ *
+ * Each attachment of a session to a coord is a new incarnation, and numbers identify its writes. A
+ * coord resends its unanswered writes to a new leader, so one write can reach the log twice.
+ */
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
@@ -84,11 +89,14 @@ export class OperationExecutor {
     const { number, identities } = operation;
     const session = this.sessionStore.find(operation.session);
     if (session === undefined) return applied(operation, zxid, failure('SESSION_EXPIRED'));
+    // The client has attached elsewhere since. This write of its former coord must not take effect
+    // after the writes that it has sent there.
     if (operation.incarnation !== session.incarnation)
       return applied(operation, zxid, failure('SESSION_MOVED'));
     if (number < 1)
       return applied(operation, zxid, failure('BAD_REQUEST', 'write numbers start at 1'));
     if (number <= session.number) return repeated(operation, session, zxid);
+    // An earlier write was lost, for example in a leader change. This one must not overtake it.
     if (number > session.number + 1) return applied(operation, zxid, failure('SEQUENCE_GAP'));
     const context: Context = {
       tree: this.tree,
@@ -107,6 +115,7 @@ export class OperationExecutor {
     if (body.kind === 'multi')
       return this.finishWrite(operation, context, writeMulti(context, body.operations));
     const result = writeZnode(context, body);
+    // Only the creation of a quota's statistics node leaves work: it must count the whole subtree.
     if (context.unfinished === undefined) return this.recordWrite(operation, context, result);
     return this.finishWrite(operation, context, returnAfter(context.unfinished, result));
   }
@@ -151,6 +160,7 @@ function applied(
 /** Returns the original reply and zxid of a duplicate write. */
 function repeated(operation: Operation, session: Session, zxid: Zxid): Applied {
   const reply = session.replies.find(operation.number);
+  // The cache is limited, so the reply to an old duplicate may be gone.
   return reply === undefined
     ? applied(operation, zxid, failure('REPLY_EXPIRED'), true)
     : applied(operation, reply.zxid, reply.result, true);

@@ -70,6 +70,7 @@ export function* writeChildren(
   const node = find(tree, path);
   requirePermission(node, permissions.read, identities);
   out.int(node.childCount);
+  // ZooKeeper promises no order, and sorting a very long list would keep the tree locked for long.
   if (node.childCount > limits.sortedListingNames) yield* node.copyNames(out);
   else {
     for (let count = node.sortSomeNames(); count > 0; count = node.sortSomeNames())
@@ -87,6 +88,11 @@ export function* listEphemerals(tree: Tree, session: SessionId): Generator<strin
   else yield* Array.from(nodes, ({ path }) => path).sort();
 }
 
+/**
+ * Returns the positions in `names` of the children whose subtree may have changed after
+ * `sinceZxid`. A client that caches the subtrees re-reads only those. Reporting too many is
+ * harmless, so a subtree that is large or unreadable counts as changed.
+ */
 export function findChanged(
   tree: Tree,
   parent: string,

@@ -1,4 +1,10 @@
-/** Session operations: open, attach to a member, and close (by the client or on expiry). */
+/**
+ * Session operations: open, attach to a member, and close (by the client or on expiry).
+ *
+ * Each attachment starts a new incarnation of the session. A coord gives each operation a tag, and
+ * resends it after a leader change, so a known tag means that an operation has reached the log
+ * twice.
+ */
 import type { SessionIncarnation } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type {
@@ -166,6 +172,7 @@ export function* closeSession(
   const session = context.sessions.find(id);
   if (session === undefined) return { result: failure('SESSION_EXPIRED') };
   if (session.isMemberSession) return reject("a member's own session cannot be closed");
+  // The client has attached again since this close or expiry was proposed, so it is alive.
   if (session.incarnation !== incarnation) return { result: failure('SESSION_MOVED') };
   const { tree } = context;
   const paths = new SortedNames();

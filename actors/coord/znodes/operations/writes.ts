@@ -54,9 +54,12 @@ function createNode(context: Context, operation: Create): OperationResult {
   if (modeError !== undefined) return failure('BAD_REQUEST', modeError);
   if (isMalformedPath(operation.path)) return failure('BAD_PATH', 'the path must begin with "/"');
   const bytes = operation.data?.length ?? 0;
+  // `isLarge` marks a write that was replicated in parts, which a raised `jute.maxbuffer` allows.
   if (bytes > limits.znodeDataBytes && !context.isLarge) return tooLarge();
   const aclError = validateAcl(operation.acl);
   if (aclError !== undefined) return failure('INVALID_ACL', aclError);
+  // A client without a session writes through its coord's own. That never ends, so the znode would
+  // never be deleted.
   if (operation.ephemeral && session.isMemberSession)
     return failure('BAD_REQUEST', 'an ephemeral znode needs a session');
   const parent = tree.findParent(operation.path);
@@ -97,6 +100,8 @@ function createNode(context: Context, operation: Create): OperationResult {
   const result = context.needsResult
     ? ({ kind: 'created', path, stat: node.stat() } as const)
     : OMITTED_RESULT;
+  // A new statistics node of a quota must first count its subtree. That can take long, so the
+  // caller runs it in steps.
   if (isQuotaStats(path)) context.unfinished = finishQuotaStats(context, node);
   else updateQuotaStats(tree, path, 1, bytes);
   return result;
@@ -139,8 +144,9 @@ function deleteNode(context: Context, operation: Delete): OperationResult {
   if (!allows(parent.acl, permissions.delete, context.identities)) return failure('NO_AUTH');
   const node = context.tree.find(path);
   if (node === undefined) return failure('NO_NODE');
-  // This znode is empty while no master runs, and the root's ACL is open. A client that recreated
-  // it could redirect everyone to a fake master.
+  // ZooKeeper checks only the parent's ACL for a delete, and the root's is open. The masters'
+  // election znode is empty while no master runs, so any client could delete and recreate it, and
+  // then redirect everyone to a fake master. We therefore check this znode's own ACL too.
   if (path === treePaths.masters && !allows(node.acl, permissions.delete, context.identities))
     return failure('NO_AUTH');
   if (operation.version !== ANY_VERSION && operation.version !== node.version)
@@ -161,6 +167,10 @@ export function removeNode(context: Pick<Context, 'tree' | 'zxid' | 'events'>, n
   );
 }
 
+/**
+ * Deletes an empty container or an expired TTL node that the leader has found. A client may have
+ * used it since, so we check again, and then succeed without a change.
+ */
 function removeStale(context: Context, { path, unusedMs }: RemoveStale): OperationResult {
   const node = context.tree.find(path);
   if (node?.isStale(context.wallMs, unusedMs) !== true) return { kind: 'checked' };

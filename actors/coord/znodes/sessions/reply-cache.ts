@@ -31,6 +31,7 @@ export class ReplyCache {
 
   /** Adds an encoded reply, as returned by `all`. */
   put(number: number, text: string): void {
+    // The cache holds consecutive numbers. A restore from a snapshot starts at any number.
     if (number !== this.last + 1) this.resetAt(number);
     if (this.count === CAPACITY) this.evictOldest();
     this.last = number;

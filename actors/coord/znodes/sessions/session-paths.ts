@@ -1,4 +1,9 @@
-/** A set of (session, path) pairs, indexed in both directions. */
+/**
+ * A set of (session, path) pairs, indexed in both directions.
+ *
+ * A session can have hundreds of thousands of watches, too many to remove in one step. So
+ * `removeSession` only drops its entry in `paths`, and a sweep cleans `sessions` in the background.
+ */
 import type { SessionId } from '#protocol/core/ids.ts';
 import { SegmentedMap } from '../model/segmented-map.ts';
 import { costsUs, forEachInSteps, type Steps } from '../model/steps.ts';

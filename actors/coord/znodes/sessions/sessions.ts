@@ -4,6 +4,9 @@
  * Each attachment to a member starts a new incarnation, which fences the operations of older ones.
  * An attach may reach the log twice, when the owner resends it to a new leader; its tag is
  * remembered, so the duplicate has no effect.
+ *
+ * The members compare a digest of their state, which includes the sum of all sessions' hashes. A
+ * changed session is "dirty": its hash is out of the sum until it is computed again.
  */
 import { OwnerCounts } from '#actors/shared/auth/shared-limit.ts';
 import type { MemberId, SessionId, SessionIncarnation, Zxid } from '#protocol/core/ids.ts';
@@ -231,6 +234,8 @@ export class SessionStore {
   ): void {
     const others = this.replyBytes - session.replies.byteLength;
     session.replies.remember(number, zxid, wallMs, result);
+    // All caches together are over their limit. Only the writing session gives up replies, so a
+    // duplicate of one of its older writes gets REPLY_EXPIRED.
     if (others + session.replies.byteLength > this.replyBytesMax) session.replies.evictAllButLast();
     this.replyBytes = others + session.replies.byteLength;
   }

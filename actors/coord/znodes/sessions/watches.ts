@@ -16,7 +16,10 @@ import { runAtOnce, type Steps } from '../model/steps.ts';
 import { SessionPaths } from './session-paths.ts';
 
 const NO_SESSIONS: readonly SessionId[] = Object.freeze([]);
-/** Small, because thousands of connections can close in one turn. */
+/**
+ * Up to this many watches of an ended session are freed at once, and more in the background. It is
+ * small, because thousands of connections can close in one turn.
+ */
 const SWEPT_AT_ONCE_MAX = 8;
 /** The memory of a watch, without its path. */
 const WATCH_BYTES = 350;

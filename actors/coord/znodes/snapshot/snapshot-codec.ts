@@ -25,10 +25,6 @@ import { NULL_DATA } from '../model/data.ts';
 import type { Attachment, SessionRecord } from '../sessions/sessions.ts';
 import type { NodeBytes, NodeRecord } from '../store/tree.ts';
 
-/**
- * Must also change when the hashed fields change, because a restore verifies the digest in the end
- * record.
- */
 const kinds = { head: 1, session: 2, node: 3, end: 4 } as const;
 
 export interface SnapshotHead {
@@ -60,6 +56,8 @@ export function writeHead(
 ): void {
   const { members, observers = [] } = configuration;
   begin(kinds.head);
+  // This version must also change when the hashed fields change, because a restore verifies the
+  // digest in the end record.
   body.u8(formatVersions.znodeTree);
   body.varuint(ballot);
   body.varuint(slot);
@@ -97,7 +95,8 @@ export function writeSession(target: ByteWriter, session: SessionImage): void {
   body.varuint(session.firstReply);
   body.varuint(session.replies.length);
   for (const reply of session.replies) body.latin1(reply);
-  // Optional trailer, which only the feature `largeRequests` produces.
+  // A write above the size limit of one operation is replicated in parts. This trailer exists only
+  // if the snapshot was taken between two of them.
   const { parts = [] } = session;
   if (parts.length > 0) body.varuint(parts.length);
   for (const part of parts) body.block(part);

@@ -49,6 +49,7 @@ export class Snapshot implements SnapshotReader, TreeObserver {
   /** The next node to visit. */
   private nextNode: Znode | undefined;
   private readonly nodeCount: number;
+  /** In `rest` the end record is written, but `writer` may still have bytes to hand out. */
   private state: 'records' | 'rest' | 'ended' = 'records';
   private readonly ended: () => void;
 
@@ -114,6 +115,7 @@ export class Snapshot implements SnapshotReader, TreeObserver {
       this.nextNode = successor(node);
       this.writeNode(node);
     } else {
+      // In reverse order of deletion, because a restore needs each parent before its children.
       const removed = this.nodesRemoved.pop();
       if (removed !== undefined) writeNode(this.writer, removed);
       else this.writeEnd();

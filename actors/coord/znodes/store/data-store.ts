@@ -6,6 +6,8 @@
  * Blocks are multiples of 16 bytes, and come from slabs.
  * Large data get a buffer of their own. A reference is valid only together with the length it was
  * allocated for.
+ *
+ * A positive reference is a block in a slab, and a negative one is a key of `long`.
  */
 import { assert } from '#protocol/core/errors.ts';
 import { type ByteSink, NO_DATA, NULL_DATA } from '../model/data.ts';
@@ -172,6 +174,7 @@ export class DataStore {
   }
 
   private putLong(data: Uint8Array): number {
+    // If no reference is free, those from -1 to `-size` are all in use, and we take the next.
     const reference = this.freeLong.pop() ?? -1 - this.long.size;
     this.long.add(reference, new Uint8Array(data));
     return reference;

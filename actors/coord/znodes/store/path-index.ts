@@ -150,6 +150,7 @@ function closeGap(table: Int32Array, freed: number): void {
   const last = table.length - 1;
   let gap = freed;
   for (let at = nextBucket(gap, table); table[at] !== NO_NODE; at = nextBucket(at, table)) {
+    // An entry may move into the gap only if its search passes the gap on the way to it.
     const hasPassed = ((at - firstBucket(table[at + 1]!, table)) & last) >= ((at - gap) & last);
     if (!hasPassed) continue;
     table[gap] = table[at]!;

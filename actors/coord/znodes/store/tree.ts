@@ -22,6 +22,7 @@ import { type NodeRecord, Znode } from './znode.ts';
 
 export type { NodeBytes, NodeRecord, Znode } from './znode.ts';
 
+/** The fields that `overwrite` can set. */
 export type MutableField =
   | 'acl'
   | 'mzxid'

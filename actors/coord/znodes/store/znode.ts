@@ -299,6 +299,8 @@ export class Znode implements NodeRecord {
     store.setColumn(parent, narrow.childCount, store.getColumn(parent, narrow.childCount) - 1);
     const names = findNamesToUpdate(store, parent);
     names?.sorted.delete(store.getName(this.number));
+    // The parent's names are being sorted in steps, and the next step would have started at this
+    // node.
     if (names?.nextUnsorted === this.number) names.nextUnsorted = next;
   }
 

@@ -175,7 +175,8 @@ function parseSessionTimeouts(values: ZooCfgValues, tickTimeMs: number, ignored:
   if (requested.minSessionTimeout > requested.maxSessionTimeout)
     throw values.invalid('minSessionTimeout', 'must not be larger than maxSessionTimeout');
   const { sessionTimeoutMinMs, tcpSessionTimeoutMaxMs: sessionTimeoutMaxMs } = limits;
-  // An explicit maximum must hold. Other values are clamped, because a short `tickTime` is common.
+  // A written maximum that we cannot honour stops the start: `integer` throws for it. Other values
+  // are clamped with a warning, because they often derive from a short `tickTime`, which is common.
   if (values.timeout('maxSessionTimeout') !== undefined)
     values.integer('maxSessionTimeout', sessionTimeoutMinMs, sessionTimeoutMaxMs);
   const clamp = (key: 'minSessionTimeout' | 'maxSessionTimeout') => {

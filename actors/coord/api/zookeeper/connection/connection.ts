@@ -1,6 +1,13 @@
 /**
  * One TCP connection of a ZooKeeper client: framing, flow control, handshake and shutdown. Its
  * requests are ordered by request-queue.ts.
+ *
+ * A ZooKeeper client takes any bytes as proof that its session is alive. A partitioned coord that
+ * kept replying would thus let it hold a lock after the leader has expired the session. So we send
+ * only for a short time after a majority has confirmed the session: the "session lease".
+ * `touchSession` asks for the next confirmation.
+ *
+ * A connection is "dirty" if the gateway must flush it at the end of the turn (a batch of inputs).
  */
 
 import type { TcpHandlers } from '#actors/ports/actor.ts';
@@ -130,6 +137,8 @@ export class ClientConnection implements TcpHandlers {
 
   flush(nowMs: number): void {
     this.isDirty = false;
+    // A long read is still writing its reply, so `out` may end within a frame. The read marks the
+    // connection dirty again when it is done.
     if (this.requests.isRunningSteps || this.state === 'closed') return;
     this.sendOutput(nowMs);
     if (this.out.length > 0) this.holdOutput(nowMs);
@@ -153,7 +162,8 @@ export class ClientConnection implements TcpHandlers {
    */
   private holdOutput(nowMs: number): void {
     this.markDirty();
-    // While reading is paused, a client that has received everything cannot be heard.
+    // We have stopped reading, so we cannot hear the client's pings, and the lease would never be
+    // renewed. A client that has taken all our bytes counts as alive instead.
     if (this.isPaused && this.options.tcp.waitingBytes === 0) this.touchSession();
     if (!this.hasUnsentReply) return;
     this.replyHeldSinceMs ??= nowMs;
@@ -188,6 +198,7 @@ export class ClientConnection implements TcpHandlers {
   /** Sends the pending output if the session lease allows it, and closes the connection. */
   close(): void {
     if (this.state === 'closed') return;
+    // A reply may be half written, and the client could not parse it.
     this.out.drop();
     this.sendOutput(this.options.clock.monotonicMs());
     this.options.tcp.end();
@@ -211,7 +222,8 @@ export class ClientConnection implements TcpHandlers {
    * closed.
    */
   isLeaseExpiring(nowMs: number): boolean {
-    // The client's pings are not read while its request waits.
+    // While a request waits for the scheduler or runs in steps, we do not read the client's pings.
+    // That delay is ours, so we report the session as active in the client's place.
     const { requests } = this;
     if (requests.frames.isWaitingForScheduler || requests.isRunningSteps) this.touchSession();
     if (this.state !== 'open' || this.lease === undefined) return false;
@@ -271,7 +283,8 @@ export class ClientConnection implements TcpHandlers {
     if (answer === undefined) return false;
     const { tcp, quorum } = this.options;
     this.state = 'closing';
-    // `echo dump | nc` shuts down its side before a long answer is ready.
+    // A four-letter word is one of ZooKeeper's admin commands. With `echo dump | nc`, the client
+    // shuts down its side before a long answer is ready, which must not close ours.
     tcp.allowHalfOpen?.();
     encodeText(answer, quorum.scheduler, (chunks) => {
       tcp.write(Buffer.concat(chunks));

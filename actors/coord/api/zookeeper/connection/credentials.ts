@@ -54,6 +54,7 @@ export class Credentials {
 
   /** Whether the connection has authenticated as the settings require, and still is. */
   get areSufficient(): boolean {
+    // The secret has been rotated since this connection presented it.
     if (this.systemSecret !== undefined && isRetired(this.options.systemDigest, this.systemSecret))
       return false;
     const { logins, settings } = this.options.quorum.access;
@@ -74,7 +75,11 @@ export class Credentials {
     );
   }
 
-  /** Whether the path is denied to this connection whatever its ACL says. */
+  /**
+   * Whether the path is denied to this connection whatever its ACL says. If NATS requires
+   * credentials (`isLocked`), the ZooKeeper port must not offer the system's znodes without any.
+   * Only the system secret, or an identity that bypasses ACLs, reaches them then.
+   */
   readonly isWithheld = (path: string, access: Access): boolean =>
     isSystemPath(path, access) &&
     this.systemSecret === undefined &&
@@ -92,7 +97,8 @@ export class Credentials {
     const identities = system ? [system] : authenticate(scheme, credentials, tcp, settings);
     if (identities === WRONG_ENSEMBLE) return 'wrongEnsemble';
     if (identities === undefined) return 'rejected';
-    // Only one login is checked for revocation, so only that one may give a privilege.
+    // A client can send several `auth` packets. We check only the first login for revocation, so a
+    // later one must not give a privilege, which would outlast its user's removal.
     const login =
       isDigest && !this.proof ? this.options.quorum.access.logins.find(secret) : undefined;
     if (login !== undefined) this.proof = { secret, login };

@@ -89,6 +89,8 @@ export class Handshake {
     };
     const isAhead = () => seenZxid > quorum.state().zxid;
     const rejectAsAhead = () => reject('the client has seen a later zxid than this coord');
+    // A client that has seen a later zxid than ours, at another coord, must not read older data
+    // here. Without a quorum we cannot catch up, so it has to try another server.
     if (!isAhead()) this.establishOrReject(request);
     else if (this.needsReadOnlySession(request)) rejectAsAhead();
     // A coord that has just started or lags slightly catches up with a read index.
@@ -121,7 +123,8 @@ export class Handshake {
     const sessionPassword = isNew ? Buffer.from(random.bytes(PASSWORD_BYTES)) : password;
     const session = isNew ? newSessionId(quorum.member, random) : (sessionToResume as SessionId);
     if (this.needsReadOnlySession(request)) {
-      // The session may be newer than the local state, so do not report it as expired.
+      // Without a quorum our tree may be older than the session. "Expired" would make the client
+      // give up a session that may be alive, so we only close the connection.
       if (!isNew && !quorum.state().isPassword(session, password)) reject('unknown session');
       else this.accept({ ...READ_ONLY, session, timeoutMs }, sessionPassword);
       return;
@@ -149,10 +152,12 @@ export class Handshake {
   private handleResult(session: SessionId, password: Buffer, result: OperationResult): void {
     const view = this.options.quorum.state().session(session);
     if (result.kind === 'error' && result.error.code === 'SESSION_EXPIRED') {
+      // A timeout of 0 is how ZooKeeper's protocol says "expired".
       this.writeResponse(0, NO_SESSION, NO_PASSWORD, false);
       this.options.onResponseWritten(false);
       return;
     }
+    // The request has failed for another reason, or a later attach has already moved the session.
     // The session may be alive, so the client must try again instead of giving it up.
     if (result.kind !== 'session' || view?.incarnation !== result.incarnation) {
       this.options.reject(result.kind === 'error' ? result.error.message : 'the session has moved');

@@ -1,6 +1,11 @@
 /**
  * The frames of one connection that are read but not yet dispatched. They wait for a barrier, a
  * read index, the scheduler, or room for their replies.
+ *
+ * A barrier is a request that blocks all later ones until it is answered, such as `sync`. A read
+ * index is the leader's confirmation of how much of the log this coord must have applied, which a
+ * read needs with `linearizableReads`. The scheduler postpones requests while the tree is locked,
+ * or when the time of the turn (one batch of inputs) is used up.
  */
 import Denque from 'denque';
 import { costsUs } from '#actors/coord/znodes/model/steps.ts';
@@ -40,7 +45,11 @@ export class PendingFrames {
     return this.frames.length;
   }
 
-  /** Behind a barrier more frames are welcome, because one read index then covers them all. */
+  /**
+   * Whether the connection should stop reading. It normally does as soon as one frame waits. While
+   * we are blocked, it reads on up to `BYTES_MAX`: one read index covers all frames that arrive in
+   * its turn, whereas reading them one by one would cost a round trip to the leader for each.
+   */
   get isFull(): boolean {
     return this.isBlocked ? this.bytes >= BYTES_MAX : !this.frames.isEmpty();
   }
@@ -95,6 +104,8 @@ export class PendingFrames {
 
   /** Dispatches as many frames as it may, and sees to it that it is called again for the rest. */
   advance(): void {
+    // Dispatching a frame can end a barrier at once, which calls us again. The running loop
+    // continues.
     if (this.isAdvancing) return;
     this.isAdvancing = true;
     while (this.connection.state === 'open' && !this.isBlocked && this.mayDispatchFirst()) {
@@ -120,11 +131,13 @@ export class PendingFrames {
     const { scheduler } = connection.options.quorum;
     const frame = this.frames.peekFront();
     if (frame === undefined || this.isWaitingForScheduler) return false;
+    // Nothing calls us when these conditions change, so we ask for a flush, which tries again.
     if (!this.consumer.mayDispatch || !connection.mayAnswer()) {
       connection.markDirty();
       return false;
     }
-    // A ping reads no znode, and a late reply would make its client disconnect.
+    // A ping need not wait for the scheduler: it reads no znode, and a late reply would make its
+    // client disconnect.
     if (scheduler.isAvailable || isPing(frame)) return true;
     this.isWaitingForScheduler = true;
     scheduler.whenAvailable(() => {

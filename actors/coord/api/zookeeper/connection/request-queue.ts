@@ -3,6 +3,9 @@
  * quorum as soon as it is read. A later read waits until that write is applied, and runs before the
  * next operation is applied, so it sees exactly the state that the request order implies. `sync`,
  * `reconfig` and `closeSession` are barriers that block all later requests (barriers.ts).
+ *
+ * A long read, such as a listing of children, runs in steps over several turns, while the tree is
+ * locked. In `waiting`, a request without a `frame` is a write that the quorum has not applied yet.
  */
 
 import Denque from 'denque';
@@ -117,6 +120,7 @@ export class RequestQueue implements FrameConsumer {
       options.quorum.scheduler.spend(this.execute(request, connection.receivedMs));
     else {
       if (isLong) this.longReadsWaiting += 1;
+      // If requests are ahead of this one, the completion of their write or steps will reach it.
       if (waiting.push(request) === 1) this.runSteps(this.executeWaiting(connection.receivedMs));
     }
   }
@@ -169,6 +173,7 @@ export class RequestQueue implements FrameConsumer {
   private submit(xid: number, type: number, { operation, types, refused }: ParsedWrite): void {
     const { session, incarnation, receivedMs } = this.connection;
     const request: QueuedRequest = { xid, type, frame: undefined, types, sinceMs: receivedMs };
+    // A large write is replicated in parts, each of which takes a write number.
     this.number += this.options.quorum.submitInParts(
       {
         session,
@@ -185,7 +190,7 @@ export class RequestQueue implements FrameConsumer {
 
   private refuseWrite(xid: number, type: number, error: unknown): void {
     if (!(error instanceof MesozooError)) throw error;
-    // ZooKeeper's protocol has no place for the reason.
+    // ZooKeeper's protocol carries only an error number, so the limit appears only in our log.
     if (error.code === 'PAYLOAD_TOO_LARGE')
       this.options.log.warn('write refused', {
         session: this.connection.session,
@@ -239,6 +244,7 @@ export class RequestQueue implements FrameConsumer {
 
   private handleApplied(request: QueuedRequest, result: OperationResult, zxid: Zxid): void {
     if (this.connection.state !== 'open' && this.connection.state !== 'closing') return;
+    // The session has expired or moved, so none of this connection's later requests can succeed.
     if (result.kind === 'error' && isSessionError(result.error.code)) {
       this.connection.replyError(request.xid, result.error.code, zxid);
       this.connection.close();
@@ -337,6 +343,9 @@ export class RequestQueue implements FrameConsumer {
     this.frames.unblock();
   }
 
+  /**
+   * Fires a watch that a client sets again after a reconnect, if its znode has changed meanwhile.
+   */
   private readonly notifyLate = (type: number, path: string): void =>
     this.connection.notify(type, path, UNKNOWN_ZXID);
 

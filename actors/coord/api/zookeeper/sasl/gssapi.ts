@@ -75,6 +75,8 @@ export class GssapiServer implements SaslMechanism {
       return this.tokens < TOKENS_MAX ? challenge(answer) : refused('too many tokens');
     this.principal = principal;
     this.state = 'accepted';
+    // With mutual authentication, Kerberos has a last token for the client. The offer then follows
+    // the client's empty reply to it.
     return answer.length === 0 ? this.offer() : challenge(answer);
   }
 

@@ -189,6 +189,9 @@ export class JuteWriter {
   /** Returns everything written since the last `take`, and resets the writer. */
   take(): Buffer {
     const taken = this.bytes.subarray(0, this.length);
+    // The next buffer gets a quarter more than this flush needed. It shrinks by at most an eighth
+    // per flush, so that one small reply between large batches does not make it grow all over
+    // again.
     const likelyBytes = Math.max(this.length * 1.25, this.initialBytes * 0.875, INITIAL_BYTES_MIN);
     this.initialBytes = Math.ceil(Math.min(likelyBytes, INITIAL_BYTES_MAX));
     this.bytes = NO_BYTES;

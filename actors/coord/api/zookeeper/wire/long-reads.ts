@@ -102,6 +102,7 @@ function* multiRead(reader: JuteReader, out: JuteWriter, context: ReadContext): 
       }
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
+      // This discards the success header, and whatever else the failed read has written.
       out.length = start;
       writeFailure(out, readErrorNumber(error));
       yield costsUs.failure;

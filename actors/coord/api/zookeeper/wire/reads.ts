@@ -41,6 +41,7 @@ const reads: Readonly<Record<number, Read>> = {
     // NO_NODE.
     if (path.includes('\0')) throw new MesozooError('BAD_REQUEST');
     const stat = context.state.stat(path, context.identities);
+    // The watch is set even if the znode is missing: that is how a client waits for its creation.
     if (isWatched) context.watches.add(context.session, stat ? 'data' : 'exist', path);
     if (stat === undefined) throw new MesozooError('NO_NODE');
     out.stat(stat);

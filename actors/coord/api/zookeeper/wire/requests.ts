@@ -111,6 +111,9 @@ export function* parseMulti(reader: JuteReader, caller: Caller): Steps<ParsedWri
     }
     yield costsUs.request;
   }
+  // If we have rejected an operation, we still cannot answer: ZooKeeper reports the first failure,
+  // and only the tree knows whether an earlier operation fails. So we submit the earlier ones,
+  // followed by a check that fails and rolls them back.
   if (refused === undefined) return { operation: { kind: 'multi', operations }, types };
   return {
     operation: { kind: 'multi', operations: [...operations, failingCheck] },
