@@ -62,7 +62,8 @@ export class RequestMultiplexer {
   private readonly prefix: string;
   private readonly subscription: Subscription;
   /**
-   * A separate inbox for replies from agents on joined hosts, so that they never learn `prefix`.
+   * A separate inbox for replies from agents on joined hosts, which are trusted less than the
+   * servers. Such an agent may publish only below its own host's name, and never learns `prefix`.
    * Created on first use.
    */
   private hostInbox: { readonly token: string; readonly subscription: Subscription } | undefined;
@@ -98,6 +99,8 @@ export class RequestMultiplexer {
     const { host, suffix = '' } = options;
     const number = (this.counter++).toString(36) + suffix;
     const reply = `${host === undefined ? this.prefix : this.prefixFor(host)}.${number}`;
+    // A host's call is keyed by its whole reply subject, so that another host cannot answer it by
+    // using the same number.
     const id = host === undefined ? number : reply;
     const deadlineAtMs =
       options.deadlineMs === undefined

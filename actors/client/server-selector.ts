@@ -38,7 +38,10 @@ interface Check {
 }
 
 export class ServerSelector {
-  /** Whether NATS may keep the subject from this login. The first answer disproves that. */
+  /**
+   * Set for a client whose NATS account may not import the subject. It would never get an answer,
+   * so its checks become rare. The first answer clears this.
+   */
   mayBeHidden = false;
   private readonly ports: SelectorPorts;
   private readonly subject: string;
@@ -104,6 +107,8 @@ export class ServerSelector {
     check.step += 1;
     const { step, candidate, servers } = check;
     if (step === 1) this.probeOthers(check);
+    // If the peer answers nowhere, it is down, and another server would not help. If it has
+    // answered elsewhere while our server stays silent, we switch after `SILENT_STEPS`.
     if (candidate === undefined && step > PROBE_STEPS) this.checkLater();
     else if (candidate !== undefined && step > candidate.step + SILENT_STEPS)
       this.switchTo(servers, candidate.server);
@@ -120,6 +125,7 @@ export class ServerSelector {
   }
 
   private onReply({ servers, step, candidate }: Check, { status }: Delivery): void {
+    // A reply with a status is NATS' "no responders". One without comes from the peer.
     this.mayBeHidden &&= status !== undefined;
     if (status === undefined) this.checkLater();
     // The peer may have just started, so only a later request shows that this server misses it.

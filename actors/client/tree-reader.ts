@@ -115,6 +115,8 @@ export class TreeReader {
     let zxid: number | undefined;
     this.list({ path, ...(before && { changedSince: before.zxid }) }, (page) => {
       if (page === undefined) return;
+      // Children can change between two pages. We keep the first page's zxid, so that the next
+      // reader reads again whatever has changed since then.
       zxid ??= page.zxid;
       const changed = page.changed && new Set(page.changed);
       page.children.forEach((name, position) => {
@@ -184,6 +186,7 @@ export class TreeReader {
       else lists.pop()!(finished);
     }
     if (this.inFlight > 0 || this.cancelled) return;
+    // All reads are done. The flag keeps `done` from being called twice.
     this.cancelled = true;
     this.done();
   }

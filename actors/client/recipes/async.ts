@@ -54,7 +54,10 @@ export interface Acquirable {
   tryAcquire(waitMs: number, options?: Abortable): Promise<Lease | undefined>;
 }
 
-/** How long an aborted `take` or `poll` waits for a removal in flight, whose entry would be lost. */
+/**
+ * A `take` or `poll` may be aborted while its delete of an entry is in flight. Rejecting at once
+ * would lose that entry, so the call waits this long for the reply, and may still return the entry.
+ */
 const REMOVAL_GRACE_MS = 2_000;
 
 export type Recipes = ReturnType<typeof createRecipes>;
@@ -178,6 +181,7 @@ function toAcquirable(deps: RecipeDeps, factory: ContenderFactory): Acquirable {
     acquire: ({ signal } = {}) => acquire(deps, factory, signal),
     tryAcquire: (waitMs, { signal } = {}) => {
       const giveUp = new AbortController();
+      // The controller is its own abort reason, which tells our timeout from the caller's abort.
       const timer = deps.clock.after(waitMs, () => giveUp.abort(giveUp));
       // Not AbortSignal.any, whose timeout signals Node 20 may garbage-collect before they fire.
       const abort = () => giveUp.abort(signal?.reason);
@@ -261,6 +265,8 @@ function runSteps<Value>(
         client.request(name, request, (result) => {
           if (result.ok || result.error.definite) unknownWrites -= 1;
           done(result);
+          // The abort was waiting for this write. If `done` has settled the promise, this has no
+          // effect.
           if (signal?.aborted) giveUp();
         });
       },

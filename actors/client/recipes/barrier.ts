@@ -88,6 +88,7 @@ export class DoubleBarrier {
     if (!this.hasOwnNode) return;
     this.hasOwnNode = false;
     deleteNode(this.deps, this.ownPath);
+    // If `ready` outlived the last member, the next group would pass the barrier without waiting.
     listChildren(this.deps, this.options.path, (names) => {
       const wasLast = names.ok && names.value.length === 1 && names.value[0] === READY;
       if (wasLast) deleteNode(this.deps, this.readyPath);
@@ -118,6 +119,7 @@ export class DoubleBarrier {
   private createOwnNode(): void {
     createEphemeral(this.deps, { path: this.ownPath, data: '' }, (result) => {
       this.hasOwnNode = result.ok;
+      // The caller has given up while the create was in flight, so the new znode must go again.
       if (this.done === undefined) this.withdraw();
       else if (result.ok) this.waitForOthers();
       else this.settle(result.error);

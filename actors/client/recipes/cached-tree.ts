@@ -112,6 +112,7 @@ export class CachedTree {
     }
     const { data, stat } = result.value;
     const node = { path: entry.path, data, stat };
+    // A new session reads every znode again, also those that have not changed.
     if (before?.stat.czxid === stat.czxid && before.stat.mzxid === stat.mzxid) return;
     entry.node = node;
     this.handler({ type: before === undefined ? 'added' : 'changed', node });
@@ -136,6 +137,7 @@ export class CachedTree {
     for (const child of entry.children.values()) this.drop(child);
     for (const each of entry.following) each.stop();
     this.entries.delete(entry.path);
+    // The stopped reads will never report, and `ready` must not wait for them.
     this.pendingReads -= entry.pendingReads;
     this.clearNode(entry);
   }

@@ -95,6 +95,7 @@ export function createEphemeral(
       requestWithRetry(deps, 'exists', { path }, (found) => {
         // NO_AUTH means that the znode is not ours: we could read our own.
         if (!found.ok) done(found.error.code === 'NO_AUTH' ? result : found);
+        // The znode has been deleted since our create failed.
         else if (found.value.stat === undefined) createEphemeral(deps, node, done);
         else if (found.value.stat.ephemeralOwner !== deps.client.session) done(result);
         else done({ ok: true, value: found.value.stat });

@@ -119,6 +119,7 @@ export class Contender implements ContenderHandle {
     this.deps = deps;
     this.options = options;
     this.handlers = handlers;
+    // The random prefix lets us recognize our znode if the reply to its creation is lost.
     this.prefix = `${options.hasPlainNames ? '' : createProtectedPrefix(deps.random)}${options.kind}`;
     this.chart = new ChartRunner(contenderChart, initialContender, {
       clock: deps.clock,
@@ -199,6 +200,10 @@ export class Contender implements ContenderHandle {
     });
   }
 
+  /**
+   * A name does not prove that a znode is ours: with `hasPlainNames`, all contenders have the same
+   * prefix. So we look for the one that our session owns, starting with the newest.
+   */
   private findAmong(names: string[]): void {
     const name = names.pop();
     if (name === undefined) {
@@ -240,6 +245,8 @@ export class Contender implements ContenderHandle {
       const blocker = findBlocker(queue, index);
       if (blocker === undefined) this.acquire();
       else if (blocker === 'any') this.watchQueue(names.value);
+      // If the blocker's ACL does not let us watch it, we watch the parent's list of children
+      // instead.
       else
         this.watchNode(
           `${parent}/${blocker.name}`,
@@ -251,7 +258,8 @@ export class Contender implements ContenderHandle {
 
   private acquire(): void {
     const { client, clock } = this.deps;
-    // After a pause the lease may be nearly over. Wait for its renewal rather than acquire and lose at once.
+    // The session lease is the time for which the session cannot expire. After a pause it may be
+    // nearly over, and we would lose the lock as soon as we had it. So we wait for its renewal.
     if (!this.options.isFenced && leaseRemainingMs(client, clock) <= client.timing.renewalMs)
       this.leaseTimer = clock.after(client.timing.tickMs, () => this.checkQueue());
     else this.chart.send('ACQUIRED');
@@ -331,7 +339,10 @@ export class Contender implements ContenderHandle {
     for (const done of this.leaveCallbacks.splice(0)) done();
   }
 
-  /** If the session survives, the znode would otherwise block the queue. */
+  /**
+   * We can lose the lock while the session survives, for example when only its lease has run out.
+   * Our znode would then block the queue for as long as the session lives, so we delete it.
+   */
   private abandonNode(): void {
     if (this.node !== undefined && this.deps.client.session !== undefined)
       deleteNode(this.deps, this.node.path);

@@ -99,6 +99,7 @@ export class Presence {
         else stopped();
       } else if (result.ok) {
         this.isPresent = true;
+        // `set` was called while the create was in flight.
         if (data !== this.data) this.set(this.data);
         this.follow();
         this.options.present?.();

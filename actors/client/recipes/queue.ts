@@ -86,6 +86,7 @@ export class Queue {
     const path = `${this.path}/${name}`;
     requestWithRetry(this.deps, 'get', { path }, (found) => {
       if (!found.ok) {
+        // Another consumer has taken this entry since we listed it.
         if (found.error.code === 'NO_NODE') this.takeFirst(names, index + 1, done);
         else done(found);
         return;
@@ -150,6 +151,8 @@ class Consumer {
 
   private tryPoll(): void {
     if (this.isDone) return;
+    // The children have changed during a poll, whose listing may miss the new entry. No further
+    // event would come for it, so we poll once more if this poll finds nothing.
     if (this.polling) {
       this.pollAgain = true;
       return;

@@ -86,6 +86,7 @@ export class SharedConfig<Schema extends ConfigSchema> {
       }
       this.deps.client.request('create', { path: this.path, data }, (result) => {
         if (result.ok) done({ ok: true, value: result.value.stat.version });
+        // Another client has created the znode since our `set` found it missing.
         else if (result.error.code === 'NODE_EXISTS') this.set(value, done);
         else done(result);
       });

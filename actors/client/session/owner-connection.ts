@@ -2,6 +2,11 @@
  * The client's connection to the session owner, the coord that the session is attached to. Opens
  * the session, pings the owner, and attaches the session to another coord when the owner fails.
  * Only the quorum can declare a session expired, so the client keeps trying until it does.
+ *
+ * Each attach is a write of the quorum, and starts a new incarnation of the session, after which
+ * the writes sent to earlier ones fail. The lease is the time for which the session cannot expire,
+ * counted from `confirmedMs`. An extension is a later expiry, which a master requests while its
+ * host pauses it.
  */
 import { readKeyring } from '#protocol/auth/keyring.ts';
 import { pack } from '#protocol/core/codec.ts';
@@ -26,7 +31,10 @@ import { computeTiming } from './timing.ts';
  * timer.
  */
 const TIMER_SLACK_MS = 2;
-/** A quiescent quorum may take this long to answer a ping. */
+/**
+ * An idle (quiescent) quorum answers a ping only after a majority has confirmed it, which may take
+ * this long. Only the time beyond it counts as a pause that calls for an extension.
+ */
 const NORMAL_PONG_MS = 100;
 
 export class OwnerConnection {
@@ -129,7 +137,8 @@ export class OwnerConnection {
     this.attachment = { ...this.attachment, ownerSubject: undefined };
     this.interimPinger.restart();
     this.deps.onLost();
-    // If this client's own attach has moved the session, a further one would only move it again.
+    // An attach of ours is still unanswered, and has probably moved the session. Another one would
+    // only move it again, so we first wait for that reply.
     if (reason === 'SESSION_MOVED' && this.unansweredAttaches > 0)
       this.attachAtMs = this.nowMs() + this.timing.attachRetryMs;
     else this.startAttaching();
@@ -174,6 +183,7 @@ export class OwnerConnection {
       pack({ sessionId: attachment.session }),
       limits.requestDeadlineMs,
       (outcome) => {
+        // The reply of an owner that we have left since says nothing about the current one.
         if (this.attachment === attachment) this.receivePong(outcome, sentAtMs);
       },
     );
@@ -183,18 +193,24 @@ export class OwnerConnection {
   tick(latenessMs: number): void {
     const nowMs = this.nowMs();
     if (this.session !== undefined) this.extension?.update(this.session, latenessMs);
-    // After a pause of this process, the reply may be waiting in the socket.
+    // This tick is late because our process was paused, so the reply may be waiting in the socket.
+    // We do not count the pause as the owner's silence.
     if (this.unansweredPingAtMs !== undefined) this.unansweredPingAtMs += latenessMs;
     if (this.deps.state() === 'connected') {
       const unansweredMs = nowMs - (this.unansweredPingAtMs ?? nowMs);
       // Attaching again adds to the load of a busy quorum, and an extended session can wait.
       const allowanceMs = this.extensionMs / 4;
+      // With slow disks, every write takes as long as the last attach did. If we gave up sooner,
+      // each new attach would invalidate the writes in flight, and none would ever complete.
       const stuckMs = this.timing.stuckMs + 2 * this.attachDurationMs;
       if (unansweredMs > this.timing.silenceMs + allowanceMs) this.handleOwnerLost('silent');
       else if (nowMs - this.deps.oldestSentAtMs() > stuckMs + allowanceMs + latenessMs)
         this.handleOwnerLost('stuck');
       else if (this.shouldPing(nowMs)) this.ping();
     } else this.interimPinger.tick();
+    // `hearsNothing` means that nothing has answered for a whole timeout. We may be able only to
+    // send, and our attaches would then keep the session and its locks alive for good. So we stop
+    // them.
     if (this.isAttaching() && nowMs >= this.attachAtMs && !this.interimPinger.hearsNothing)
       this.tryToAttach();
   }
@@ -258,6 +274,7 @@ export class OwnerConnection {
       return;
     }
     const outcome = received.kind === 'reply' ? undecodableReply() : received;
+    // The failure is stale: another attempt has succeeded, or this one was for an earlier session.
     if (!this.isAttaching() || session !== this.session) return;
     if (
       outcome.kind === 'error' &&
@@ -288,6 +305,8 @@ export class OwnerConnection {
       this.closeOrphan(opened);
       return;
     }
+    // Replies can arrive late and out of order. We ignore one for a session that has ended since,
+    // and one whose attach a later attach has replaced.
     if (requestedSession !== attachment?.session) return;
     if (attachment !== undefined && opened.incarnation <= attachment.incarnation) return;
     this.attachment = {
@@ -345,6 +364,8 @@ export class OwnerConnection {
       const { confirmedAgoMs, events, zxid } = outcome.value;
       if (typeof zxid === 'number') this.zxid = zxid;
       if (typeof confirmedAgoMs === 'number') this.renewLease(sentAtMs - confirmedAgoMs);
+      // 0 means that the quorum is quiescent and has confirmed this very ping. The lease is then
+      // longer than usual, so the next ping can wait, unless we have sent it already.
       if (confirmedAgoMs === 0 && sentAtMs === this.pingSentAtMs) this.scheduleIdlePing();
       this.checkEventCount(events);
       this.deps.onPing();
@@ -364,6 +385,8 @@ export class OwnerConnection {
   private shouldPing(nowMs: number): boolean {
     const sincePingMs = nowMs - this.pingSentAtMs;
     if (nowMs >= this.pingAtMs - TIMER_SLACK_MS) return true;
+    // A request is overdue and the owner has been silent, so we ping early to learn whether it is
+    // alive.
     const { probeAfterMs } = this.timing;
     return (
       nowMs - this.deps.oldestSentAtMs() >= probeAfterMs &&

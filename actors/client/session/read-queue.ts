@@ -55,6 +55,7 @@ export class ReadQueue {
   }
 
   get oldestSentAtMs(): number | undefined {
+    // A `reconfig` may take long at a healthy owner, which must not count as stuck for that.
     for (const read of this.inFlight) if (!mayTakeEffect(read)) return read.sentAtMs;
     return undefined;
   }
@@ -141,7 +142,8 @@ export class ReadQueue {
 
   /**
    * Attaches the event to in-flight reads of its path, because their replies may be older than the
-   * event.
+   * event. Such a reply sets its watch only after the event has passed, so the event is replayed
+   * then.
    */
   recordEvent(event: NodeEvent): void {
     for (const read of this.inFlight)
@@ -155,6 +157,7 @@ export class ReadQueue {
     this.inFlight.clear();
     for (const read of all) {
       read.call?.end();
+      // A `reconfig` that was sent may still be applied, so its error must be an indefinite one.
       const failure = mayTakeEffect(read) ? new MesozooError('CONNECTION_LOST') : error();
       read.settle({ ok: false, error: failure }, []);
     }

@@ -85,7 +85,9 @@ export class RequestPipeline {
       name,
       request,
       (result, overtakenBy) => {
-        // Other errors reveal no change, and must not be held back beyond their deadline.
+        // Results wait in `callbacks` while we check for missed watch events, because an event must
+        // arrive before any reply that shows its change. Only data, NO_NODE and NO_AUTH can show
+        // one. Other errors are delivered at once, or they would be held beyond their deadline.
         if (!result.ok && result.error.code !== 'NO_NODE' && result.error.code !== 'NO_AUTH') {
           settle(result);
           return;

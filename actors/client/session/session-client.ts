@@ -291,7 +291,9 @@ export class SessionClient implements CoordClient {
   }
 
   private handleAttached(lastWriteNumber: number): void {
-    // A slower attach attempt may succeed after a faster one, and move a connected session.
+    // Several attach attempts can be in flight, and the last one applied wins. So a slow one can
+    // move a session that is already connected. The requests at the former owner must then be sent
+    // again.
     const wasConnected = this.state === 'connected';
     if (wasConnected) this.detachQueues();
     this.pipeline.handleAttached(lastWriteNumber);
@@ -319,6 +321,7 @@ export class SessionClient implements CoordClient {
       this.log.warn('cannot decode session event', { error });
       return;
     }
+    // The inbox outlives a session, so this may be a late event of the previous one.
     if (event.sessionId !== this.session) return;
     if (event.event === 'expired') {
       this.owner.handleOwnerLost('expiry event'); // the next attach confirms or refutes it
@@ -339,6 +342,8 @@ export class SessionClient implements CoordClient {
   private expire(): void {
     this.log.warn('session expired', { session: this.session });
     this.owner.forget();
+    // The queues are replaced before any callback learns of the expiry, because a callback may open
+    // the next session and make requests in it.
     const { writes, reads } = this.pipeline.reset();
     this.send('EXPIRED');
     writes.fail((wasSent) =>
@@ -349,6 +354,7 @@ export class SessionClient implements CoordClient {
     reads.fail(() => new MesozooError('SESSION_EXPIRED'));
     this.pipeline.watches.notifyFollowersExpired(new MesozooError('SESSION_EXPIRED'));
     if (this.isClosing) this.finishClosing();
+    // One of the callbacks above may have reopened or closed the client already.
     else if (this.options.reopen && this.state === 'expired') {
       this.open();
       this.pipeline.watches.refreshFollowers();

@@ -2,6 +2,10 @@
  * The interface between the master and the bundled framework, which runs in the leading master's
  * process, for one leadership. Its writes go into the same multis as the master's, and its
  * endpoints are served and withdrawn with the leadership.
+ *
+ * The bundled framework runs the tasks, schedules and services that users submit. A turn is one
+ * batch of the master's inputs, and its changes are committed to the znode tree together. A standby
+ * is a master that does not lead.
  */
 
 import type { z } from 'zod';

@@ -1,6 +1,12 @@
 /**
  * How the bundled framework runs attempts through the master's kernel. Calls in both directions are
  * synchronous, so a task and its launches change together and share one record (decision 9).
+ *
+ * The bundled framework runs the tasks that users submit, and the kernel is the master's core,
+ * which allocates resources and talks to agents. An attempt is one run of a task, and a launch is
+ * the kernel's record of it. A gang is a task of several processes (ranks) that start together. A
+ * series is several short tasks that run one after another in one allocation. A revocable task runs
+ * on lent cpus, which other tasks have been allocated but do not use.
  */
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Revocation } from '#protocol/agents/revocation.ts';

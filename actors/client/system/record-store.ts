@@ -98,7 +98,10 @@ export class RecordStore<Value = object> {
     this.changes.set(name, undefined);
   }
 
-  /** Encodes the records now, so that none refers to a record of a later turn. */
+  /**
+   * Encodes the records now, so that none refers to a record of a later turn. With `only`,
+   * deletions stay queued for a later call.
+   */
   takeChanges(acl: AclEntry[], only?: 'puts'): WriteGroup[] {
     const { toStored = (value) => value } = this.format;
     const groups: WriteGroup[] = [];
@@ -116,6 +119,7 @@ export class RecordStore<Value = object> {
   buildPut(name: string, data: string, acl: AclEntry[]): Write[] {
     const path = this.getPath(name);
     if (this.has(name)) return [{ op: 'set', path, data }];
+    // This comes before the parent is looked up, because the root is its own parent.
     this.written.add(name);
     const parent = getParentName(name);
     const { parentData = '' } = this.format;

@@ -1,4 +1,10 @@
-/** What the leading master provides to services, beyond running their tasks. */
+/**
+ * What the leading master provides to services, beyond running their tasks.
+ *
+ * A service runs one instance for each index, and an instance runs one task at a time. A place
+ * holds an instance's resources between two tasks, so that a restart or update does not lose them
+ * to other work.
+ */
 
 import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
 import type { Account } from '#protocol/auth/accounts.ts';

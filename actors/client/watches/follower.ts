@@ -53,7 +53,9 @@ export class Follower {
 
   receive(event: NodeEvent): void {
     if (event.path !== this.path) return;
+    // While the znode is missing we wait with an exists watch, so `created` concerns every kind.
     const isRelevant = fires(event.event, this.kind) || event.event === 'created';
+    // Our last read has already seen an event up to its zxid. During a read we cannot tell yet.
     if (isRelevant && (this.reading || event.zxid > this.zxid)) this.refresh();
   }
 
@@ -108,6 +110,7 @@ export class Follower {
         more: boolean;
         zxid: number;
       };
+      // A child was created or deleted between two pages, so the list may mix two states.
       if (pzxid !== undefined && page.stat.pzxid !== pzxid) this.readAgain = true;
       for (const name of page.children) names.push(name);
       if (page.more && page.children.length > 0)
@@ -144,6 +147,7 @@ export class Follower {
       if (this.stopped) return;
       if (!result.ok) return this.handleFailure(result.error);
       this.zxid = result.value.zxid as number;
+      // The znode may have been created between our two reads.
       if (result.value.exists === true || this.readAgain) return this.refresh();
       this.notify({ ok: false, error }, error.code);
     });

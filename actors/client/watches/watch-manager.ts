@@ -100,6 +100,9 @@ export class WatchManager {
   private fire(event: NodeEvent): void {
     this.zxidSeen = Math.max(this.zxidSeen, event.zxid);
     const { fired, late } = this.watches.fire(event);
+    // The event is older than the read that set these watches, so they do not fire. But the coord
+    // may have used up its one-shot watch for it, and would never notify us again. So we set them
+    // anew.
     for (const watch of late) this.resyncWatch(watch);
     if (!fired) return;
     const { event: type, path, zxid } = event;
@@ -110,6 +113,8 @@ export class WatchManager {
     if (!this.deps.isAttached()) return;
     const { kind, path } = watch;
     const request = { path, watch: true, ...(kind === 'children' && { limit: 1 }) };
+    // Until we know whether this watch has missed an event, replies to the application are held
+    // back: the event must arrive before any reply that shows its change.
     const releaseHold = this.deps.callbacks.hold();
     this.deps.readUrgently(kind, request, (result) => {
       if (this.watches.has(watch)) this.compare(watch, result); // otherwise it has fired already
@@ -124,6 +129,8 @@ export class WatchManager {
     // another watch finds, because the client knows only a lower bound of that deletion's zxid.
     if (missed === undefined) return;
     const found = toWatch(kind, path, result);
+    // We have only inferred the event, and do not know its zxid. It must exceed the watch's own, or
+    // the watch would not fire.
     const zxid = Math.max(watch.zxid + 1, found?.zxid ?? this.zxidSeen);
     this.fire({ event: missed, path, zxid, sessionId: '' });
   }
