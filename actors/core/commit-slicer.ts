@@ -78,6 +78,8 @@ export class CommitSlicer {
   /** Returns whether all jobs with this key are finished. If not, they go behind the others. */
   private advance(key: unknown): boolean {
     const queue = this.queues.get(key)!;
+    // A step may start another job, which runs within it. The outer job's measurement continues
+    // then.
     const isNested = this.last !== undefined;
     this.measure();
     while (queue.length > 0 && this.work < this.workMax && this.spentMs < SLICE_MS) {

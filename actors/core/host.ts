@@ -133,6 +133,7 @@ export class Host<P extends HostedPorts> {
     } finally {
       this.running = false;
     }
+    // Inputs that arrived during `endTurn` were only queued.
     if (this.mailbox.length > 0) this.drain();
   }
 
@@ -170,6 +171,7 @@ export class Host<P extends HostedPorts> {
       wallMs: () => clock.wallMs(),
       after: (delayMs, handler): Timer => {
         let cancelled = false;
+        // A timer may have fired and be waiting in the mailbox when an earlier input cancels it.
         const timer = clock.after(delayMs, () => this.input(() => cancelled || handler()));
         return {
           cancel: () => {
@@ -192,6 +194,8 @@ export class Host<P extends HostedPorts> {
 
   private wrapTransport(transport: Transport): Transport {
     const deliver = (handler: (delivery: Delivery) => void) => {
+      // Messages may be waiting in the mailbox when the actor unsubscribes, and must not be
+      // delivered.
       const state = { open: true };
       const enqueue = (delivery: Delivery) => this.input(() => state.open && handler(delivery));
       return { state, through: enqueue };
@@ -276,6 +280,8 @@ export class Host<P extends HostedPorts> {
         tcp.listen(
           address,
           (connection) => {
+            // The port needs handlers now, but `accept` must wait for its turn in the mailbox. The
+            // connection's events queue behind it, so they find `handlers` set.
             let handlers: TcpHandlers | undefined;
             this.input(() => {
               handlers = accept(connection);

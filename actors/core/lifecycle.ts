@@ -48,6 +48,8 @@ export class Lifecycle<Machine extends AnyStateMachine> {
       ...(options.input !== undefined && { input: options.input }),
       ...(options.snapshot !== undefined && { snapshot: options.snapshot }),
     } as never);
+    // XState reports an action's exception only to this observer. `rethrow` passes it to our
+    // caller.
     this.actor.subscribe({
       error: (error) => {
         this.failure = error;

@@ -20,6 +20,7 @@ const SLICE_STEPS = 500;
  */
 const RUNNING_MAX = 4;
 const ITEMS_PER_STEP = 2000;
+/** The limit of `TurnBudget`. A turn is one batch of the master's inputs. */
 const REQUESTS_MS_PER_TURN = 40;
 /** The maximum number of distinct queued jobs. */
 export const WAITING_MAX = 10_000;
@@ -90,6 +91,7 @@ export class TimeSlicer {
     this.timer = undefined;
     for (const [key, job] of waiting) {
       if (running.size >= RUNNING_MAX) break;
+      // A job waits while an earlier one with its key still runs.
       if (!running.has(key) && waiting.delete(key)) running.set(key, job);
     }
     const [key, job] = running.entries().next().value!;
@@ -97,6 +99,7 @@ export class TimeSlicer {
     let step = job.steps.next();
     for (let count = 1; !step.done && count < SLICE_STEPS && clock.monotonicMs() < untilMs; count++)
       step = job.steps.next();
+    // An unfinished job is inserted again at the end, so that the running jobs take turns.
     running.delete(key);
     if (step.done) for (const done of job.callers) done(step.value as never);
     else running.set(key, job);
@@ -139,6 +142,7 @@ export class TurnBudget {
   renew(serveWaiting: () => void): void {
     this.spentMs = 0;
     serveWaiting();
+    // The timer has no work of its own: like any input, it causes a turn.
     if (this.isSpent) this.clock.after(0, () => undefined);
   }
 }

@@ -99,6 +99,7 @@ export class ByteChannel {
     if (this.isClosed || this.options.direction === 'out') return;
     const { channel, sendMessage } = this.options;
     const window = Math.max(0, CHANNEL_WINDOW_BYTES - (this.pipe?.waitingBytes ?? 0));
+    // The end of the stream counts as one more byte, so that it is acknowledged too.
     sendMessage({ type: 'ack', channel, upTo: this.received + (this.allReceived ? 1 : 0), window });
   }
 
@@ -144,12 +145,14 @@ export class ByteChannel {
     this.sent = Math.max(this.sent, this.acknowledged);
     this.buffer.drop(this.acknowledged);
     this.sendableUpTo = arrived + window;
+    // The peer has acknowledged one byte more than we have, which is the end of the stream.
     if (this.hasEnded && arrived > this.buffer.end) {
       this.allSent = true;
       this.endWhenDone();
       return;
     }
     this.flush();
+    // The pipe resumes only at half the window, or it would pause again after each acknowledgement.
     if (!this.isPaused || this.buffer.end - this.acknowledged > CHANNEL_WINDOW_BYTES / 2) return;
     this.isPaused = false;
     this.pipe?.resume();
@@ -162,6 +165,8 @@ export class ByteChannel {
     if (offset <= this.received && !this.allReceived) {
       const fresh = data.subarray(this.received - offset);
       this.received += fresh.length;
+      // Nobody can take these bytes, and we have nothing left to deliver. We abort, so that the
+      // peer stops sending.
       if (fresh.length > 0 && this.pipeIsClosed && this.allSent) {
         this.end(true);
         return;

@@ -102,7 +102,8 @@ export class ClusterFilter {
   }
 
   private drop({ subject, sender, reply }: Delivery, transport: Transport): void {
-    // The requester's filter drops this reply in turn, and so can report why it gets no other.
+    // The request comes from another cluster's server, which would otherwise see only a timeout.
+    // Its own filter drops this empty reply, and thereby learns of us and can report the cause.
     if (reply !== undefined && isReplySubject(reply, undefined))
       transport.publish(reply, NO_PAYLOAD, { sender: this.sender });
     // Any client can publish on the other subjects, and must not raise a warning.

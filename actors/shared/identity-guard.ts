@@ -1,6 +1,9 @@
 /**
  * Keeps two coords or masters with one identity from running at once (decision 137). A server asks
  * for its original before it starts. It then repeats its claim, for one that was out of reach.
+ *
+ * That happens when a disk or a virtual machine is copied. A claim is a message with the process's
+ * id, its location, and the time since which it has been serving.
  */
 import { createDuplicateError, location } from '#protocol/cluster/duplicates.ts';
 import { type Checked, numberIn, record, text, unpackChecked } from '#protocol/core/checks.ts';
@@ -51,6 +54,8 @@ export class IdentityGuard {
       this.repeatClaim();
       onAdmitted();
     };
+    // Without an answer we start. If the original was only out of reach, the repeated claims settle
+    // it.
     const timer = clock.after(ANSWER_TIMEOUT_MS, finish);
     const subscription = transport.subscribe(reply, ({ payload }) =>
       finish(unpackChecked(payload, claim)),
@@ -71,6 +76,8 @@ export class IdentityGuard {
     if (other === undefined || other.runId === runId) return;
     if (reply !== undefined && !isReplySubject(reply, undefined)) return;
     const own = this.updateClaim();
+    // A server that has yet to start always loses. Two that both run, for example after a
+    // partition, compare their claims, and reach the same result.
     const yields = reply === undefined && hasPrecedence(other, own);
     const [holder, refused] = yields
       ? [other.location, own.location]
@@ -82,6 +89,8 @@ export class IdentityGuard {
 
   private updateClaim(): Claim {
     const { clock, runId, location, isReady } = this.deps;
+    // We have missed our own claims, so this process was suspended, and a copy may have served
+    // meanwhile. Our earlier service must not give us precedence over that copy.
     const wasPaused = clock.monotonicMs() - this.checkedAtMs > 2 * CLAIM_INTERVAL_MS;
     this.checkedAtMs = clock.monotonicMs();
     if (wasPaused || !isReady()) this.readySinceMs = NOT_READY;

@@ -75,6 +75,7 @@ class Ring {
     const number = Math.min(this.numberAt(atMs), this.numberAt(nowMs));
     const index = number % this.buckets.length;
     let bucket = this.buckets[index];
+    // The ring has wrapped around, so this position still holds a bucket that has left the window.
     if (bucket?.number !== number) {
       bucket = { number, sums: new Map() };
       this.buckets[index] = bucket;
@@ -118,6 +119,7 @@ class Ring {
     const sums = new Map<string, Tally>();
     const last = this.numberAt(nowMs);
     for (const bucket of this.buckets) {
+      // A bucket lies in the future if the wall clock has been set back.
       if (bucket === undefined || bucket.number > last) continue;
       if (bucket.number <= last - this.buckets.length) continue;
       for (const [key, amounts] of bucket.sums) addTo(sums, key, amounts);

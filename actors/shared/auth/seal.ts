@@ -5,6 +5,9 @@
  *
  * The agent of a joined host has only a derived per-host secret. The leader re-encrypts the
  * payloads that it sends there, and signs the grants for that host's files with the host's key.
+ *
+ * A rotation adds a generation of the secret. New data use the `current` one, signatures are valid
+ * under the `accepted` ones, and stored payloads can be opened with all `known` ones.
  */
 
 import {

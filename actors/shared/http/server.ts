@@ -1,4 +1,9 @@
-/** The HTTP server of a master or agent: routes each request and authenticates the caller. */
+/**
+ * The HTTP server of a master or agent: routes each request and authenticates the caller.
+ *
+ * A caller can have a login from the server's credentials file (`principal`), or a cluster user's
+ * name and password. `local` is the user that started the cluster, and may do everything.
+ */
 
 import { getClaimedOwner } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -112,6 +117,8 @@ export function serveHttp(deps: ServerDeps): { close(): void } {
     if (passwords !== undefined) return reply(unauthorized(kind, route));
     const anonymous = getAnonymousAccess(settings);
     if (admits(anonymous, request)) return admit(undefined, LOCAL_USER);
+    // No passwords are configured, and this client may not act anonymously. Prometheus usually
+    // scrapes from another host, so it gets the metrics all the same, but as no user.
     if (route.path === '/metrics') return admit(undefined, NO_USER);
     if (logins !== undefined && anonymous === 'none')
       return reply({ ...unauthorized(kind, route), ...textResponse(401, PASSWORD_REQUIRED) });
