@@ -92,6 +92,7 @@ export const agentStatusMachine = setup({
         registering: {
           tags: 'registering',
           on: {
+            // A drain or a shutdown that we have learned of meanwhile takes effect only now.
             EPOCH_ACCEPTED: [
               { guard: 'isStopping', target: 'stopping' },
               { guard: 'isDrained', target: 'draining' },

@@ -61,6 +61,8 @@ export const frameworkMachine = setup({
       entry: 'recordFramework',
       on: {
         SUBSCRIBED: 'subscribed',
+        // Another SUBSCRIBE has arrived before the commit. We enter again, so that its info is
+        // written.
         SUBSCRIBE_RECEIVED: {
           target: 'subscribing',
           reenter: true,
@@ -87,7 +89,11 @@ export const frameworkMachine = setup({
         },
       },
     },
-    /** After a master failover, the framework needs some time to find the new leader. */
+    /**
+     * A new leader has recovered the framework, which needs some time to find that leader. Its
+     * failover timeout may be 0, and would kill its tasks at once. So that timeout starts only
+     * after `reregisterTimeout`.
+     */
     awaited: {
       on: { SUBSCRIBE_RECEIVED: { target: 'failingOver', actions: 'setFailoverTimeout' } },
       after: { reregisterTimeout: 'disconnected' },

@@ -73,6 +73,11 @@ export const launchMachine = setup({
           entry: 'sendKill',
           on: { AGENT_UNREACHABLE: 'unreachable' },
         },
+        /**
+         * The agent has missed its pings, and the task may still run, so it keeps its resources. A
+         * kill cannot be delivered, so we record it. When the agent is back and reports the task's
+         * state, the kill is sent.
+         */
         unreachable: {
           tags: 'TASK_UNREACHABLE',
           on: {

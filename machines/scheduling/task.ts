@@ -6,9 +6,12 @@
  * the leaf state and a minimal context for the guards. Every task starts as blocked, and is queued
  * in the same turn if it has no unresolved dependencies. A failed dependency ends the task in
  * `error`, because a retry could not help.
+ *
+ * An attempt is one run of the task on an agent. A launch uses up one of `attemptsLeft`.
  */
 import { assign, setup } from 'xstate';
 
+/** Queues the task again without a delay, and without counting the attempt that has just ended. */
 const requeue = [
   { guard: 'isHeld', target: '#task.waiting.held', actions: 'refundAttempt' },
   { target: '#task.waiting.queued', actions: 'refundAttempt' },
@@ -118,6 +121,7 @@ export const taskMachine = setup({
             HELD: { target: 'held', actions: 'recordHold' },
           },
         },
+        /** An attempt has ended without success, and the task waits for its retry delay. */
         retrying: {
           tags: 'TASK_QUEUED',
           entry: 'scheduleRetry',
@@ -139,10 +143,14 @@ export const taskMachine = setup({
         ATTEMPT_FAILED_PERMANENTLY: 'failed',
         ATTEMPT_KILLED: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'killed' }],
         ATTEMPT_LOST: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'lost' }],
+        // The agent has rejected the launch, for example because it is stopping. Nothing has run,
+        // so the attempt does not count.
         ATTEMPT_REFUSED: [
           { guard: 'killWasRequested', target: 'killed' },
           { target: 'waiting.retrying', actions: 'refundAttempt' },
         ],
+        // The attempt was lost with its host, or killed by a drain or a preemption. The task is not
+        // to blame, so it runs again, unless its user has asked for a kill.
         AGENT_LOST: [{ guard: 'killWasRequested', target: 'lost' }, ...requeue],
         ATTEMPT_DRAINED: [{ guard: 'killWasRequested', target: 'killed' }, ...requeue],
       },
@@ -194,6 +202,11 @@ export const taskMachine = setup({
             ATTEMPT_LOST: requeue,
           },
         },
+        /**
+         * The agent has missed its pings, and the attempt may still run. A kill cannot be
+         * delivered, so we record it. When the agent is back and reports the attempt's state, the
+         * kill is sent.
+         */
         unreachable: {
           tags: 'TASK_UNREACHABLE',
           on: {

@@ -1,6 +1,10 @@
 /**
  * The lifecycle of one instance of a service. An instance has one index, and runs one task at a
  * time: a restart submits a new one. The leading master runs this statechart, and the tree stores it.
+ *
+ * Discovery is the list of instances to which the proxies and DNS send clients. A task that ends by
+ * its own fault (`CRASHED`) is restarted after a backoff. One that was killed, preempted or lost
+ * (`TASK_ENDED`) is restarted at once. `RETIRED` means that the instance is replaced or not needed.
  */
 import { assign, setup } from 'xstate';
 
@@ -52,6 +56,7 @@ export const instanceMachine = setup({
       initial: 'pending',
       on: { RETIRED: 'stopped' },
       states: {
+        // `CRASHED` without a task means that the submission was rejected.
         pending: { on: { SUBMITTED: '#instance.active', CRASHED: crashed } },
         backoff: { on: { BACKOFF_ELAPSED: 'pending' } },
         crashLoop: { on: { BACKOFF_ELAPSED: 'pending' } },
@@ -83,6 +88,7 @@ export const instanceMachine = setup({
         /** In discovery, and counted toward the service's minimum. */
         available: {
           on: {
+            // The task has been available for so long that earlier crashes no longer count.
             STABILIZED: { actions: 'resetCrashes' },
             CHECKS_FAILED: 'unready',
             AGENT_UNREACHABLE: 'unreachable',

@@ -61,6 +61,8 @@ export function toBatch(items: readonly BatchItem[]): MasterMessageBody {
       acknowledgements.push({ attemptId: item.attemptId, number: item.number });
       continue;
     }
+    // Consecutive launches, such as the elements of an array, are often nearly equal. Only the
+    // first is sent in full, and the others as their differences from it.
     const last = launches.at(-1);
     const difference = last && findDifference(last.first, item);
     if (difference === undefined) launches.push({ first: item, others: [] });

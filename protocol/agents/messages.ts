@@ -5,6 +5,9 @@
  *
  * Any message may be lost, duplicated or delayed, so each is matched by epoch, attempt and update
  * number.
+ *
+ * An epoch is the number of a master's leadership. An attempt is one run of a task on an agent. A
+ * revocable attempt runs on lent cpus, which other tasks have been allocated but do not use.
  */
 
 import { allowances } from '../auth/user-api.ts';
@@ -179,6 +182,11 @@ const masterMessages = {
   registered: {
     /** Counts the registrations with this leader, from 1. */
     serial: optional(numberIn(1, Number.MAX_SAFE_INTEGER)),
+    /**
+     * The `round` of the `register` that this answers. An agent that is registering ignores a
+     * delayed reply to an earlier round: launches may follow that reply which the master has
+     * abandoned since.
+     */
     round: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
     pingIntervalMs: milliseconds,
     pingTimeoutMs: numberIn(1, 86_400_000),
@@ -192,7 +200,11 @@ const masterMessages = {
   },
   /** The master does not know the agent, which must register again. */
   registerAgain: {},
-  /** Asks the registered incarnation whether it still runs. */
+  /**
+   * Another process wants to register under this agent's id. Either the host has rebooted, or its
+   * disk was copied. The master asks the registered incarnation, and refuses the newcomer if that
+   * answers.
+   */
   challenge: { newcomer },
   /** The reply to `register` if the incarnation on `holder` has answered. The addressee exits. */
   duplicate: { holder: location },
@@ -292,7 +304,7 @@ const masterMessages = {
   /** A client wants to attach to the task (attachment.ts). */
   attach: { requestId, attemptId, user },
   /**
-   * Runs a command inside the attempt, at most once. With `integer` the reply comes when it exits;
+   * Runs a command inside the attempt, at most once. With `buffered` the reply comes when it exits;
    * otherwise a client attaches.
    */
   exec: {
@@ -450,7 +462,11 @@ const agentMessages = {
     epoch,
     info: agentInfo,
     attempts: list(attemptReport),
-    /** The `serial` of this leader's last `registered`, or 0. */
+    /**
+     * The `serial` of this leader's last `registered`, or 0. A delayed registration lacks the
+     * attempts that were launched after it was sent. The master gives up a missing attempt only if
+     * this number shows that the report is recent enough.
+     */
     afterSerial: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
     /** The same in a registration and its retries. A master of 1.3 echoes it in `registered`. */
     round: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),

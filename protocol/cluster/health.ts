@@ -95,6 +95,8 @@ export function assessHealth(input: HealthInput): Health {
       status: 'unavailable',
       code: 'NO_MASTER',
       message:
+        // A master is elected but does not answer us, and neither does some coord. That suggests a
+        // failed host or route, and not a missing master.
         electedHost !== undefined && listSilentCoords(coords).length > 0
           ? `the leading master on ${electedHost} does not respond: that host is down, or this NATS server has no route to it. Run "mesozoo status" on another host`
           : 'the coords respond, but there is no leading master: start one, or see its log',
@@ -148,6 +150,7 @@ function* findHostProblems({ agents, hosts = [] }: NonNullable<HealthInput['stat
   const hostNames = new Map(hosts.flatMap((host) => host.agents.map((id) => [id, host.name])));
   // An operator drains an agent in order to stop or repair it.
   const inService = agents.filter(({ drain }) => !drain);
+  // The agents of a known host are covered by its outage above. The others were started by hand.
   const lost = inService.filter(
     (one) => one.state === 'unreachable' && !hostNames.has(one.agentId),
   );
@@ -206,6 +209,7 @@ export function findQuorumProblems(coords: readonly CoordReport[], hasQuorum: bo
     { status: 'unavailable', code: 'NO_QUORUM', message: `the coords have no quorum: ${cause}` },
   ];
   if (coords.length === 0) return noQuorum('none responds. Start them, or see their logs');
+  // No coord that has replied knows a configuration.
   if (members.length === 0)
     return noQuorum(
       'those that respond have empty disks. Start the others; if all data are lost, see "mesozoo backup restore --help"',

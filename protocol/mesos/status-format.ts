@@ -96,7 +96,8 @@ export function toWireStatus(status: TaskStatus, isPartitionAware = false): Wire
     isPartitionAware && fields.state === 'TASK_LOST'
       ? internalReason && partitionAwareStates[internalReason]
       : undefined;
-  // In Mesos, the executor sends TASK_KILLING when it starts the kill.
+  // In Mesos, the executor sends TASK_KILLING when it starts the kill, so we name it as the source.
+  // A status without a `uuid`, such as the answer to a reconciliation, keeps its own.
   const isKilling = fields.state === 'TASK_KILLING' && fields.uuid !== undefined;
   return {
     ...fields,

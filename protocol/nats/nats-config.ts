@@ -114,7 +114,7 @@ function toUserSettings(
       subscribe: toAllowList(permissions.subscribe),
       allow_responses: permissions.allowResponses ? { max: 1, expires: '10s' } : undefined,
     },
-    // Disables the login: no MQTT port is open.
+    // A disabled login may connect only over MQTT, for which no port is open.
     allowed_connection_types: isDisabled ? ['MQTT'] : undefined,
   };
 }

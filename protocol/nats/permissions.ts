@@ -1,4 +1,9 @@
-/** Derives the NATS permissions of each login from the subject table. */
+/**
+ * Derives the NATS permissions of each login from the subject table.
+ *
+ * `local` is the user that started the cluster, and logs in with the role `client`. Every other
+ * user sends requests under `as.<user>`, which is how the master knows the caller.
+ */
 import { escapeToken, getInboxPrefix } from '../auth/owners.ts';
 import { type SubjectRow, subjectTable } from './subject-table.ts';
 import { createSubjects, inboxPrefixes, listReplyPrefixes, type Role } from './subjects.ts';
@@ -82,6 +87,8 @@ export function userPermissions(cluster: string, user: string, isOperator: boole
       ),
       SERVICES,
     ],
+    // A session's requests are allowed by a wildcard, which would let any user send `reconfig`
+    // there.
     ...(!isOperator && { denyPublish: [createSubjects(cluster).atAnySessionOwner('reconfig')] }),
     subscribe: [...subscribable, `${getInboxPrefix(user)}.>`],
   };

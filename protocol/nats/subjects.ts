@@ -1,6 +1,9 @@
 /**
  * Builds all NATS subjects; no other file contains subject strings. subject-table.ts lists who may
  * use them. This file loads no schemas, because every command imports it.
+ *
+ * A joined host is one that was added with `mesozoo join`. Its agent has a login of its own, which
+ * NATS limits to subjects that contain the host's name.
  */
 
 import { parseJoinedHost } from '../agents/agent-ids.ts';

@@ -1,6 +1,9 @@
 /**
  * What `auto` means in a service's settings (decision 92). A version stores what its file says, and
  * only `resolveAuto` turns that into behaviour.
+ *
+ * `maxSurge` is how many instances may run beyond the count during an update, and `maxUnavailable`
+ * how many may be missing. Without surge, an old instance stops before its successor starts.
  */
 
 import { AUTO, type OrAuto } from '../core/auto.ts';
@@ -118,6 +121,10 @@ function resolve<Value>(written: OrAuto, automatic: Value): number | Value {
   return written === AUTO ? automatic : written;
 }
 
+/**
+ * Whether two versions must not run at once: they would share a volume or a fixed address, or the
+ * service is a singleton.
+ */
 function stopsFirstByDefault(service: WrittenService): boolean {
   const { request, settings } = service;
   if (hasVolumes(service) || settings.singleton || settings.networks) return true;

@@ -44,7 +44,8 @@ export function listIncidents(services: readonly ServiceSummary[], nowMs: number
     kind === 'service' ? byName.get(name) : undefined;
   const findCause = ({ name }: ServiceSummary) => {
     let cause: Blocker = { kind: 'service', name };
-    // Rollbacks can leave the dependencies of different versions in a cycle.
+    // We follow `blockedBy` to the first cause. Rollbacks can leave the dependencies of different
+    // versions in a cycle, so we stop at a cause that we have seen.
     for (const seen = new Set<Blocker>(); !seen.has(cause); ) {
       seen.add(cause);
       cause = findService(cause)?.blockedBy ?? cause;

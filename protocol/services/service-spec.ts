@@ -223,6 +223,7 @@ export type ServiceInput = z.input<typeof fields>;
 
 export const serviceSpec = fields
   .superRefine((spec, context) => {
+    // The checks below combine fields, and rely on each being valid.
     if (context.issues.length > 0) return;
     const { task, settings } = splitSpec(spec);
     const service = { request: task, settings };

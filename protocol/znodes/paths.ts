@@ -11,7 +11,10 @@ export const treePaths = {
   root: '/mesozoo',
   agents: '/mesozoo/agents',
   tasks: '/mesozoo/tasks',
-  /** The leading master increments its version with each multi. */
+  /**
+   * The parent of the frameworks' records. The leading master also increments this znode's version
+   * with each multi, so that a multi fails if an earlier one has failed.
+   */
   frameworks: '/mesozoo/frameworks',
   /** Settings made by operators. Created on first use. */
   roles: '/mesozoo/roles',

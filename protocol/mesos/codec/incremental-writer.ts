@@ -62,6 +62,7 @@ function* addJson(
   for (const [key, value] of fields) {
     const isLazy = value instanceof LazyMessage || value instanceof Iterator;
     const text = isLazy ? `"${key}":` : toJson({ [key]: value }, name).slice(1, -1);
+    // The field has no value to write, so it gets no comma either.
     if (text === '') continue;
     chunks.add(comma + text);
     comma = ',';
@@ -142,6 +143,7 @@ class ChunkBuffer {
       return;
     }
     if (this.filled + part.length > this.last.length) {
+      // Most messages are small, so the buffers start small and grow fourfold.
       const size = Math.min(CHUNK_BYTES, 1024 * 4 ** this.all().length);
       this.last = Buffer.allocUnsafe(Math.max(size, part.length));
     }

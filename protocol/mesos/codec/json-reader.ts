@@ -44,6 +44,7 @@ function readMessage(descriptor: MessageDescriptor, input: Fields, depth: number
     if (field === undefined) continue;
     const value = readField(field, input[name], incrementDepth(depth));
     if (value === undefined) continue;
+    // Of several fields of a `oneof`, the last one wins, as in protobuf.
     if (field.rule === 'oneof') {
       if (oneofName !== undefined) delete message[oneofName];
       oneofName = name;

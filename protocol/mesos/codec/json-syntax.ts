@@ -6,6 +6,7 @@ import { limits } from '../../core/limits.ts';
  * Throws BAD_REQUEST, such as `syntax error at line 1 near: …`. Does not limit the nesting depth.
  */
 export function parseJson(text: string): unknown {
+  // A shorter text cannot have too many values, so it is not scanned.
   if (text.length > limits.mesosValues) checkValueCount(countValues(text));
   try {
     return JSON.parse(text);

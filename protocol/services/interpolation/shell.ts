@@ -48,9 +48,12 @@ export function renderScript(
   const contexts = listContexts(parts).values();
   const render = (placeholder: Placeholder) => {
     const context = contexts.next().value;
+    // The shell would not expand a variable here, so the value itself is inserted. `explainUnsafe`
+    // refuses the values that could end the document.
     if (context === 'literalHereDocument') return getValue(placeholder);
     const expansion = `\${${getVariable(placeholder)}}`;
     if (context === 'word') return `"${expansion}"`;
+    // Nothing expands within single quotes, so we close them around the expansion.
     return context === 'singleQuotes' ? `'"${expansion}"'` : expansion;
   };
   return parts.map((part) => (typeof part === 'string' ? part : render(part))).join('');
@@ -94,6 +97,7 @@ export function listContexts(parts: readonly Part[]): ShellContext[] {
     } else if (isComment || context === 'literalHereDocument') continue;
     else if (character === end && !isHereDocument) scopes.pop();
     else if (context === 'singleQuotes') continue;
+    // A backslash escapes the next character, but each placeholder must still get its context.
     else if (character === '\\') at += script[at + 1] === MARK ? 0 : 1;
     else if (script.startsWith('$(', at)) {
       at += 1;

@@ -148,6 +148,7 @@ export class IndexSet {
     let range = lower.at(-1);
     if (range !== undefined && last <= range[1]) return;
     if (range === undefined || range[1] < first - 1) {
+      // No range touches `first`, so we start an empty one, which the code below extends.
       range = [first, first - 1];
       lower.push(range);
     }
@@ -220,6 +221,7 @@ export class IndexSet {
     const { rangeCount } = this;
     if (rangeCount <= READABLE_RANGES) return undefined;
     const [, greatest] = this.rangeAt(rangeCount - 1);
+    // A character of base64 holds six bits.
     if (rangeCount * 14 <= greatest / 6) return undefined;
     const bits = Buffer.alloc((greatest >> 3) + 1);
     for (const index of this) bits[index >> 3]! |= 1 << (index & 7);

@@ -59,6 +59,7 @@ export function validateContainerRequest(request: ContainerRequest): string | un
   if (image !== undefined && sandbox) return 'give image or sandbox, not both';
   if (container === undefined) return undefined;
   const { network, mounts: _, ...imageFields } = container;
+  // An omitted network counts too, because it becomes `bridge` if ports are published.
   const hasOwnPorts = network !== 'host' && network !== 'none';
   if (image !== undefined)
     return container.publish?.length && !hasOwnPorts
