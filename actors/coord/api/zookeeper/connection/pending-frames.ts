@@ -33,8 +33,11 @@ export class PendingFrames {
   /** True while a barrier or a read index is pending. */
   private isBlocked = false;
   private isAdvancing = false;
-  /** How many frames the last read index covers. Undefined until its request has been sent. */
-  private confirmedCount: number | undefined = 0;
+  /**
+   * How many of the waiting frames the last read index covers. It covers those that had arrived
+   * when its request was sent, so the number is unknown while that request is `unsent`.
+   */
+  private confirmedCount: number | 'unsent' = 0;
 
   constructor(connection: ClientConnection, consumer: FrameConsumer) {
     this.connection = connection;
@@ -84,17 +87,18 @@ export class PendingFrames {
     frame.unread(HEADER_BYTES);
     this.bytes += frame.remaining;
     this.frames.unshift(frame);
-    this.confirmedCount = undefined;
+    this.confirmedCount = 'unsent';
     this.connection.markDirty();
     this.connection.options.quorum.readIndex(() => {
-      this.confirmedCount ??= 1;
+      // A leader without peers confirms before our `endTurn`. We then count only this read.
+      if (this.confirmedCount === 'unsent') this.confirmedCount = 1;
       this.unblock();
     });
   }
 
   /** The read index request is sent at the end of the turn, and covers all frames received by then. */
   endTurn(): void {
-    this.confirmedCount ??= this.frames.length;
+    if (this.confirmedCount === 'unsent') this.confirmedCount = this.frames.length;
   }
 
   clear(): void {
@@ -111,8 +115,9 @@ export class PendingFrames {
     while (this.connection.state === 'open' && !this.isBlocked && this.mayDispatchFirst()) {
       const frame = this.frames.shift()!;
       this.bytes -= frame.remaining;
-      this.isConfirmed = (this.confirmedCount ?? 0) > 0;
-      if (this.isConfirmed) this.confirmedCount! -= 1;
+      const count = this.confirmedCount === 'unsent' ? 0 : this.confirmedCount;
+      this.isConfirmed = count > 0;
+      if (this.isConfirmed) this.confirmedCount = count - 1;
       this.connection.closeOnError(() => this.dispatch(frame));
       this.isConfirmed = false;
     }
