@@ -195,11 +195,11 @@ export class ByteChannel {
     if (this.allSent && this.allReceived) this.end(false, false);
   }
 
-  private end(sendAck: boolean, destroy = true): void {
+  private end(notifiesPeer: boolean, destroy = true): void {
     if (this.isClosed) return;
     this.isClosed = true;
     const { channel, sendMessage, onClose } = this.options;
-    if (sendAck) sendMessage({ type: 'gone', channel });
+    if (notifiesPeer) sendMessage({ type: 'gone', channel });
     if (destroy) this.pipe?.destroy();
     onClose();
   }

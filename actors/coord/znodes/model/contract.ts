@@ -62,7 +62,7 @@ export interface ApplyListener {
   /** Called before `onApplied`. The operation's zxid stays invisible until the steps have ended. */
   fireWatches?(applied: Applied): Steps | undefined;
   /** Called after each operation, while reads see exactly the state that it left. */
-  onApplied(onApplied: Applied): void;
+  onApplied(applied: Applied): void;
 }
 
 /** Receives a listing: the number of names, and then each as a string or as UTF-8. */
