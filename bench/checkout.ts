@@ -29,7 +29,7 @@ export interface Checkout {
   readonly bin: string;
 }
 
-/** Checks out a Git revision or a release such as `1.2.0`, or else copies the working tree. */
+/** Checks out a Git revision or a release such as `1.3.0`, or else copies the working tree. */
 export async function checkOut(directory: string, revision?: string): Promise<Checkout> {
   mkdirSync(directory, { recursive: true });
   if (revision === undefined) copyWorkingFiles(directory);

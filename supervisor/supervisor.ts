@@ -268,7 +268,7 @@ export class Supervisor {
     this.tree?.client.close();
     const keyring = () => getKeyring(this.host.secrets ?? secrets);
     this.tree = this.logins && openTreeSession(transport, keyring);
-    this.host.register({ transport, keyring, tree: this.tree?.client });
+    this.host.register({ transport, keyring });
     if (this.tree === undefined) return;
     this.logins!.follow(this.tree);
     this.host.serve(this.tree);

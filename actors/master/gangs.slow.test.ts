@@ -164,19 +164,13 @@ describe('a gang', () => {
     },
   );
 
-  test.each([
-    ['1.2.0', true, 1],
-    ['1.2.0', false, 0],
-    ['1.3.0', true, 0],
-  ])('of Slurm, when an agent of %s restarts, with requeue %s', (version, requeue, kills) => {
-    const { cluster, master, agents, start } = withAgents(3, new SmallCluster('1.2'));
-    for (const agent of agents) agent.version = version;
-    cluster.failOver(master);
+  test('of Slurm goes on when an agent restarts', () => {
+    const { cluster, start } = withAgents();
     const gang = { ranks: 3, endsWithFirst: true };
-    const { ranks } = start({ ...threeRanks, requeue, gang, keepsReport: true });
+    const { ranks } = start({ ...threeRanks, gang, keepsReport: true });
     ranks[1]!.agent.send({ type: 'leaving', epoch: ranks[1]!.agent.epoch, restarts: true });
     cluster.run(50);
-    expect(ranks[0]!.agent.killed).toHaveLength(kills);
+    expect(ranks[0]!.agent.killed).toEqual([]);
   });
 
   test('delivers a signal to every rank while it runs', () => {

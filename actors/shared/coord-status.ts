@@ -25,8 +25,6 @@ export class CoordStatusCollector {
   private readonly subscription: Subscription;
   private handlers: ((coords: readonly CoordReport[]) => void)[] = [];
   private replies = new Map<number, CoordReport>();
-  /** Those of the last query's replies. */
-  private readonly clusterIds = new Set<string>();
   private timer: Timer | undefined;
   private isEnded = false;
 
@@ -42,18 +40,9 @@ export class CoordStatusCollector {
     this.handlers.push(handler);
     if (this.handlers.length > 1) return;
     this.replies = new Map();
-    this.clusterIds.clear();
     const { transport, subjects, clock, gatherMs } = this.deps;
     this.timer = clock.after(gatherMs, () => this.finishQuery());
     transport.publish(subjects.quorumState(), encode({}, 'msgpack'), { reply: this.inbox });
-  }
-
-  /** Names a second cluster of release 1.2, whose coords answer the servers of any cluster. */
-  warnings(): string[] {
-    if (this.clusterIds.size < 2) return [];
-    return [
-      `the clusters ${[...this.clusterIds].sort().join(' and ')} share a NATS account, and one is too old to keep them apart: stop the one that does not belong there`,
-    ];
   }
 
   end(): void {
@@ -84,11 +73,10 @@ export class CoordStatusCollector {
 
   private record(payload: Uint8Array): void {
     try {
-      const reply = decode(payload).value as unknown as CoordReport & { clusterId?: string };
+      const reply = decode(payload).value as unknown as CoordReport;
       const { id, role, ballot, decidedUpTo, zxid, isServing, members, observers, version } = reply;
       // A client can name this inbox as the reply subject of any other request.
       if (typeof id !== 'number' || !Array.isArray(members) || !Array.isArray(observers)) return;
-      if (reply.clusterId) this.clusterIds.add(reply.clusterId);
       this.replies.set(id, {
         id,
         role,

@@ -19,7 +19,7 @@ function startCluster() {
   cluster.lead(master);
   let starts = 0;
   const boot = (
-    incarnation: string | undefined,
+    incarnation: string,
     storage: FakeStorage,
     processes = new FakeProcesses(clock),
   ) => {
@@ -36,7 +36,7 @@ function startCluster() {
       actor = new AgentActor(hosted, {
         cluster: 'mz',
         name: 'n1',
-        hostname: incarnation ?? 'old',
+        hostname: incarnation,
         incarnation,
         version: '1',
         digest: 'system:secret',
@@ -98,15 +98,12 @@ test.each(['the same', 'a new'])(
   },
 );
 
-test('a restart, a rollback to release 1.2 and an upgrade need no wait', () => {
+test('a restart needs no wait', () => {
   const { cluster, original, boot, expectRunning } = startCluster();
-  let agent = original;
-  for (const incarnation of ['original', undefined, 'original']) {
-    agent.kill();
-    agent = boot(incarnation, agent.storage, agent.processes);
-    cluster.run(300);
-    expect(agent.actor.state()).toBe('registered');
-  }
+  original.kill();
+  const restarted = boot('original', original.storage, original.processes);
+  cluster.run(300);
+  expect(restarted.actor.state()).toBe('registered');
   expectRunning(1);
 });
 

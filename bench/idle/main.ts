@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- idle [--against 1.2.0|REVISION] [--rounds 3] [--settle-seconds 30] [--seconds 30]
+ * `npm run bench -- idle [--against 1.3.0|REVISION] [--rounds 3] [--settle-seconds 30] [--seconds 30]
  * [--port-offset 10000]`: measures the resource use of an idle `npm start` cluster after its example
  * has run. Every round starts a new cluster, and the versions take turns.
  */

@@ -5,6 +5,7 @@ import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
 import { isPackage, version } from '#runtime/process/version.ts';
+import { assertSupportedData } from '#supervisor/backup/supported-data.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
 import { enterServerScope } from '#supervisor/boot/server-scope.ts';
 import { removeShutdownUnit, startShutdownUnit } from '#supervisor/boot/shutdown-unit.ts';
@@ -167,14 +168,15 @@ export function addHostOptions(command: Command): Command {
 export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): Promise<void> {
   const data = resolveDataDirectory(rawOptions);
   const owner = findOtherHost(data.path);
-  // A user unit of release 1.2 starts on every host that shares the home. systemd would repeat a failure.
+  // A user unit that release 1.2 wrote stays until `--at-boot` is repeated, and starts on every host
+  // that shares the home. systemd would repeat a failure.
   if (owner !== undefined && isUnitStart(data))
     return createStdoutTerminal().error(
       `${data.path} belongs to the host ${owner}. If this host was renamed, run "mesozoo up --at-boot --data ${data.path}"`,
     );
   await resumeReplacement(data);
   // Refuses the data of another release before its settings are read.
-  await exitOnError(() => data.readCluster());
+  await exitOnError(() => assertSupportedData(data));
   const plan = planStart(data, rawOptions);
   const { options, settings, saved } = plan;
   if (!isDetached() && handover === undefined && (await changeAddresses(data, plan)))

@@ -19,11 +19,9 @@ import {
   readExternalNats,
   saveExternalNats,
 } from '#supervisor/config/external-nats.ts';
-import { readSettingsFile, writeSettingsFile } from '#supervisor/config/settings.ts';
 import { EXTERNAL_NATS_FILE } from '#supervisor/core/paths.ts';
 import { isAlive } from '#supervisor/core/process-identity.ts';
 import type { Reporter } from '#supervisor/core/reporter.ts';
-import { readSettings } from '#supervisor/hosts/up-options.ts';
 import {
   EXTERNAL_NATS_GUIDE,
   inspectNats,
@@ -79,9 +77,6 @@ export async function prepareNatsLogin(
 ): Promise<() => void> {
   const path = data.resolve(EXTERNAL_NATS_FILE);
   const previous = existsSync(path) ? readFileSync(path, 'utf8') : undefined;
-  // In a directory of release 1.2, the settings are derived from the file that changes here.
-  if (previous !== undefined && readSettingsFile(data) === undefined)
-    writeSettingsFile(data, readSettings(data));
   const knownPids = [process.pid, data.readProcesses().supervisor?.pid];
   const written = typeof address === 'string' ? await completeAddress(data, address) : address;
   if (written === undefined) rmSync(path, { force: true });

@@ -8,7 +8,6 @@ import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import type { RawOptions, UpOptions } from '#supervisor/config/options.ts';
 import {
   changeSettings,
-  pickSettings,
   SETTINGS_FILE,
   type Settings,
   writeSettingsFile,
@@ -24,12 +23,7 @@ import { isAlive } from '#supervisor/core/process-identity.ts';
 import type { Reporter } from '#supervisor/core/reporter.ts';
 import { describeOpenAccess, describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
-import {
-  readEnrolledOptions,
-  readPreviousSettings,
-  readSettings,
-  resolveUpOptions,
-} from '#supervisor/hosts/up-options.ts';
+import { readSettings, resolveUpOptions } from '#supervisor/hosts/up-options.ts';
 import { handover } from '#supervisor/upgrade/handover.ts';
 
 export interface StartPlan {
@@ -49,15 +43,13 @@ export function planStart(data: DataDirectory, rawOptions: RawOptions): StartPla
 }
 
 function chooseSettings(data: DataDirectory, rawOptions: RawOptions): Omit<StartPlan, 'options'> {
-  if (handover !== undefined) {
-    const settings =
-      handover.settings ?? pickSettings({ ...readEnrolledOptions(data), ...rawOptions });
-    return { saved: settings, settings, hasChanges: false };
-  }
+  if (handover !== undefined)
+    return { saved: handover.settings, settings: handover.settings, hasChanges: false };
   const saved = readSettings(data);
   const settings = changeSettings(saved, rawOptions);
   const hasChanges = !isDeepStrictEqual(settings, saved);
-  // A unit has options only for release 1.2. They would undo later changes at every boot.
+  // A unit that was written before the cluster version 1.3 has the settings of that time as options,
+  // and no upgrade replaces it. They would undo later changes at every boot.
   if (hasChanges && isUnitStart(data))
     return { saved, settings: saved, hasChanges: false, isUnitOutdated: true };
   return { saved, settings, hasChanges };
@@ -115,10 +107,7 @@ export function printSettings(data: DataDirectory, plan: StartPlan, reporter: Re
 /** Reports a failure, because a full disk must not stop a cluster that is ready. */
 export function saveSettings(data: DataDirectory, plan: StartPlan, reporter: Reporter): void {
   try {
-    // Release 1.2 has not maintained a file from before a rollback.
-    if (handover !== undefined && handover.settings === undefined)
-      writeSettingsFile(data, { ...readPreviousSettings(data), ...plan.settings });
-    else if (plan.hasChanges || !existsSync(data.resolve(SETTINGS_FILE)))
+    if (plan.hasChanges || !existsSync(data.resolve(SETTINGS_FILE)))
       writeSettingsFile(data, plan.settings);
   } catch (error) {
     reporter.error(

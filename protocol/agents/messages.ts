@@ -137,7 +137,7 @@ const launchFields = {
    */
   ownerAccount: optional(longText),
   frameworkAccount: optional(longText),
-  /** With an image: whether `owner` has the permission `docker`. A master of release 1.2 never sets it. */
+  /** With an image: whether `owner` has the permission `docker`. */
   mayUseDocker: optional(flag),
   /** Only for a submitted task. The agent rejects the launch if its host lacks one of them. */
   prerequisites: optional(list(prerequisite)),
@@ -161,7 +161,7 @@ export type LaunchDifference = Checked<typeof launchDifference>;
 
 /**
  * Tells apart the agents that have one id, because a disk was copied (decision 137). A master names
- * the addressee, and an agent itself. Absent in release 1.2.
+ * the addressee, and an agent itself.
  */
 const incarnation = optional(token);
 
@@ -448,7 +448,7 @@ const agentMessages = {
     attempts: list(attemptReport),
     /** The `serial` of this leader's last `registered`, or 0. */
     afterSerial: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
-    /** The same in a registration and its retries. A master of 1.3 echoes it in `registered`. */
+    /** The same in a registration and its retries. The master echoes it in `registered`. */
     round: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),
     /** No master has accepted this incarnation yet: the host has rebooted, or is a copy. */
     isNewcomer: optional(flag),
@@ -456,7 +456,7 @@ const agentMessages = {
   challengeAnswered: { newcomer },
   /**
    * The agent has checkpointed the epoch and rejects older ones, so the master may launch tasks on
-   * it. `serial` is that of the `registered` on which it has acted; release 1.2 sends none.
+   * it. `serial` is that of the `registered` on which it has acted.
    */
   epochAccepted: { epoch, serial: optional(numberIn(1, Number.MAX_SAFE_INTEGER)) },
   pong: {

@@ -66,7 +66,7 @@ export interface FrameworkView {
 }
 export interface ClusterState {
   readonly cluster: string;
-  /** The minor release that was last finalized, such as `1.2`. */
+  /** The minor release that was last finalized, such as `1.3`. */
   readonly clusterVersion?: string;
   readonly leader: { readonly masterId: string; readonly epoch: number; readonly since: number };
   readonly agents: readonly AgentView[];

@@ -146,7 +146,7 @@ export interface HostView {
   readonly address: string;
   /** `away`: the host has agents, but none of them is reachable. */
   readonly state: 'up' | 'away' | 'leaving';
-  /** More precise than `state`. A master of release 1.2 sets neither this nor the resources. */
+  /** More precise than `state`. The leading master adds this and the resources to a supervisor's reply. */
   readonly condition?: HostCondition;
   /** As its agents last stated them. Memory is in MiB. */
   readonly total?: Readonly<Record<'cpus' | 'mem' | 'gpus', number>>;

@@ -3,9 +3,7 @@ import {
   assertClusterVersion,
   assertUpgradable,
   decodeClusterVersion,
-  isFeatureEnabled,
   isOlderMinorRelease,
-  refuseFeature,
 } from './cluster-version.ts';
 
 test.each([
@@ -18,9 +16,9 @@ test.each([
   expect(isOlderMinorRelease(one, other)).toBe(expected);
 });
 
-test.each(['', '1.1', '1.1.0+7dc58e4b'])('data of "%s" must go through release 1.2', (data) => {
+test.each(['', '1.2', '1.2.0+a7c812a9'])('data of "%s" must go through release 1.3', (data) => {
   const found = decodeClusterVersion(Buffer.from(data));
-  expect(() => assertUpgradable(found, 'the disk')).toThrow(/release 1\.2.*upgrade finalize/);
+  expect(() => assertUpgradable(found, 'the disk')).toThrow(/release 1\.3.*upgrade finalize/);
 });
 
 test.each(['1.99', '2.0', '2', 'garbage'])(
@@ -29,12 +27,3 @@ test.each(['1.99', '2.0', '2', 'garbage'])(
     expect(() => assertClusterVersion(found, 'the disk')).toThrow('upgrade mesozoo on this host');
   },
 );
-
-test('a feature is refused before its cluster version, with the reason and the remedy', () => {
-  expect(isFeatureEnabled('namedSenders', '1.2')).toBe(false);
-  expect(isFeatureEnabled('namedSenders', '1.3')).toBe(true);
-  expect(refuseFeature('namedSenders', '1.2')).toMatchObject({
-    code: 'NOT_FINALIZED',
-    message: expect.stringMatching(/version 1\.3, because release 1\.2 .*upgrade finalize/),
-  });
-});

@@ -1,6 +1,6 @@
 /**
  * The cluster version, and the features that depend on it (decision 78). It is a minor release such
- * as `1.2`: no older release runs in the cluster any more, so that release's formats may be written.
+ * as `1.3`: no older release runs in the cluster any more, so that release's formats may be written.
  * It is the data of the znode `/mesozoo`, and only `mesozoo upgrade finalize` raises it.
  */
 import { MesozooError } from './errors.ts';
@@ -12,18 +12,23 @@ export const OLDEST_CLUSTER_VERSION = '1.3';
 
 export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 
-/** What the previous release would misread, with the cluster version from which it may be written. */
-const features = {
-  namedSenders: { since: '1.3', name: 'ignoring a coord that does not name its cluster' },
-  accountTrust: { since: '1.3', name: 'trusting a host with its accounts' },
-  addressSources: { since: '1.3', name: "a coord's address that names its source" },
-  dockerParameters: { since: '1.3', name: 'this option of Docker' },
-  defaultMemory: { since: '1.3', name: "a role's default memory" },
-} as const satisfies Record<string, { since: string; name: string }>;
+interface Gate {
+  /** The cluster version from which the feature may be used. */
+  readonly since: string;
+  /** The subject of the refusal's sentence, such as "a role's default memory". */
+  readonly name: string;
+}
+
+/**
+ * What the previous release would misread, so that it must not be written before the upgrade is
+ * finalized. A row is deleted when support for that release ends.
+ */
+const features = {} as const satisfies Record<string, Gate>;
 export type Feature = keyof typeof features;
 
 export function isFeatureEnabled(feature: Feature, clusterVersion: string): boolean {
-  return !isOlderMinorRelease(clusterVersion, features[feature].since);
+  const { since }: Gate = features[feature];
+  return !isOlderMinorRelease(clusterVersion, since);
 }
 
 /** Returns the refusal, NOT_FINALIZED, of a feature that is not enabled. `field` is what uses it. */
@@ -32,7 +37,7 @@ export function refuseFeature(
   clusterVersion: string,
   field?: string,
 ): MesozooError {
-  const { name, since } = features[feature];
+  const { name, since }: Gate = features[feature];
   return new MesozooError(
     'NOT_FINALIZED',
     `${field === undefined ? '' : `${field}: `}${name} needs the cluster version ${since}, because release ${clusterVersion} could not read it after a rollback: upgrade every host, and run "mesozoo upgrade finalize"`,

@@ -33,18 +33,16 @@ export const formatVersions = {
 } as const;
 export type FormatName = keyof typeof formatVersions;
 
-/** The earlier numbers that this release reads, because release 1.2 writes them or leaves them on disk. */
+/** The earlier numbers that this release reads, because release 1.3 writes them or leaves them on disk. */
 export const previousFormatVersions = {
-  /** A new coord or agent of release 1.2 has these until it stores a cluster version. */
-  coordIdentity: 2,
+  /** An agent that release 1.2 or older created keeps this number until it stores a cluster version. */
   agentFiles: 1,
-  agentProtocol: 8,
-  /** Without a ballot: the log from before the cluster version 1.2, and a backup's tree. */
+  /**
+   * Without a ballot, as written before the cluster version 1.2. No upgrade rewrites a log or a
+   * snapshot, so a cluster with few writes still has them.
+   */
   logEntry: 1,
   znodeTree: 1,
-  /** The messages are the same under both numbers. */
-  coordProtocol: 1,
-  proxyProtocol: 1,
 } as const satisfies Partial<Record<FormatName, number>>;
 
 /** Whether this release reads version `found` of the format. */
@@ -64,7 +62,7 @@ export function assertFormat(name: FormatName, found: unknown, source: string): 
   const remedy =
     isNumber && found > supported
       ? 'upgrade mesozoo on this host'
-      : 'use the release that wrote it';
+      : 'use the release that wrote it, and upgrade from there by one minor release at a time';
   throw new MesozooError(
     'UNSUPPORTED_FORMAT',
     `${source} has ${isNumber ? `format ${found}` : 'an unknown format'}, but this release reads format ${supported}: ${remedy}`,

@@ -221,10 +221,7 @@ export interface TreeEvent {
 /** Where an operator wrote a coord's client address, or `guess` if nobody did. */
 export type AddressSource = 'zooCfg' | 'reconfig' | 'guess';
 
-/**
- * Precedes `server.N=…` in a supervisor's reconfig request, whose address is a guess. Release 1.2
- * ignores it.
- */
+/** Precedes `server.N=…` in a supervisor's reconfig request, whose address is a guess. */
 export const GUESSED_SERVER_PREFIX = 'guessed.';
 
 /** A voting member. `disk` identifies its storage, so that votes from a wiped disk do not count. */
@@ -233,7 +230,8 @@ export interface QuorumMember {
   readonly disk: DiskId;
   /**
    * `HOST:2888:3888;HOST:PORT;SOURCE`, with the address for ZooKeeper clients in the middle. The
-   * `AddressSource` is missing before cluster version 1.3. Absent until it is known.
+   * `AddressSource` is missing in a configuration that was stored before the cluster version 1.3.
+   * Absent until it is known.
    */
   readonly address?: string;
 }

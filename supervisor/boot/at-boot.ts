@@ -48,7 +48,7 @@ export async function startAtBoot(
 ): Promise<boolean> {
   const systemd = new Systemd();
   const isNew = systemd.findUnit(data.path) === undefined;
-  const unit = writeUnit(systemd, data, start.settings, start.coords);
+  const unit = writeUnit(systemd, data, start.coords);
   reporter.success('at boot', join(systemd.directory, unit));
   const variables = renderEnvironment(process.env).match(/^MESOZOO_\w+/gm);
   if (variables !== null)
@@ -77,7 +77,6 @@ export async function startAtBoot(
     if (isActive(systemd, unit)) throw error;
     writeSettingsFile(data, start.saved);
     if (isNew) removeUnit(data);
-    else writeUnit(systemd, data, start.saved);
     throw error;
   }
   reporter.success('running', data.readProcesses().natsUrl);
@@ -148,12 +147,7 @@ export function readUnitArguments(data: DataDirectory): string[] {
 }
 
 /** Returns the name of the unit. */
-function writeUnit(
-  systemd: Systemd,
-  data: DataDirectory,
-  settings: Settings,
-  coords?: number,
-): string {
+function writeUnit(systemd: Systemd, data: DataDirectory, coords?: number): string {
   if (which('systemctl') === undefined)
     throw new MesozooError(
       'MISSING_PROGRAM',
@@ -168,7 +162,7 @@ function writeUnit(
   // Refuses the data of another release before that release's unit is replaced.
   data.readCluster();
   const environmentFile = data.resolve(ENVIRONMENT_FILE);
-  const command = [program, ...buildUpArguments(data, settings)] as const;
+  const command = [program, ...buildUpArguments(data)] as const;
   const unit = systemd.findUnit(data.path) ?? findFreeUnitName(systemd.directory);
   const text = renderUnit({
     name: unit,

@@ -53,7 +53,7 @@ const settings = {
   zooCfg: z.string().min(1).optional(),
   isolation: z.enum(['auto', 'required', 'none']).optional(),
   dockerSocket: z.string().min(1).optional(),
-  /** Has no effect, but is kept for a rollback to release 1.2. */
+  /** Has no effect. Options are stable, and settings and units from release 1.2 may still have it. */
   containerMounts: z.string().min(1).optional(),
   healthCheck: healthCheck.optional(),
   agentRemoveSeconds: integerOption(1, 31_536_000).optional(),

@@ -2,15 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { createClusterRecord, DataDirectory } from './data-directory.ts';
+import { DataDirectory } from './data-directory.ts';
 import { isEmpty } from './replacement.ts';
-import {
-  buildUpArguments,
-  changeSettings,
-  readSettingsFile,
-  SETTINGS_FILE,
-  writeSettingsFile,
-} from './settings.ts';
+import { changeSettings, readSettingsFile, SETTINGS_FILE, writeSettingsFile } from './settings.ts';
 
 let data: DataDirectory;
 beforeEach(() => {
@@ -49,11 +43,4 @@ test.each([
   data.writeText(SETTINGS_FILE, text);
   const pattern = `^(?!.*hidden)${data.resolve(SETTINGS_FILE)} is invalid .*${reason}.*correct it`;
   expect(() => readSettingsFile(data)).toThrow(new RegExp(pattern));
-});
-
-test('an unattended start has the settings as options only while a rollback is possible', () => {
-  data.write('cluster.json', { ...createClusterRecord([1]), version: '1.2.0' });
-  expect(buildUpArguments(data, { portOffset: 100 }).slice(-2)).toEqual(['--port-offset', '100']);
-  data.raiseVersion('1.3.0');
-  expect(buildUpArguments(data, { portOffset: 100 })).not.toContain('--port-offset');
 });

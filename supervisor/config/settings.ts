@@ -6,7 +6,6 @@ import { resolve } from 'node:path';
 import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
-import { isOlderRelease } from '#runtime/process/version.ts';
 import { HOSTNAME_FILE, readOwner } from '../core/default-data.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { parseUpOptions, type RawOptions, settingKeys, toOptionName } from './options.ts';
@@ -18,8 +17,6 @@ export type Settings = RawOptions;
 
 const settingsFile = z.record(z.string(), z.union([z.string(), z.number()]));
 const PATH_KEYS = ['zooCfg', 'credentials', 'dockerSocket', 'healthCheck'];
-/** The settings that release 1.2 would refuse as options of `up`. */
-const KEYS_SINCE_1_3 = ['address'];
 
 /** Returns undefined if there is no file. Throws WRONG_DATA_DIRECTORY. */
 export function readSettingsFile(data: DataDirectory): Settings | undefined {
@@ -35,7 +32,7 @@ export function readSettingsFile(data: DataDirectory): Settings | undefined {
     const reason = isMalformed ? 'expected a JSON object of strings and numbers' : error.message;
     throw new MesozooError(
       'WRONG_DATA_DIRECTORY',
-      `${path} is invalid (${reason}): correct it, or replace its content with {} and give "mesozoo up" all options again`,
+      `${path} is invalid (${reason}): correct it, or delete it and give "mesozoo up" all options again`,
     );
   }
 }
@@ -90,15 +87,7 @@ export function formatArguments(options: RawOptions): string[] {
   );
 }
 
-/** Whether release 1.2, which reads no settings, may have run the directory or may run it again. */
-export function admitsPreviousRelease(data: DataDirectory): boolean {
-  const cluster = data.readCluster();
-  return cluster !== undefined && isOlderRelease(cluster.version, '1.3.0');
-}
-
-/** Builds the arguments of an unattended `mesozoo up`. They repeat the settings only for a rollback. */
-export function buildUpArguments(data: DataDirectory, settings: Settings): string[] {
-  const known = Object.entries(settings).filter(([key]) => !KEYS_SINCE_1_3.includes(key));
-  const repeated = admitsPreviousRelease(data) ? formatArguments(Object.fromEntries(known)) : [];
-  return ['up', '--data', data.path, '--no-example', '--no-link', ...repeated];
+/** Builds the arguments of an unattended `mesozoo up`, which takes its settings from the file. */
+export function buildUpArguments(data: DataDirectory): string[] {
+  return ['up', '--data', data.path, '--no-example', '--no-link'];
 }

@@ -27,7 +27,8 @@ export function findDefaultData(workingDirectory = '.'): string {
   }
   // Another account's directory, such as a trial in the home where sudo runs, must not hide root's.
   if (!isPackage() || (hasLocal && lstatSync(local).uid === 0)) return local;
-  // Release 1.2 kept a first host's data in the working directory, which usually was the home.
+  // Release 1.2 kept a first host's data in the working directory, which usually was the home, and
+  // no upgrade moves them.
   const inHomes = [getHomeDirectory(), '/root'].map((home) => join(home, DEFAULT_DATA_DIRECTORY));
   const hasHost = (path: string) =>
     ['cluster.json', 'host.json'].some((name) => existsSync(join(path, name))) &&
@@ -62,7 +63,7 @@ export function listJoinedData(): string[] {
     .filter((path) => ['host.json', 'tls'].every((name) => existsSync(join(path, name))));
 }
 
-/** Ignores the directory's name, which has no host in release 1.2, and the old one after a renaming. */
+/** Ignores the directory's name, which has no host if release 1.2 created it, and the old one after a renaming. */
 function findJoinedData(): string | undefined {
   return listJoinedData().find((path) => findOtherHost(path) === undefined);
 }

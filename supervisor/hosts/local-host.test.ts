@@ -37,7 +37,6 @@ test.each([[['first', 'second']], [['second']]])(
         clusterId: '0123456789abcdef',
         coords: [],
         masters: 1,
-        options: {},
         account: 'anna',
       },
     };

@@ -1,9 +1,6 @@
 /** Combines the saved settings, the options of a command, and what a multi-host cluster has fixed. */
-import { statSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { readUnitArguments } from '../boot/at-boot.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
-import { readSavedNats } from '../config/external-nats.ts';
 import {
   parseUpOptions,
   type RawOptions,
@@ -11,46 +8,16 @@ import {
   toOptionName,
   type UpOptions,
 } from '../config/options.ts';
-import {
-  admitsPreviousRelease,
-  pickSettings,
-  readSettingsFile,
-  type Settings,
-} from '../config/settings.ts';
-import { EXTERNAL_NATS_FILE } from '../core/paths.ts';
+import { readSettingsFile, type Settings } from '../config/settings.ts';
 import { readEnrollment } from './model/enrollment.ts';
 
 /** Throws WRONG_DATA_DIRECTORY. */
 export function readSettings(data: DataDirectory): Settings {
-  return readSettingsFile(data) ?? readPreviousSettings(data);
+  return readSettingsFile(data) ?? {};
 }
 
 export function readSavedAddress(data: DataDirectory): string | undefined {
   return readSettings(data).address as string | undefined;
-}
-
-/** Release 1.2 has not recorded whether an operator wrote the address, so it counts as written. */
-export function readEnrolledOptions(data: DataDirectory): Record<string, unknown> {
-  const local = readEnrollment(data);
-  return { ...local?.joined?.options, address: local?.hasLeft ? undefined : local?.address };
-}
-
-/** Collects what release 1.2 has remembered in `host.json`, the saved login and the unit. */
-export function readPreviousSettings(data: DataDirectory): Settings {
-  const options = readEnrolledOptions(data);
-  const getWrittenMs = (name: string) =>
-    statSync(data.resolve(name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  // That release kept the login after a start with its own server, which writes to `nats/`.
-  if (admitsPreviousRelease(data) && getWrittenMs(EXTERNAL_NATS_FILE) > getWrittenMs('nats'))
-    options.nats = readSavedNats(data)?.client.url;
-  const words = readUnitArguments(data).flatMap(
-    (word) => /^(--[\w-]+)=(.*)/.exec(word)?.slice(1) ?? word,
-  );
-  for (const key of settingKeys) {
-    const index = words.lastIndexOf(`--${toOptionName(key)}`);
-    if (index >= 0) options[key] = words[index + 1];
-  }
-  return pickSettings(options);
 }
 
 /**

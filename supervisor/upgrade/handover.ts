@@ -14,8 +14,8 @@ export interface Handover {
   readonly fallback?: string | undefined;
   /** Set on that return: why the other release has failed. */
   readonly error?: string;
-  /** Those of the running children, whatever the file has by now. Release 1.2 passes arguments. */
-  readonly settings?: Settings;
+  /** Those of the running children, whatever the file has by now. */
+  readonly settings: Settings;
 }
 
 const VARIABLE = 'MESOZOO_HANDOVER';

@@ -172,7 +172,7 @@ export class HostUpgrader {
     const { data, settings, stopping } = this.deps;
     data.write(OUTCOME_FILE, { orderId, error: 'the supervisor was stopped during its restart' });
     stopping.throwIfAborted();
-    return handOver(root, buildUpArguments(data, settings), {
+    return handOver(root, buildUpArguments(data), {
       settings,
       orderId,
       timeoutMs,

@@ -49,7 +49,7 @@ function createCluster(rollout: object = { state: 'upgraded', target }) {
   });
   const store = {
     read: async () => registry,
-    readClusterVersion: async () => (steps.includes('raise') ? LATEST_CLUSTER_VERSION : '1.2'),
+    readClusterVersion: async () => (steps.includes('raise') ? LATEST_CLUSTER_VERSION : '1.3'),
     raiseClusterVersion: async () => void steps.push('raise'),
     async update(change: (registry: HostRegistry) => HostRegistry) {
       // Twice, as after a lost reply.
@@ -142,7 +142,7 @@ test('the next minor release must wait until this one is finalized', async () =>
 
 test('a cluster that the previous release has not finalized is refused before anything is staged', async () => {
   const upgrader = createCluster({ state: 'idle' }).connect();
-  upgrader.store.readClusterVersion = async () => '1.1';
+  upgrader.store.readClusterVersion = async () => '1.2';
   await expect(upgradeCluster(upgrader, 'unread.tgz')).rejects.toThrow('finalize" first');
 });
 

@@ -15,7 +15,9 @@ const root = resolve(import.meta.dirname, '../..');
  * This is no parser: it recognizes a comment only at the start of a line.
  */
 function countCodeLines(path: string, text: string): number {
-  const comments = /\.(pl|py|sh)$/.test(path) ? /^[ \t]*#.*/gm : /^[ \t]*(\/\/.*|\/\*[\s\S]*?\*\/)/gm;
+  const comments = /\.(pl|py|sh)$/.test(path)
+    ? /^[ \t]*#.*/gm
+    : /^[ \t]*(\/\/.*|\/\*[\s\S]*?\*\/)/gm;
   return text
     .replace(comments, '')
     .split('\n')

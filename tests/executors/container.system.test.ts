@@ -1,5 +1,4 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -162,25 +161,6 @@ describe('the container executor', () => {
       },
     });
     expect(stdout).toMatch(/^CapEff:\s0+\nNoNewPrivs:\s1\n$/);
-  });
-
-  it('unmounts what an agent of release 1.2 has staged for a container', async () => {
-    const running = await at.start(WAIT);
-    at.agent.processes.close();
-    const stagedMounts = join(at.rootDirectory, 'staged');
-    mkdirSync(join(stagedMounts, '0'), { recursive: true });
-    writeFileSync(join(at.directory, 'file'), 'kept');
-    execFileSync('mount', ['--rbind', at.directory, join(stagedMounts, '0')]);
-    const path = at.agent.getPath(running.task, '../container/created');
-    writeFileSync(
-      path,
-      JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), stagedMounts }),
-    );
-    at.agent.open();
-    const { ended } = at.agent.adopt(running);
-    at.release(running);
-    expect(await ended).toMatchObject({ exitCode: 0 });
-    expect([existsSync(stagedMounts), at.read('file')]).toEqual([false, 'kept']);
   });
 
   it("removes its own orphans, and not another agent's containers", async () => {

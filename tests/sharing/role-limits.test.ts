@@ -2,7 +2,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { toCgroupLimits } from '#actors/agent/launch/cgroup-limits.ts';
 import { ServiceCluster } from '#actors/framework/services/testing/service-cluster.ts';
-import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 
 let world: ServiceCluster;
@@ -178,23 +177,4 @@ test('a retry, a plan and a gang get the present default memory, and a service n
   expect(() => submit({ gang: { ranks: 2 } })).toThrow('gang: ');
   world.deploy({ count: 1, resources: { cpus: 0.1, ports: 1 } });
   expect(toCgroupLimits(world.started[0]!.launch.info).memMiBMax).toBeUndefined();
-});
-
-test('the features of 1.3 are refused until the upgrade is finalized', () => {
-  const cluster = new SmallCluster('1.2');
-  cluster.lead(cluster.master('m1'));
-  const role = { role: 'lab', memMiBPerCpuDefault: 100 };
-  expect(cluster.refusal('role.set', role).code).toBe('NOT_FINALIZED');
-  expect(cluster.refusal('role.apply', { roles: [role] }).code).toBe('NOT_FINALIZED');
-  for (const parameter of [
-    { key: 'tty', value: 'true' },
-    { key: 'volume', value: '/a:/a:ro,z' },
-  ]) {
-    const request = { name: 'web', image: 'app', container: { parameters: [parameter] } };
-    expect(cluster.refusal('task.submit', request).code).toBe('NOT_FINALIZED');
-    expect(cluster.refusal('service.apply', request).code).toBe('NOT_FINALIZED');
-  }
-  expect(cluster.refusal('host.trust', { name: 'a', trustAccounts: true }).code).toBe(
-    'NOT_FINALIZED',
-  );
 });

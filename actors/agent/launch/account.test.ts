@@ -29,7 +29,6 @@ it.each([
 it.each([
   [root, { owner: 'anna', mayUseDocker: true }, true],
   [root, { owner: 'anna', mayUseDocker: false }, false],
-  // As a master of release 1.2 sends it.
   [root, { owner: 'anna' }, false],
   [undefined, { owner: 'anna' }, false],
   [anna, { owner: 'anna' }, true],

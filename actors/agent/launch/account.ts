@@ -31,7 +31,7 @@ export function withAccount(
       // With this reason, masters of every release queue the task again without counting the attempt.
       state: 'TASK_LOST',
       reason: 'REASON_INSUFFICIENT_RESOURCES',
-      message: `It never ran: the master has not confirmed that ${owner} may run images, which needs "mesozoo grant ${owner} docker" and a leading master of release 1.3 or later`,
+      message: `It never ran: the master has not confirmed that ${owner} may run images, which needs "mesozoo grant ${owner} docker"`,
     };
   const user = command?.user ?? frameworkAccount ?? ownerAccount;
   if (user === undefined || command === undefined) return task;

@@ -165,7 +165,7 @@ export class DeviceAllocator {
   private listUncountedModels(own: readonly Gpu[]): Resources[] {
     return [...this.deps.attempts.live()].flatMap(({ task, resources }) => {
       if (!task?.gpus?.assigned.length) return [];
-      // A checkpoint of release 1.1 has no models.
+      // A task that has run since release 1.1 has no models in its checkpoint.
       const devices = own.filter((gpu) => task.gpus!.assigned.some((one) => isSameGpu(one, gpu)));
       const held = { ...toGpuResources(devices, own), gpus: 0 };
       return subtractResources(held, intersectResources(held, resources));

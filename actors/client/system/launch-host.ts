@@ -127,8 +127,6 @@ export interface LaunchListener {
   onStatus(status: TaskStatus, revocation?: Revocation): void;
   /** Returns undefined for a task of a service. */
   findBatchTask(attemptId: AttemptId): BatchTask | undefined;
-  /** The attempt's agent is of release 1.2, and restarts. */
-  onOldAgentRestart(attemptId: AttemptId): void;
   /** The next commit must include the launch's record. */
   persist(attemptId: AttemptId): void;
 }

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { FakeStorage } from '../../testing/fake-storage.ts';
 import { ballot, bootstrap, member, openLog, slot } from '../testing/open-log.ts';
-import { encodeEntry } from '../znodes/codec/entry-codec.ts';
 import { BOOTSTRAP_FILE, encodeBootstrap, saveIdentity } from './identity.ts';
 
 const bootstrapFile = { clusterId: 'founded', members: [1, 2, 3].map(member) };
@@ -94,19 +93,16 @@ describe('the disk of an earlier release', () => {
   }
   const withoutBallot = Uint8Array.of(1, 0, 0);
 
-  it.each([undefined, '1.1'])('is refused unchanged with the cluster version %s', (version) => {
+  it.each([undefined, '1.2'])('is refused unchanged with the cluster version %s', (version) => {
     const storage = createDisk(version, withoutBallot);
     const readFiles = () => names(storage).map((name) => Buffer.from(storage.read(name)));
     const before = readFiles();
-    expect(() => openLog(storage)).toThrow('upgrades only from 1.2');
+    expect(() => openLog(storage)).toThrow('upgrades only from 1.3');
     storage.settle();
     expect(readFiles()).toEqual(before);
   });
 
-  it.each([
-    ['finalized', '1.2', withoutBallot],
-    ['only just created', undefined, encodeEntry(0, [], ballot(257))],
-  ])('is read if release 1.2 has %s it', (_, version, entry) => {
-    expect(openLog(createDisk(version, entry)).recovered.accepted).toHaveLength(1);
+  it('is read, with its old entries, if release 1.3 has finalized it', () => {
+    expect(openLog(createDisk('1.3', withoutBallot)).recovered.accepted).toHaveLength(1);
   });
 });

@@ -43,7 +43,7 @@ export interface Identity {
    */
   readonly configuration: Configuration;
   readonly log: LogExtent;
-  /** Keeps older releases off this disk. Release 1.2 omits it until the member has applied one. */
+  /** Keeps older releases off this disk. Only a disk that is too old to be upgraded lacks it. */
   readonly clusterVersion?: string | undefined;
 }
 

@@ -10,7 +10,7 @@
 import {
   assertUpgradable,
   decodeClusterVersion,
-  OLDEST_CLUSTER_VERSION,
+  isOlderMinorRelease,
 } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type Ballot, type MemberId, NO_BALLOT, NO_SLOT, type Slot } from '#protocol/core/ids.ts';
@@ -18,7 +18,6 @@ import type { Configuration } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import type { Recovered } from '../paxos/model/contract.ts';
-import { decodeEntry } from '../znodes/codec/entry-codec.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
 import { runAtOnce } from '../znodes/model/steps.ts';
 import { toImage } from '../znodes/state-machine.ts';
@@ -73,8 +72,7 @@ export function openData(options: OpenOptions): OpenedData {
   const { storage, log } = options;
   const { identity: found, isNew, hasBootstrapFile, lost: identityLost } = findIdentity(options);
   const snapshot = restoreNewest(options, found.configuration);
-  const version = found.clusterVersion ?? inferClusterVersion(storage, found, snapshot.state);
-  assertUpgradable(version, "the coord's data directory");
+  assertUpgradable(findClusterVersion(found, snapshot.state), "the coord's data directory");
   removePartialSnapshot(storage);
   const content = readLog(storage, found.log);
   const contiguousEnd = contiguousUpTo(snapshot.slot, content);
@@ -127,20 +125,16 @@ export function openData(options: OpenOptions): OpenedData {
   };
 }
 
-/** An identity without a cluster version is that of release 1.0, or a new one of a later release. */
-function inferClusterVersion(storage: Storage, identity: Identity, snapshot: ZnodeState): string {
-  const root = toImage(snapshot).tree.find(treePaths.root);
-  if (root !== undefined) return decodeClusterVersion(root.data);
-  const readOnly = {
-    list: () => storage.list(),
-    read: (name: string) => storage.read(name),
-    remove: () => undefined,
-    truncate: () => undefined,
-  };
-  const lacksBallots = [...readLog(readOnly, identity.log).accepted.values()].some(
-    ({ value }) => value.kind === 'entry' && decodeEntry(value.bytes).ballot === NO_BALLOT,
-  );
-  return lacksBallots ? '1.0' : OLDEST_CLUSTER_VERSION;
+/**
+ * Returns the later of the identity's and the snapshot's cluster version. A restore or recovery
+ * gives each disk the oldest version that its release supports, and only a running coord raises it.
+ * By the identity alone, a finalized cluster that the previous release has restored and not yet
+ * started would be refused.
+ */
+function findClusterVersion(identity: Identity, snapshot: ZnodeState): string {
+  const inSnapshot = decodeClusterVersion(toImage(snapshot).tree.find(treePaths.root)?.data);
+  const { clusterVersion = inSnapshot } = identity;
+  return isOlderMinorRelease(clusterVersion, inSnapshot) ? inSnapshot : clusterVersion;
 }
 
 interface FoundIdentity {

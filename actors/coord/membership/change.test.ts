@@ -141,11 +141,10 @@ describe('announced addresses', () => {
   const bare = [1, 2].map((id) => ({ id: id as MemberId, disk: `d${id}` as DiskId }));
 
   it('are adopted as soon as all are known', () => {
-    const better = (of: (id: number) => string | undefined) =>
-      withAddresses({ members: bare }, of, false);
+    const better = (of: (id: number) => string | undefined) => withAddresses({ members: bare }, of);
     expect(better((id) => (id === 1 ? 'a:1:1;a:1' : undefined))).toBeUndefined();
     expect(better((id) => `a:1:1;a:${id}`)).toEqual({
-      members: bare.map((one) => ({ ...one, address: `a:1:1;a:${one.id}` })),
+      members: bare.map((one) => ({ ...one, address: `a:1:1;a:${one.id};reconfig` })),
     });
   });
 
@@ -165,16 +164,16 @@ describe('announced addresses', () => {
     ['a:2888:3888;127.0.0.1:2181', undefined, 'a:2888:3888;127.0.0.1:2181;guess'],
     ['a:2888:3888;0.0.0.0:2181', GUESS, 'a:2888:3888;0.0.0.0:2181;reconfig'],
   ])('change %s, given %s, to %s', (known, announced, expected) => {
-    const updated = withAddresses({ members: [member(1, known)] }, () => announced, true);
+    const updated = withAddresses({ members: [member(1, known)] }, () => announced);
     expect(updated?.members[0]?.address).toBe(expected);
   });
 
   it('are also adopted for observers, which need not be connected', () => {
     const servers = { members: [member(1)], observers: [observer(2), observer(3)] };
     const said = (id: number) => (id === 2 ? 'a:2888:3888;a:2182' : undefined);
-    expect(withAddresses(servers, said, false)).toEqual({
+    expect(withAddresses(servers, said)).toEqual({
       members: [member(1)],
-      observers: [{ ...observer(2), address: 'a:2888:3888;a:2182' }, observer(3)],
+      observers: [{ ...observer(2), address: 'a:2888:3888;a:2182;guess' }, observer(3)],
     });
   });
 });

@@ -98,26 +98,20 @@ function rejectDuplicateAddress(
 
 /**
  * Returns the servers with their announced addresses; undefined if nothing changes or an address is
- * still unknown. `hasSources`: the cluster version allows an address to name its source.
+ * still unknown.
  */
 export function withAddresses(
   current: Servers,
   findAddress: (member: MemberId) => string | undefined,
-  hasSources: boolean,
 ): Servers | undefined {
   const updated = mapAddresses(current, ({ id, address: known }) => {
     const announced = findAddress(id);
     const address = known && announced ? chooseAddress(known, announced) : (known ?? announced);
-    return address && hasSources ? addSource(address) : address;
+    return address && addSource(address);
   });
   const all = [...updated.members, ...(updated.observers ?? [])];
   if (all.some(({ address }) => address === undefined)) return undefined;
   return sameServers(current, updated) ? undefined : updated;
-}
-
-/** Returns the servers as release 1.2 stores them. */
-export function withoutSources(servers: Servers): Servers {
-  return mapAddresses(servers, ({ address }) => address?.split(';', 2).join(';'));
 }
 
 function mapAddresses(
@@ -138,7 +132,10 @@ function chooseAddress(known: string, announced: string): string {
   return getSource(known) === 'zooCfg' || getSource(announced) === 'zooCfg' ? announced : known;
 }
 
-/** The form of a coord's or supervisor's guess. Release 1.2 has stored nothing else to tell it by. */
+/**
+ * The form of a coord's or supervisor's guess. A configuration from before the cluster version 1.3
+ * names no sources, and stays in the log and in snapshots, so its guesses are told by this form.
+ */
 const GUESSED_ADDRESS = /^(.+):2888:3888;(\1|127\.0\.0\.1):\d+$/;
 
 function getSource(address: string): AddressSource {

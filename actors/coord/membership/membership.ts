@@ -19,7 +19,7 @@ import type {
   ReconfigRequest,
 } from '../peers/peer-messages.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
-import { type MembershipChange, withAddresses, withoutSources } from './change.ts';
+import { type MembershipChange, withAddresses } from './change.ts';
 import { PresenceTable } from './presence.ts';
 import { LAG_SLOTS_MAX, validateReconfig } from './validation.ts';
 
@@ -27,10 +27,7 @@ export interface MembershipManagerDeps {
   readonly member: MemberId;
   readonly disk: DiskId;
   /** In the form of `QuorumMember.address`; empty if the ZooKeeper port is disabled. */
-  readonly guessedAddress: string;
-  readonly zooCfgAddress: string | undefined;
-  /** Whether the feature `addressSources` is enabled. Undefined until this member has caught up. */
-  readonly hasSources: () => boolean | undefined;
+  readonly address: string;
   /** Makes request ids unique across restarts. */
   readonly runId: string;
   readonly clock: Clock;
@@ -85,7 +82,6 @@ export class MembershipManager {
    * stored.
    */
   private unannouncedSlot: Slot | undefined;
-  private announcedAddress = '';
   private unsent: Announcement | undefined;
 
   constructor(deps: MembershipManagerDeps) {
@@ -101,8 +97,7 @@ export class MembershipManager {
   housekeep(nowMs: number, isQuiescent: boolean): void {
     const { member, paxos } = this.deps;
     this.evictSilentMembers(nowMs);
-    const isAnnounced = this.announcedAddress === this.address;
-    if (isQuiescent && isAnnounced && paxos.status().role !== 'observing')
+    if (isQuiescent && paxos.status().role !== 'observing')
       this.presenceTable.renew(member, nowMs, 0);
     else this.announce(nowMs);
     this.completeRequests(nowMs);
@@ -192,16 +187,8 @@ export class MembershipManager {
       evictStalledMember(silent);
   }
 
-  private get address(): string {
-    const { guessedAddress, zooCfgAddress, hasSources } = this.deps;
-    if (zooCfgAddress === undefined || hasSources() === false) return guessedAddress;
-    return hasSources() ? zooCfgAddress : '';
-  }
-
   private announce(nowMs: number): void {
-    const { member: from, disk, paxos } = this.deps;
-    const { address } = this;
-    this.announcedAddress = address;
+    const { member: from, disk, address, paxos } = this.deps;
     const { storedUpTo } = paxos.status();
     this.presenceTable.record({ from, disk, address, storedUpTo }, nowMs);
     this.unsent = { type: 'announcement', from, disk, address, storedUpTo };
@@ -210,12 +197,11 @@ export class MembershipManager {
 
   /** The leader proposes the members' client addresses as soon as it knows all of them. */
   private publishAddresses(nowMs: number): void {
-    const { paxos, clock, log, hasSources } = this.deps;
+    const { paxos, clock, log } = this.deps;
     if (!this.mayPropose()) return;
     const updated = withAddresses(
       paxos.status().configuration,
       (id) => this.presenceTable.find(id, nowMs)?.address || undefined,
-      hasSources() === true,
     );
     if (updated === undefined) return;
     log.info('proposing member addresses', { ...updated });
@@ -321,7 +307,7 @@ export class MembershipManager {
 
   /** Proposes or rejects the request. Returns false if it has to wait. */
   private decide(message: ReconfigRequest): boolean {
-    const { paxos, tree, log, clock, hasSources } = this.deps;
+    const { paxos, tree, log, clock } = this.deps;
     const { role, isReconfiguring } = paxos.status();
     if (role !== 'leading') {
       // The sender asks again, and this member may lead by then.
@@ -335,14 +321,13 @@ export class MembershipManager {
     }
     if (tree().slot < message.after || !this.mayPropose()) return false;
     try {
-      const requested = validateReconfig(
+      const servers = validateReconfig(
         message,
         paxos.status(),
         tree(),
         this.presenceTable,
         clock.monotonicMs(),
       );
-      const servers = hasSources() ? requested : withoutSources(requested);
       log.info('members proposed', { ...servers, request: message.request });
       const wallMs = Math.floor(clock.wallMs());
       this.propose({ ...servers, wallMs, request: message.request });
@@ -358,10 +343,10 @@ export class MembershipManager {
    * flight.
    */
   private mayPropose(): boolean {
-    const { paxos, tree, hasSources } = this.deps;
+    const { paxos, tree } = this.deps;
     const { role, isReconfiguring, configuration } = paxos.status();
     if (role !== 'leading' || isReconfiguring || paxos.freeSlots() === 0) return false;
-    return sameServers(tree().configuration, configuration) && hasSources() !== undefined;
+    return sameServers(tree().configuration, configuration);
   }
 
   private propose(configuration: Configuration): void {

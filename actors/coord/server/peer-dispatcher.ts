@@ -1,6 +1,5 @@
 /** Decodes messages from peers and dispatches each to the component that handles it. */
 
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import type { Delivery } from '../../ports/actor.ts';
@@ -86,7 +85,10 @@ export class PeerDispatcher {
 
   /** A malformed message, or one of another protocol version, is logged and dropped. */
   receive(delivery: Delivery): void {
-    if (delivery.sender === undefined && !this.admitUnnamedPeer()) return;
+    if (delivery.sender === undefined) {
+      this.ignoreUnnamedPeer();
+      return;
+    }
     const payload = this.fragments.receive(delivery.payload);
     if (payload === undefined) return;
     try {
@@ -99,15 +101,13 @@ export class PeerDispatcher {
     }
   }
 
-  /** A coord that names no cluster is of release 1.2, so it is no member after the upgrade. */
-  private admitUnnamedPeer(): boolean {
-    const { clusterVersion } = this.components.log.identity;
-    if (clusterVersion === undefined || !isFeatureEnabled('namedSenders', clusterVersion))
-      return true;
-    if (!this.hasIgnoredUnnamedPeer)
-      this.ports.log.warn('ignoring a coord of an earlier release', { clusterVersion });
+  /**
+   * Every member names its cluster (decision 133). A coord that does not is of release 1.2 or older,
+   * and may belong to a second cluster in this NATS account, whose votes would destroy this quorum.
+   */
+  private ignoreUnnamedPeer(): void {
+    if (!this.hasIgnoredUnnamedPeer) this.ports.log.warn('ignoring a coord of an earlier release');
     this.hasIgnoredUnnamedPeer = true;
-    return false;
   }
 
   private receiveQuorumMessage(message: QuorumMessage): void {

@@ -24,9 +24,9 @@ const SYSTEM_PATHS: readonly string[] = [
   treePaths.frameworks,
 ];
 
-/** Returns the version that this member has applied, or `ifMissing` before the system znodes exist. */
-export function readClusterVersion(state: ZnodeState, ifMissing = OLDEST_CLUSTER_VERSION): string {
-  if (state.exists(treePaths.root) === undefined) return ifMissing;
+/** Returns the version that this member has applied, or the oldest before the system znodes exist. */
+export function readClusterVersion(state: ZnodeState): string {
+  if (state.exists(treePaths.root) === undefined) return OLDEST_CLUSTER_VERSION;
   const found = decodeClusterVersion(state.view(treePaths.root, [superIdentity]).data);
   // A coord must keep serving after a wrong write by hand, so that it can be corrected.
   return CLUSTER_VERSION_PATTERN.test(found) ? found : OLDEST_CLUSTER_VERSION;

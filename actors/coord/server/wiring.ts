@@ -1,6 +1,5 @@
 /** Wiring: constructs the components of a coord and connects them. */
 
-import { isFeatureEnabled, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { computeMessageBytesMax } from '#protocol/nats/payload-sizes.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
@@ -45,7 +44,6 @@ import type { Components } from './components.ts';
 import { collectCoordMetrics, createProbes } from './monitoring.ts';
 import type { CoordOptions, CoordPorts } from './options.ts';
 import { formatZooCfgAddress, guessOwnAddress } from './own-address.ts';
-import { readClusterVersion } from './system-tree.ts';
 
 export interface WiringDeps {
   readonly ports: CoordPorts;
@@ -148,15 +146,8 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     clock,
     log: logger,
     paxos,
-    guessedAddress: zookeeper === undefined ? '' : guessOwnAddress(zookeeper),
-    zooCfgAddress: zookeeper && formatZooCfgAddress(zookeeper),
-    hasSources: () =>
-      memberSession.isOpen
-        ? isFeatureEnabled(
-            'addressSources',
-            readClusterVersion(tree(), options.initialClusterVersion ?? LATEST_CLUSTER_VERSION),
-          )
-        : undefined,
+    address:
+      zookeeper === undefined ? '' : (formatZooCfgAddress(zookeeper) ?? guessOwnAddress(zookeeper)),
     tree,
     send: (to, message) => peers.send(to, message),
     evictStalledMember: (silent) => peers.evictStalledMember(silent, member),

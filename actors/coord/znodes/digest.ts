@@ -26,7 +26,7 @@ export function computeDigest(
   hasher.begin(8);
   hasher.number(slot);
   hasher.number(zxid);
-  // A tree without a ballot has the digest that release 1.2 computes.
+  // A tree from before the cluster version 1.2 has no ballot. All releases must agree on its digest.
   if (ballot !== NO_BALLOT) hasher.number(ballot);
   hasher.number(tree.size);
   hasher.word(nodes.high);

@@ -55,9 +55,6 @@ export class DuplicateDetector {
     const agent = this.deps.agents.get(agentId);
     if (agent?.info === undefined) return !this.awaitsOriginal(message, agent);
     if (agent.incarnation === incarnation || !isConnected(agent)) return true;
-    // An upgrade from release 1.2, or a rollback to it.
-    if (agent.incarnation === undefined) return true;
-    if (incarnation === undefined && info.ip === agent.info.ip) return true;
     const newcomer = { incarnation: incarnation ?? '', location: formatLocation(info) };
     this.deps.messenger.send(agentId, { type: 'challenge', newcomer });
     return false;

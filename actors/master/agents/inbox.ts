@@ -204,9 +204,6 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
     presence: (message, agent) => deps.joinedHosts.updatePresence(agent, message),
     leaving: ({ restarts }, agent) => {
       if (restarts) directories.onAgentRestart();
-      if (restarts && agent.info?.version.startsWith('1.2.'))
-        for (const launch of [...agent.attempts.values()])
-          launch.framework.launchOwner.onOldAgentRestart?.(launch);
       liveness.onLeaving(agent, restarts);
     },
     outputRead: (message) => relay.onReply(message),

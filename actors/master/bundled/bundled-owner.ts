@@ -200,10 +200,6 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     return this.kernel.agents.listFaulty().some(({ id }) => id === agentId);
   }
 
-  onOldAgentRestart({ attemptId }: Launch): void {
-    this.listener.onOldAgentRestart(attemptId);
-  }
-
   findBatchTask({ attemptId }: Launch): BatchTask | undefined {
     return this.listener.findBatchTask(attemptId);
   }

@@ -167,13 +167,3 @@ describe('after a failover', () => {
     });
   });
 });
-
-test('a launch znode that release 1.2 has not converted stops the master, and stays', () => {
-  const { master, runTask } = start();
-  const path = `${LAUNCHES}${cluster.attempt(runTask())}`;
-  cluster.coord.write('create', { path, data: '{}' });
-  const writes = recordWrites();
-  expect(() => cluster.failOver(master)).toThrow('did not happen');
-  expect(String(cluster.crashes.splice(0))).toContain('run the masters of release 1.2');
-  expect(writes).toEqual([]);
-});

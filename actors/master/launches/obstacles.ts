@@ -143,7 +143,7 @@ export class ObstacleTracker implements LaunchObstacles {
   query(requestId: string, agentId: AgentId, markerFile?: string): void {
     const request = this.requests.get(requestId);
     if (request === undefined) return;
-    // An agent of release 1.2 requires a path.
+    // The message requires a path, even for a prerequisite that has none, such as an account.
     const { kind, account, path = '' } = request.entry.prerequisite;
     const message = { type: 'probeDirectory', requestId, kind, account, path, markerFile } as const;
     this.deps.messenger.send(agentId, message);

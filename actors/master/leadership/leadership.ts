@@ -283,7 +283,6 @@ export class Leadership implements ServingLeadership {
       ...this.kernel.skipped.warnings(),
       ...this.bundled.warnings(),
       ...this.missingRoutes.warnings(),
-      ...this.kernel.coords.warnings(),
       ...(this.kernel.options.describeOtherClusters?.() ?? []),
     ];
   }

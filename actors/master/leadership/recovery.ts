@@ -3,7 +3,6 @@
  * launches from the znodes.
  */
 
-import { MesozooError } from '#protocol/core/errors.ts';
 import type { AttemptId, FrameworkId } from '#protocol/core/ids.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
@@ -57,9 +56,9 @@ export class Recovery {
       const node = { ...this.decode(id, data), isCompleted: !hasLaunchesZnode };
       const framework = this.deps.frameworks.recover(id, node);
       recoveredLaunches.attach(framework);
-      if (framework === bundledOwner.framework)
-        reader.children(treePaths.launches(id), (name) => refuseLaunchZnode(id, name));
-      else readLaunches(reader, id, (found) => recoveredLaunches.addFound(found, framework));
+      // The launches of a submitted task are in that task's record.
+      if (framework !== bundledOwner.framework)
+        readLaunches(reader, id, (found) => recoveredLaunches.addFound(found, framework));
     };
     reader.get(treePaths.framework(id), (data) => {
       if (data !== undefined)
@@ -80,14 +79,6 @@ export class Recovery {
       return { info, subscribedAtMs: this.deps.clock.wallMs() };
     }
   }
-}
-
-/** Skipping the launch of a submitted task would run that task again. */
-function refuseLaunchZnode(id: FrameworkId, name: string): never {
-  throw new MesozooError(
-    'UNSUPPORTED_FORMAT',
-    `${treePaths.launches(id)}/${name} is a record of release 1.0: run the masters of release 1.2, which convert it, or delete it if they report a damaged record`,
-  );
 }
 
 /** Reads all launches of a framework, and skips the invalid ones. */

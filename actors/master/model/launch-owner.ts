@@ -32,7 +32,6 @@ export interface LaunchOwner {
   onPromoted?(launch: Launch): void;
   /** Only a batch task waits for its agent longer than the removal timeout. */
   findBatchTask?(launch: Launch): BatchTask | undefined;
-  onOldAgentRestart?(launch: Launch): void;
   /** Makes the change part of the next commit. */
   persist(launch: Launch, change: LaunchChange): void;
 }

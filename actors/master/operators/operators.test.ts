@@ -22,7 +22,6 @@ class Leader {
     const { roles, allocator } = this.master;
     const first = { policy, strict: false };
     this.operators = new Operators({
-      clusterVersion: { current: '1.3' },
       roles,
       maintenance: new MaintenanceStore(),
       allocator,

@@ -19,7 +19,6 @@ export interface OperatorsDeps {
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'usePolicy' | 'fairShare' | 'queries'>;
   /** The configured policy, with which the allocator was created. */
   readonly policy: PolicySetting;
-  readonly clusterVersion: RoleStoreDeps['clusterVersion'];
   readonly ledger?: { readonly loans: RoleStoreDeps['loans'] };
 }
 
@@ -36,7 +35,6 @@ export class Operators {
     this.roles = new RoleStore({
       roles,
       allocator,
-      clusterVersion: deps.clusterVersion,
       loans: deps.ledger?.loans,
       policy: () => this.policy.current.policy,
     });

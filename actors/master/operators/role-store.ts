@@ -4,7 +4,6 @@
  */
 
 import type { PolicyName, RoleReplies, RoleView, SetRole } from '#protocol/cluster/role-api.ts';
-import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { type Quantities, toAmounts } from '#protocol/resources/quantities.ts';
@@ -34,7 +33,6 @@ import {
 export interface RoleStoreDeps {
   readonly roles: Roles;
   readonly allocator: Pick<Allocator, 'settingsChanged' | 'queries'>;
-  readonly clusterVersion: { readonly current: string };
   readonly loans?: Loans | undefined;
   readonly policy: () => PolicyName;
 }
@@ -64,14 +62,10 @@ export class RoleStore {
 
   /**
    * Applies all changes or none. They are validated together, so one role may gain what another
-   * gives up. Throws BAD_REQUEST or NOT_FINALIZED.
+   * gives up. Throws BAD_REQUEST.
    */
   setAll(requests: readonly SetRole[]): void {
     const { roles, allocator } = this.deps;
-    const version = this.deps.clusterVersion.current;
-    const setsMemory = requests.some(({ memMiBPerCpuDefault }) => memMiBPerCpuDefault);
-    if (setsMemory && !isFeatureEnabled('defaultMemory', version))
-      throw refuseFeature('defaultMemory', version, 'memMiBPerCpuDefault');
     const getSettings = (role?: Role) => (role?.isConfigured ? role.settings : undefined);
     const before = new Map(requests.map(({ role }) => [role, getSettings(roles.find(role))]));
     this.enforceRoleLimit([...before.values()].filter((one) => one === undefined).length);

@@ -8,7 +8,6 @@ import {
   type HostRequestName,
   NO_SUPERVISOR,
 } from '#protocol/cluster/host-api.ts';
-import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -28,7 +27,6 @@ const deadlinesMs = {
 
 type Deps = Pick<Ports, 'clock' | 'random' | 'transport'> & {
   readonly subjects: Subjects;
-  readonly clusterVersion: { readonly current: string };
   readonly hosts: HostList;
 };
 
@@ -80,16 +78,9 @@ export class SupervisorRelay {
 
   private forward(
     name: HostRequestName,
-    request: {
-      readonly address?: string;
-      readonly omitsAgents?: true;
-      readonly trustAccounts?: boolean;
-    },
+    request: { readonly address?: string; readonly omitsAgents?: true },
     done: (outcome: Outcome) => void,
   ): void {
-    const { current } = this.deps.clusterVersion;
-    if (request.trustAccounts !== undefined && !isFeatureEnabled('accountTrust', current))
-      throw refuseFeature('accountTrust', current);
     this.requests ??= new RequestMultiplexer(this.deps);
     // Only the supervisors know which host has a given address, so all of them get the request.
     const subject = this.deps.subjects.supervisors(request.address === undefined ? 'any' : 'all');

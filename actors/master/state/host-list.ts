@@ -227,7 +227,7 @@ export class HostList {
   private isOutOfService(name: string): boolean {
     const { maintenance, schedule } = this.deps;
     const record = this.records.get(name);
-    // Release 1.2 has stored nothing else about an agent.
+    // An agent that has been away since release 1.2 has no record, but its drain is still stored.
     if (record === undefined)
       return [...maintenance.all()].some(([agentId]) => getAgentName(agentId) === name);
     return maintenance.get(record.agentId) !== undefined || schedule.isMachineDown(record);

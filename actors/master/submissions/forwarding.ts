@@ -34,7 +34,7 @@ export function* listForwards(
       countBytes(copies[0]!) > transport.maxPayloadBytes - 2 * HEADROOM_BYTES
         ? { payload: payload.subarray(0, 1), isTruncated: true }
         : { payload, messageId, isTruncated };
-    const tally = { position, count: copies.length, isCertain: true, isOverdue: true };
+    const tally = { position, count: copies.length };
     const traces = copies.map(({ trace }) => trace ?? null);
     yield { type: 'missed', ...tally, digest, subject, reply, traces, ...content };
   }

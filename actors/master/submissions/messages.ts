@@ -22,9 +22,6 @@ const messages = {
   missed: {
     position: integer(),
     count: integer(1),
-    /** Always true, and not read: a leader of release 1.2 ignores a message without these two. */
-    isOverdue: optional(flag),
-    isCertain: optional(flag),
     digest: anyText,
     subject: anyText,
     reply: optional(anyText),

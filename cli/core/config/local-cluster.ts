@@ -44,7 +44,7 @@ export function findDefaultContext({ current, contexts }: Config): string | unde
     return host?.name === name ? host : undefined;
   };
   if (current !== undefined) {
-    // Release 1.2 made the context of a join the current one.
+    // Release 1.2 made the context of a join the current one, and no upgrade changes that file.
     const { nats, tls: _, ...login } = contexts[current] ?? {};
     const hasLogin = Object.keys(login).length > 0 || String(nats).includes('@');
     if (hasLogin || getData(current) === undefined || readOwnHost(current)) return current;

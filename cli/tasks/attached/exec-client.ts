@@ -52,7 +52,7 @@ export class ExecClient {
   private readonly offsets = { stdout: 0, stderr: 0 };
   private attachment!: Attachment;
   private size: TerminalSize | undefined;
-  /** Unknown until an agent answers. One of release 1.2 kills the command with its session. */
+  /** Unknown until an agent answers. A command that the agent cannot detach ends with its session. */
   private canResume: boolean | undefined;
   private isInterruptPending = false;
   private isClosed = false;
@@ -112,10 +112,7 @@ export class ExecClient {
     while (resumable && this.canResume !== false && !this.isClosed) {
       const { request } = resumable;
       if ((await probeAgent(connection, attemptId, request.rank ?? 0)) === 'ended') break;
-      // After a rollback, the agent would run the program a second time. Only output proves a start.
-      const hasStarted = this.offsets.stdout + this.offsets.stderr > 0;
-      const repeated = { ...request, ...(hasStarted && { argv: ['false'] }) };
-      const session = await connection.call('task.exec', repeated).catch((error: MesozooError) => {
+      const session = await connection.call('task.exec', request).catch((error: MesozooError) => {
         if (!isTransient(error) && !PASSING_CODES.includes(error.code)) throw error;
       });
       if (this.isClosed) return;

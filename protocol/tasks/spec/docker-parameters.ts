@@ -3,7 +3,6 @@
  * runtime/agent/containers/docker/.
  */
 import { z } from 'zod';
-import { isFeatureEnabled, refuseFeature } from '../../core/cluster-version.ts';
 import { limits } from '../../core/limits.ts';
 
 const PARAMETERS_MAX = 128;
@@ -74,15 +73,6 @@ const valuePatterns = {
 } as const;
 export type ParameterKey = keyof typeof valuePatterns;
 
-const KEYS_SINCE_1_3: readonly ParameterKey[] = [
-  'tty',
-  'interactive',
-  'domainname',
-  'device-cgroup-rule',
-  'uts',
-  'userns',
-];
-
 export const dockerParameters = z
   .array(
     z
@@ -104,18 +94,6 @@ export function parseVolumeParameter(text: string) {
   const words = mode.split(',');
   const options = words.filter((word) => word !== 'ro' && word !== 'rw');
   return { source, target, readOnly: words.includes('ro'), options };
-}
-
-/** Returns the refusal of a parameter that release 1.2 would ignore or misread, as `ro,z` for writable. */
-export function refuseNewParameters(
-  parameters: DockerParameters | undefined,
-  clusterVersion: string,
-) {
-  const found = parameters?.find(({ key, value }) =>
-    key === 'volume' ? !/^r[ow]$/.test(value.split(':')[2] ?? 'rw') : KEYS_SINCE_1_3.includes(key),
-  );
-  if (found === undefined || isFeatureEnabled('dockerParameters', clusterVersion)) return undefined;
-  return refuseFeature('dockerParameters', clusterVersion, `${found.key}=${found.value}`);
 }
 
 /** Returns all values of an option in order. For a single-valued option, the last one wins. */

@@ -15,7 +15,7 @@ import {
 } from '#protocol/core/checks.ts';
 import { tryReadText } from '../../basics/try-read.ts';
 
-/** Makes the agent requeue its tasks and stop. So does SIGUSR2, but not in release 1.2. */
+/** Makes the agent requeue its tasks and stop. So does SIGUSR2. */
 export const REQUEUE_TASKS_SIGNAL = 'SIGPWR';
 /** Makes an agent that shuts down signal its instances at once. Any other process ignores it. */
 export const HURRY_SIGNAL = 'SIGWINCH';

@@ -7,7 +7,7 @@ import { compareByAge, type ProcessStat, readEnvironment, readProc } from './pro
 
 /** Begins the process title of an srun while it passes signals on. */
 export const SRUN_TITLE = 'srun: ';
-/** The title of cli/slurm/steps/launch-task.pl. Before release 1.2 it had no number. */
+/** The title of cli/slurm/steps/launch-task.pl. A step that has run since release 1.1 has no number. */
 const LAUNCHER_TITLE = /^mesozoo-step(?: (\d+))?/;
 
 /** One task of a step. */

@@ -72,7 +72,7 @@ export const buildProofPayload = (secret: string) => Buffer.from(`mesozoo join $
 
 export const hostStatusSchema = z.object({
   state: z.enum(['joined', 'leaving', 'left']),
-  /** The host's address in the registry; null if it has given that up. Release 1.2 sends neither. */
+  /** The host's address in the registry; null if it has given that up. */
   address: hostAddress.nullish(),
   /** Empty for a host that has left. */
   servers: z.array(serverSchema).readonly(),

@@ -92,12 +92,10 @@ export class LoginRelay {
           'UNAVAILABLE',
           `${description}, which cannot log you in now (${cause.message}): try again later`,
         );
-      // A join server of release 1.2 does not know the request.
-      const reason = cause.code === 'BAD_REQUEST' ? 'it issues no login here' : cause.message;
       const server = this.deps.enrollment()!.servers[0]?.address;
       throw new MesozooError(
         'AUTH_FAILED',
-        `${description}, but ${reason}. Run the command there, or log in with: eval "$(ssh ${server} mesozoo whoami --env)"`,
+        `${description}, but ${cause.message}. Run the command there, or log in with: eval "$(ssh ${server} mesozoo whoami --env)"`,
       );
     }
   }

@@ -50,8 +50,6 @@ const enrollmentFile = serverSchema.extend({
       masters: z.int(),
       /** The account that the tasks of the user `local` run as. */
       account: z.string().optional(),
-      /** Where release 1.2 keeps the options of `mesozoo join`. */
-      options: z.record(z.string(), z.unknown()).optional(),
       /** The command line's configuration file that has a context for this cluster. */
       configFile: z.string().optional(),
     })

@@ -29,7 +29,7 @@ export function isReachable({ state, total }: AgentEntry): boolean {
   return state !== 'unreachable' && total !== undefined;
 }
 
-/** The leading master replaces what depends on the agents, unless it runs release 1.2. */
+/** The leading master replaces what depends on the agents. */
 export function buildHostView(host: Host, allAgents: readonly AgentEntry[]): HostView {
   const { name, address, coords, masters, joined, leaving } = host;
   const agents = filterAgentsOnHost(host, allAgents);

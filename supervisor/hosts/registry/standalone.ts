@@ -1,9 +1,7 @@
 /** Lists the first host in the registry before its first invitation, so that masters expect it. */
 import { hostname } from 'node:os';
-import type { CoordClient } from '#actors/client/contract.ts';
 import type { Transport } from '#actors/ports/actor.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
-import { treePaths } from '#protocol/znodes/paths.ts';
 import { createConnection } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
@@ -18,12 +16,10 @@ export interface StandaloneDeps {
   readonly options: Pick<UpOptions, 'masters' | 'agents'>;
   readonly transport: Transport;
   readonly keyring: SecretSource;
-  /** Undefined with an external NATS server. */
-  readonly tree: Pick<CoordClient, 'follow'> | undefined;
 }
 
 export function registerStandalone(deps: StandaloneDeps): Reconciler {
-  const { data, options, transport, keyring, tree } = deps;
+  const { data, options, transport, keyring } = deps;
   const close = () => Promise.resolve();
   const connection = createConnection(createPorts(transport), DEFAULT_CLUSTER, close);
   const store = new HostRegistryStore(connection, keyring);
@@ -43,8 +39,6 @@ export function registerStandalone(deps: StandaloneDeps): Reconciler {
     // A missing quorum and an invalid registry are reported elsewhere.
     () => undefined,
   );
-  // A command of release 1.2 drops the entry when it writes the registry.
-  tree?.follow('exists', treePaths.hostRegistry, () => void reconciler.run());
   void reconciler.run();
   return reconciler;
 }

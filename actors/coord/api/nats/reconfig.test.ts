@@ -35,12 +35,8 @@ describe('the reconfig request', () => {
     cluster.waitForAgreement();
   });
 
-  it.each([
-    ['1.3', [0, 0, 0, 0, 3, 3]],
-    // A coord of release 1.2 must compute the same znode.
-    ['1.2', [3, 3, 3, 3, 3, 3]],
-  ])('publishes client addresses if all are written, at version %s', (clusterVersion, counts) => {
-    const cluster = new Cluster({ hasGateway: true, clusterVersion }).ready();
+  it('publishes client addresses if all are written', () => {
+    const cluster = new Cluster({ hasGateway: true }).ready();
     cluster.run(1000);
     const client = cluster.client();
     const send = (change: Record<string, unknown>) =>
@@ -52,7 +48,7 @@ describe('the reconfig request', () => {
     shown.push(send({ newMembers: shown.at(-1) }));
     // A guess does not replace a written address.
     shown.push(send({ joining: line(3) }), send({ joining: `guessed.${line(3)}` }));
-    expect(shown.map((data) => data!.toString().split(';').length - 1)).toEqual(counts);
+    expect(shown.map((data) => data!.toString().split(';').length - 1)).toEqual([0, 0, 0, 0, 3, 3]);
   });
 
   it('without changes only increments the version, as in ZooKeeper', () => {

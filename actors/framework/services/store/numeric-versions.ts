@@ -1,6 +1,6 @@
 /**
  * Reads a version's record without `format`, which has a number in place of each `auto`. Releases
- * 1.0 and 1.1 wrote such records, and 1.2 leaves them as they are.
+ * 1.0 and 1.1 wrote such records, and no upgrade rewrites them.
  */
 
 import { AUTO } from '#protocol/core/auto.ts';

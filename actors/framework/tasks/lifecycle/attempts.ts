@@ -11,7 +11,6 @@ import type {
 } from '#actors/client/system/launch-host.ts';
 import type { ServiceHost } from '#actors/client/system/service-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
-import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Revocation } from '#protocol/agents/revocation.ts';
 import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
@@ -130,22 +129,6 @@ export class AttemptController implements LaunchListener {
       isReplaceable: request.labels?.[REPLACEABLE_LABEL] === 'true',
       isBeingKilled: chart.context.killRequested,
     };
-  }
-
-  /** Requeues a Slurm job whose srun reaches this rank through the agent, before its step fails it. */
-  onOldAgentRestart(attemptId: AttemptId): void {
-    const { lifecycle, clock } = this.deps;
-    const task = this.findTask(attemptId);
-    const first = task?.attempt?.ranks?.[0];
-    if (task === undefined || first === undefined || !isLive(first)) return;
-    const { gang, keepsReport, requeue = true } = task.request;
-    const isRelayed = first.attemptId !== attemptId && parseJoinedHost(first.agentId) === undefined;
-    if (!isRelayed || !gang?.endsWithFirst || !keepsReport || !requeue) return;
-    if (lifecycle.accepts(task, 'REQUEUE_REQUESTED'))
-      lifecycle.send(task, 'REQUEUE_REQUESTED', {
-        atMs: clock.wallMs(),
-        reason: 'REASON_REQUEUED',
-      });
   }
 
   persist(attemptId: AttemptId): void {

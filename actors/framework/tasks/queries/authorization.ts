@@ -16,7 +16,6 @@ import { formatImageRefusal } from '#protocol/auth/image-permission.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
-import { refuseNewParameters } from '#protocol/tasks/spec/docker-parameters.ts';
 import {
   normalizeDependencies,
   type TaskChanges,
@@ -56,17 +55,13 @@ export function requireProcessAccess(caller: Caller, task: Task): Task {
 
 /**
  * Authorizes a submission against the owner's current permissions, even if a schedule or a role
- * manager's retry triggers it. Throws NOT_ALLOWED or NOT_FINALIZED.
+ * manager's retry triggers it. Throws NOT_ALLOWED.
  */
 export function authorizeSubmission(
   { getCaller, getAccount, serviceHost }: BundledDeps,
   taskStore: TaskStore,
   { owner, request, priorityMax }: Owned & Pick<Task, 'priorityMax'>,
 ): void {
-  const { container } = request;
-  const refusal =
-    container && refuseNewParameters(container.parameters, serviceHost.getClusterVersion());
-  if (refusal) throw refusal;
   if (owner === LOCAL_USER) return;
   const caller = getCaller(owner);
   requirePermission(caller, 'submit', request.queue);

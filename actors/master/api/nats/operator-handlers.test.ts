@@ -20,7 +20,6 @@ function createApi() {
   ledger.open(createAgent('a', { cpus: 8 }));
   const policy = { policy: 'fcfs', strict: false } as const;
   const operators = new Operators({
-    clusterVersion: { current: '1.3' },
     roles,
     maintenance: new MaintenanceStore(),
     allocator,

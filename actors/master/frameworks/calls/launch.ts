@@ -11,7 +11,6 @@ import { type TaskInfo, taskInfo } from '#protocol/frameworks/framework-api.ts';
 import { fromMesos, omitRevocable } from '#protocol/resources/mesos-resources.ts';
 import { contains, NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
-import { refuseNewParameters } from '#protocol/tasks/spec/docker-parameters.ts';
 import { validateLimits } from '#protocol/tasks/spec/task-limits.ts';
 import type { LaunchLifecycle } from '../../launches/lifecycle.ts';
 import type { Framework } from '../../model/framework.ts';
@@ -38,7 +37,6 @@ import {
 import { isRevocableSet, lendTo, sumRevocableCpus, validateRevocable } from './revocable.ts';
 
 export interface LaunchHandlerDeps extends ImagePermissionDeps {
-  readonly clusterVersion: { readonly current: string };
   readonly clock: Clock;
   readonly ledger: Ledger;
   readonly offers: OfferManager;
@@ -196,8 +194,6 @@ export class LaunchHandler {
       return rejectAsInvalid(formatImageRefusal(framework.owner));
     const error =
       validateUnprivileged(info) ??
-      refuseNewParameters(info.container?.docker?.parameters, this.deps.clusterVersion.current)
-        ?.message ??
       validateCommand(plan) ??
       this.deps.volumes.validate(agentId, info, framework.owner);
     if (error !== undefined) return rejectAsInvalid(error);

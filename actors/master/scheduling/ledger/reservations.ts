@@ -48,7 +48,7 @@ const volume = z.object({
   agentId: z.custom<AgentId>(),
   hostname: z.string(),
   createdAtMs: z.number(),
-  /** Whether a process has had the volume, so that its directory exists. Release 1.0 omits this. */
+  /** Whether a process has had the volume, so that its directory exists. A record that release 1.0 wrote lacks this. */
   wasUsed: z.boolean().optional(),
 });
 export type Volume = z.output<typeof volume>;

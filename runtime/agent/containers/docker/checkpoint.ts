@@ -47,7 +47,6 @@ const checks: Record<keyof Contents, Check<unknown>> = {
       warning: optional(anyText),
       published: optional(list(record({}))),
     }),
-    stagedMounts: optional(anyText),
     memBytes: optional(anyNumber),
     stopSignal: optional(anyText),
   }),

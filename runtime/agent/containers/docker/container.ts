@@ -24,7 +24,6 @@ import type { ContainerCheckpoint } from './checkpoint.ts';
 import { type Engine, encodeFilters, type Inspected, inspected } from './engine.ts';
 import type { ContainerInventory } from './inventory.ts';
 import { findMemberList, type MemberList } from './members.ts';
-import { releaseStagedMounts } from './staged-mounts-v1-2.ts';
 
 const START_POLL_MS = 10;
 const GRACE_POLL_MS = 50;
@@ -161,13 +160,6 @@ export class Container {
     while (this.hasRelay && !this.checkpoint.has('started')) await this.wait(START_POLL_MS);
     this.firstPid = this.checkpoint.read('started')?.pid ?? 0;
     this.listMembers = findMemberList(this.id, this.firstPid);
-    const directory = this.created?.stagedMounts;
-    const reason = directory && (await releaseStagedMounts(directory).catch(String));
-    if (reason)
-      this.deps.log.warn('failed to unmount the staged mounts of a container', {
-        directory,
-        reason,
-      });
   }
 
   // ── Signals ───────────────────────────────────────────────────────────────────────────────────────────────

@@ -3,7 +3,6 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { writeMissingLimits } from '../../cgroups/missing-limits.ts';
 import { chooseEngineSocket, inheritsEngine } from './socket.ts';
 
 let data: string;
@@ -42,11 +41,9 @@ test('no context takes an agent away from its containers, also those of release 
   expect(choose()).toBe('/host');
 });
 
-test.each([true, false])('an engine is inherited if release 1.2 ran a container: %s', (hasRun) => {
-  if (hasRun) write('sandboxes/task.1/container/started', {});
-  expect(inheritsEngine(data, '/a')).toBe(hasRun);
-  writeMissingLimits(data, 'docker', 'engine');
-  write('sandboxes/task.2/container/started', {});
-  expect(inheritsEngine(data, '/b')).toBe(false);
-  expect(inheritsEngine(data, '/a')).toBe(hasRun);
+test('only the engine that release 1.3 has recorded is inherited', () => {
+  write('sandboxes/task.1/container/started', {});
+  expect(inheritsEngine(data, '/a')).toBe(false);
+  writeFileSync(join(data, 'engine-socket-v1-2'), '/a');
+  expect([inheritsEngine(data, '/a'), inheritsEngine(data, '/b')]).toEqual([true, false]);
 });

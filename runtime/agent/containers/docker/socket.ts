@@ -6,7 +6,6 @@ import { anyText, parseChecked, record } from '#protocol/core/checks.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import { succeeds, tryReadText } from '#runtime/basics/try-read.ts';
 import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
-import { readMissingLimits } from '../../cgroups/missing-limits.ts';
 import { CLOSED_VOLUMES } from '../../host/closed-volumes.ts';
 
 const SYSTEM_SOCKET = '/var/run/docker.sock';
@@ -36,14 +35,10 @@ export function chooseEngineSocket(
 
 /**
  * Whether the agent ran containers at `socket` before release 1.3, which refused no engine. Its
- * services may have nowhere else to restart. Call before the first report of `EngineMonitor`.
+ * services may have nowhere else to restart. Release 1.3 has recorded that at its first start.
  */
 export function inheritsEngine(data: string, socket: string): boolean {
-  const file = join(data, 'engine-socket-v1-2');
-  const isFirstStart = readMissingLimits(data, 'engine') === undefined;
-  if (!isFirstStart || !hasRunContainers(data)) return tryReadText(file) === socket;
-  remember(file, socket);
-  return true;
+  return tryReadText(join(data, 'engine-socket-v1-2')) === socket;
 }
 
 function hasRunContainers(data: string): boolean {

@@ -25,8 +25,6 @@ export interface CreatedContainer {
   readonly identity: ContainerIdentity;
   /** Docker's init process is the command's parent. */
   readonly hasInit?: boolean;
-  /** Only release 1.2 and earlier wrote it (staged-mounts-v1-2.ts). */
-  readonly stagedMounts?: string | undefined;
   readonly memBytes?: number | undefined;
   /** The image's STOPSIGNAL, as it was written. */
   readonly stopSignal?: string | undefined;
