@@ -40,6 +40,8 @@ test('the previous release is upgraded, rolled back and finalized in its unit, a
   const resources = { cpus: 0.1, mem: 32, ports: 1 };
   const service = { name: 'web', command: SERVER, resources, listen: 8000 };
   await guest.run('root', 'cat > web.json', JSON.stringify(service));
+  // Without `.mesozoo`, a package that runs as root would keep its data in /var/lib.
+  await run('cd; mkdir -p .mesozoo');
   await run(`mkdir /opt/previous; tar -xzf /opt/previous.tgz -C /opt/previous --strip-components=1
     cd /opt/mesozoo; cp -r --parents .mesozoo/bin node_modules/{koffi,@koromix} /opt/previous; cd
     ${AT_BOOT}`);

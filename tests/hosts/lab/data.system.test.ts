@@ -1,8 +1,5 @@
 /** Where an installed package keeps the data and settings of a host. */
-import { copyFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { buildEarlierRelease, PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { Lab } from './lab.ts';
 
 const TIMEOUT_MS = 400_000;
@@ -54,16 +51,14 @@ test(
 );
 
 test(
-  "the previous release's data in /root keep the options of its unit, until they are unset",
+  'data in /root are found, and their settings override the options of an old unit',
   async () => {
     const host = await lab.addInstalledHost('old');
-    copyFileSync(
-      (await buildEarlierRelease(PREVIOUS_RELEASE)).packageFile,
-      join(lab.outside, 'old.tgz'),
-    );
-    await host.runOk(`set -e; cd; chmod 700 .; tar -xzf /mnt/old.tgz -C /opt
-    /opt/package/cli/mesozoo up --at-boot ${SMALL} --port-offset 100 --anonymous on
-    cd /; mesozoo down; ln -sf "$(command -v mesozoo)" /opt/package/cli/mesozoo`);
+    // Release 1.2 left the data in the working directory, and the options in the unit.
+    await host.runOk(`set -e; cd; chmod 700 .
+    mesozoo up --at-boot --data /root/.mesozoo ${SMALL} --port-offset 100 --anonymous on
+    cd /; mesozoo down
+    sed -i '/^ExecStart=/s/$/ --port-offset 100 --anonymous on/' /etc/systemd/system/mesozoo.service`);
     const output = await host.runOk('cd /; mesozoo up --detach --no-example --unset anonymous');
     expect(output).toContain('Settings: --masters 1 --port-offset 100 (');
     for (const text of [output, (await host.run('cd /tmp; mesozoo doctor')).all])

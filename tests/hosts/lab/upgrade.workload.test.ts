@@ -25,15 +25,8 @@ const LONG_JOBS: Submission[] = [
   { name: 'long-n2', owner: 'ada', kind: 'plain', hosts: ['n2'], seconds: 0 },
   { name: 'long-gpu-a', owner: 'ada', kind: 'gpu', seconds: 0 },
   { name: 'long-gpu-b', owner: 'bob', kind: 'gpu', seconds: 0 },
+  { name: 'long-steps', owner: 'bob', kind: 'late-steps', hosts: ['head', GPU_HOST], seconds: 0 },
 ];
-/** As the guide warns, an upgrade from 1.2 may requeue it although it is in no step. It must complete. */
-const TWO_HOST_JOB: Submission = {
-  name: 'long-steps',
-  owner: 'bob',
-  kind: 'late-steps',
-  hosts: ['head', GPU_HOST],
-  seconds: 0,
-};
 /** The new release starts it, and its step begins after the rollback. */
 const ROLLED_BACK_JOB: Submission = {
   name: 'rolled-back',
@@ -53,7 +46,7 @@ beforeAll(async () => {
   lab = await Lab.open({ packageFile: (await buildEarlierRelease(PREVIOUS_RELEASE)).packageFile });
   copyFileSync(await packCheckout(), join(lab.outside, 'next.tgz'));
   cluster = new DrillCluster(lab, new SeededRandom(1));
-  // The previous release cannot trust an agent-only host with its accounts.
+  // The agent-only host is trusted with its accounts only after the upgrade.
   cluster.loginHosts = SERVERS;
   jobs = new Jobs(cluster, timeline);
 }, TIMEOUT_MS);
@@ -68,7 +61,7 @@ test('a busy lab is upgraded, rolled back, upgraded and finalized', {
   );
   await installPreviousRelease();
   await cluster.deployServices();
-  for (const job of [...LONG_JOBS, TWO_HOST_JOB]) await jobs.startHeld(job);
+  for (const job of LONG_JOBS) await jobs.startHeld(job);
   await useCluster('installed', PREVIOUS_RELEASE);
   const instances = await listInstances();
 
@@ -100,7 +93,7 @@ test('a busy lab is upgraded, rolled back, upgraded and finalized', {
   await useCluster('finalized', releaseVersion);
 
   for (const name of znodes) expect(jobs.countStarts(buildQueuedJob(name)), name).toBe(0);
-  for (const job of [...LONG_JOBS, TWO_HOST_JOB]) jobs.release(job);
+  for (const job of LONG_JOBS) jobs.release(job);
   await jobs.waitUntilEnded();
   expect(listRestartedJobs()).toEqual(['long-n2']);
 

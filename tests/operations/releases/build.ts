@@ -18,9 +18,6 @@ import { promisify } from 'node:util';
 import { findAddonDirectories, packInstallation } from '#supervisor/install/archives.ts';
 
 const COMMITS = {
-  '1.0.0': 'f6744b8a7908c18c8222beb7bc757e9e0b561d20',
-  '1.1.0': '7dc58e4b279f2efba8d500109f4aa4a2d3a99830',
-  '1.2.0': 'a7c812a9c11b1d310d01c214b39867e3253ccb40',
   '1.3.0': '1aafb4e8d77d3941edddac513da5e84c722a642f',
 };
 type EarlierRelease = keyof typeof COMMITS;

@@ -79,11 +79,41 @@ test.each(killedFixtures)(
   400_000,
 );
 
-// Releases 1.0.0, 1.1.0 and 1.2.0 have each left a service and four tasks, named by the minor number.
-test('records that release 1.2 has taken over from earlier ones are read', async () => {
+// In this recording, releases 1.0.0, 1.1.0 and 1.2.0 have each left a service and four tasks, named
+// by the minor number. No upgrade rewrites their records, so a finalized 1.3 still has them.
+test('data of 1.2.0 are refused unchanged, and read once the previous release has finalized them', async () => {
+  const previous = `INSTALLATION=${(await buildEarlierRelease(PREVIOUS_RELEASE)).installation};`;
   const { run } = await openShell();
+  const expectRefusal = async (command: string, status = 1) =>
+    expect(await run(`${command} || echo status $?`), command).toMatch(
+      new RegExp(`upgrades only from 1.3.*upgrade finalize.*status ${status}`, 's'),
+    );
+  const expectRefusedStart = async (data: string) => {
+    const hashFiles = () =>
+      run(`find ${data} -type f ! -name supervisor.log -exec sha256sum {} + | sort`);
+    const before = await hashFiles();
+    await expectRefusal(`${UP} --data ${data}`, 65);
+    expect(await hashFiles()).toBe(before);
+  };
+  const up = `export MESOZOO_HISTORY_DAYS=3650; ${UP}`;
+  const backup = (verb: string, file: string) =>
+    `mesozoo backup ${verb} ${file} --passphrase-file passphrase`;
   await run(`tar xzf ${join(import.meta.dirname, '1.2.0-upgraded.tgz')}`);
-  await run(`export MESOZOO_HISTORY_DAYS=3650; ${UP} --resources slot:3`);
+  await expectRefusedStart('.mesozoo');
+
+  // The previous release runs the data, but has not finalized them. Queued tasks wait for a slot.
+  await run(`${previous} ${up}`);
+  await expectRefusal(`mesozoo upgrade ${join(import.meta.dirname, '../../..')}`);
+  await run(`echo only for this test >passphrase; ${previous} ${backup('save', 'unfinalized')}`);
+  await run(`${previous} mesozoo down`);
+  await expectRefusedStart('.mesozoo');
+  await expectRefusal(`${backup('restore', 'unfinalized')} --data refused`);
+  await run(`${previous} ${backup('restore', 'unfinalized')} --coords 1 --data unfinalized.data`);
+  await expectRefusedStart('unfinalized.data');
+
+  await run(`${previous} ${up} && mesozoo upgrade finalize && ${backup('save', 'finalized')}`);
+  await run(`${previous} mesozoo down`);
+  await run(`${up} --resources slot:3`);
   for (const minor of [0, 1, 2]) {
     const names = ['ended', 'running', 'queued', 'array'].map((kind) => `${kind}-${minor}`);
     await run(`mesozoo wait --timeout 200 ${names.join(' ')}`);
@@ -93,27 +123,10 @@ test('records that release 1.2 has taken over from earlier ones are read', async
     expect(await run(`mesozoo service plan idle-${minor}.yaml --json`)).toMatch(/"keep":\s*\[\s*0/);
   }
   expect(JSON.parse(await run('mesozoo status --json 2>/dev/null')).state.warnings).toEqual([]);
-}, 400_000);
 
-test('data of 1.1.0 are refused unchanged, until the previous release has finalized them', async () => {
-  const previous = `INSTALLATION=${(await buildEarlierRelease(PREVIOUS_RELEASE)).installation}`;
-  const { run } = await openShell();
-  const expectRefusal = async (command: string, status = 1) =>
-    expect(await run(`${command} || echo status $?`), command).toMatch(
-      new RegExp(`upgrades only from 1.2.*upgrade finalize.*status ${status}`, 's'),
-    );
-  const hashFiles = () =>
-    run('find .mesozoo -type f ! -name supervisor.log -exec sha256sum {} + | sort');
-  const root = join(import.meta.dirname, '../../..');
-  await run(`tar xzf ${join(import.meta.dirname, '1.1.0-refused.tgz')}`);
-  const before = await hashFiles();
-  await expectRefusal(UP, 65);
-  await expectRefusal('mesozoo backup restore backup --passphrase-file passphrase --data restored');
-  expect(await hashFiles()).toBe(before);
-
-  await run(`${previous}; ${UP}`);
-  await expectRefusal(`mesozoo upgrade ${root}`);
-  await run(`${previous}; mesozoo upgrade finalize && mesozoo down`);
-  await run(UP);
-  expect(await run('mesozoo zk get /app/colour')).toContain('blue');
-}, 600_000);
+  // The coords' identities say 1.2 until they have run, although their snapshots are finalized.
+  await run('mesozoo down && mv .mesozoo upgraded');
+  await run(`${previous} ${backup('restore', 'finalized')} --coords 1 --data .mesozoo`);
+  await run(up);
+  expect(await run('mesozoo service ls')).toContain('idle-0');
+}, 900_000);

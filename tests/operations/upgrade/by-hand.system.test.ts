@@ -26,9 +26,10 @@ test.each([
     const up = `mesozoo up --detach --no-example --no-link --coords 1 --masters 1 --nats ${nats.url}`;
     const finalize = `${maintenance} mesozoo upgrade finalize`;
 
-    await run(`mkdir -p volumes/coord-1; ${old} ${up}`);
+    // Without `.mesozoo`, a package that runs as root would keep its data in /var/lib.
+    await run(`mkdir -p .mesozoo volumes/coord-1; ${old} ${up}`);
     expect(await fail(finalize)).toContain(`coord 1 runs ${PREVIOUS_RELEASE}`);
-    // The address is taken from the login that the previous release has saved.
+    // The address is taken from the settings that the previous release has saved.
     await run(`mesozoo down && ${up.replace(/--nats .*/, '')}`);
     expect(await run('mesozoo status')).toContain('the upgrade is not finalized');
     expect(await run(`${maintenance} mesozoo upgrade status`)).toContain(

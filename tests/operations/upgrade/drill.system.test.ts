@@ -67,6 +67,8 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   const readClusterVersion = async () =>
     JSON.parse(await run('mesozoo status --json 2>/dev/null')).state.clusterVersion;
 
+  // Without `.mesozoo`, a package that runs as root would keep its data in /var/lib.
+  await run('mkdir .mesozoo');
   await run(
     'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1;series:1"',
   );
@@ -111,13 +113,7 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
 
   await run('mesozoo upgrade mesozoo-next.tgz');
   await run('mkdir .mesozoo/releases/$(pwd | sha256sum | cut -c-64)');
-  const readMembers = () => run('mesozoo zk get /zookeeper/config');
-  expect(await readMembers()).toContain(':participant;');
-  expect(await fail(`${NEXT} host invite --trust-accounts`)).toContain('the cluster version 1.3');
-  const setDefaultMemory = `${NEXT} role set lab --mem-per-cpu-default 1g`;
-  expect(await fail(setDefaultMemory)).toContain('the cluster version 1.3');
   await runGuide(GUIDE, 'Finalize');
-  await expect.poll(readMembers, PATIENT).toContain(':participant\n');
   await expect.poll(readClusterVersion, PATIENT).toBe(toClusterVersion(releaseVersion));
   await unchanged.check(NEXT);
   expect(await run('ls .mesozoo/releases | grep -vc current')).toBe('1\n');
@@ -129,7 +125,6 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   await run(`${NEXT} service apply app.json`);
   expect(await run('cat migrated')).toMatch(/^\d+\n$/);
   await unchanged.check('mesozoo');
-  await run(setDefaultMemory);
 
   await run('mesozoo down && rm .mesozoo/releases/current');
   expect(await run('mesozoo up --detach || echo status $?')).toMatch(

@@ -37,12 +37,11 @@ test('a running service keeps its user and volume', async () => {
     { start: '#!/bin/sh -e\nid -u >>/store/users; touch /tmp/ready; exec sleep 3600' },
     'mkdir store; chown 70 store',
   );
+  // Without `.mesozoo`, a package that runs as root would keep its data in /var/lib.
+  await host.shell('mkdir -p .mesozoo');
   await previous('up', '--detach', '--no-example', '--no-link');
   await previous('service', 'apply', write({ name: 'old' }));
   const taskId = await getTaskId('old');
-  await previous('service', 'apply', write({ name: 'named', container: { network: 'none' } }));
-  // In release 1.2, the first runs as the account, and the second confined as the image's user.
-  const ofAda = { plain: '65534\n', confined: '70\n' };
   const applyAsAda = (name: string) =>
     host.requestAs('ada', 'service.apply', { ...service, name, container: { network: 'none' } });
   const awaitDeployment = (name: string) =>
@@ -50,27 +49,19 @@ test('a running service keeps its user and volume', async () => {
       .poll(() => host.request('service.status', { name }), { timeout: 120_000, interval: 500 })
       .toHaveProperty('deployment.state', 'succeeded');
   await host.request('user.add', { name: 'ada', account: 'nobody' });
-  for (const name in ofAda) {
-    if (name === 'confined') await previous('grant', 'ada', 'image-user');
-    await applyAsAda(name);
-    await awaitDeployment(name);
-  }
+  await previous('grant', 'ada', 'docker');
+  await applyAsAda('granted');
+  await awaitDeployment('granted');
 
   await previous('upgrade', next);
-  await expect
-    .poll(async () => (await host.run(['mesozoo', 'status'])).output, { timeout: 60_000 })
-    .toMatch(/service \w+, service \w+ will not start again/);
-  await host.mesozoo('grant', 'ada', 'docker');
   await host.mesozoo('upgrade', 'rollback');
-  expect(await previous('grant')).toMatch(/@everybody +submit/);
+  expect(await previous('grant')).toMatch(/ada +docker/);
   await previous('upgrade', next);
-  for (const [name, line] of Object.entries(ofAda)) {
-    expect(await applyAsAda(name)).toHaveProperty('changed', false);
-    expect(await readUsers(name)).toBe(line);
-    await host.mesozoo('service', 'restart', name);
-    expect(await readUsers(name)).toBe(line + line);
-  }
-  expect(await host.shell('docker ps -aq | wc -l')).toBe('4\n');
+  expect(await applyAsAda('granted')).toHaveProperty('changed', false);
+  expect(await readUsers('granted')).toBe('70\n');
+  await host.mesozoo('service', 'restart', 'granted');
+  expect(await readUsers('granted')).toBe('70\n70\n');
+  expect(await host.shell('docker ps -aq | wc -l')).toBe('2\n');
   await host.mesozoo('service', 'apply', write({ name: 'old' }));
   await host.mesozoo('upgrade', 'finalize');
   await expect
@@ -81,13 +72,4 @@ test('a running service keeps its user and volume', async () => {
 
   await host.mesozoo('service', 'apply', write({ name: 'old', env: { CHANGED: 'yes' } }));
   expect(await readUsers('old')).toBe('70\n70\n');
-
-  // The changelog's way to keep the random host name that release 1.2 gave.
-  const readHostname = async (name: string) =>
-    (await host.mesozoo('exec', await getTaskId(name), '--', 'hostname')).trim();
-  const value = await readHostname('named');
-  expect(value).toMatch(/^[0-9a-f]{12}$/);
-  const container = { network: 'none', parameters: [{ key: 'hostname', value }] };
-  await host.mesozoo('service', 'apply', write({ name: 'named', container }));
-  expect([await readHostname('named'), await readHostname('plain')]).toEqual([value, 'plain-0']);
 }, 1_200_000);
