@@ -1,12 +1,13 @@
 /**
- * The agent actor: manages one host's resources and the attempts that run on it.
+ * The agent actor: manages one host's resources and the attempts that run on it. An *attempt* is
+ * one try at running a task. A *turn* is one batch of the actor's inputs, followed by `endTurn`.
  *
- * Messages from the leading master are fenced by epoch (master/registration.ts) and dispatched
- * (message-dispatcher.ts) to the attempt manager (attempts/). Every change of an attempt is
- * checkpointed in the journal (checkpoint/) and reported as a status update (status-updates/). At
- * the end of each turn the new journal records are written in one append, and messages that depend
- * on them are sent once they are durable. After a restart, agent recovery (attempts/recovery.ts)
- * rebuilds the attempts from the checkpoint.
+ * Messages from the leading master are fenced by epoch, a number that rises with each new leader
+ * (master/registration.ts), and dispatched (message-dispatcher.ts) to the attempt manager
+ * (attempts/). Every change of an attempt is checkpointed in the journal (checkpoint/) and reported
+ * as a status update (status-updates/). At the end of each turn the new journal records are written
+ * in one append, and messages that depend on them are sent once they are durable. After a restart,
+ * agent recovery (attempts/recovery.ts) rebuilds the attempts from the checkpoint.
  */
 
 import type { AgentMessageBody } from '#protocol/agents/messages.ts';
@@ -149,6 +150,7 @@ export class AgentActor implements Actor {
         this.access.consoles.attemptEnded(attempt.attemptId, status);
       },
       onRemoved: (attempt) => {
+        // An attempt that never started has a sandbox only if files were fetched for it.
         if (attempt.started !== undefined || hasUris(attempt))
           this.sandboxes.keep(attempt.attemptId);
       },
@@ -182,6 +184,7 @@ export class AgentActor implements Actor {
         for (const attemptId of abandon) this.attempts.abandon(attemptId);
         this.devices.onRegistered();
         this.attempts.resume();
+        // A registration that was too large has left out the updates, so we send them now.
         this.updates.restartRetries(!complete);
       },
       stateChanged: () => this.presence.changed(),
@@ -240,6 +243,9 @@ export class AgentActor implements Actor {
     const { transport } = this.ports;
     this.sandboxes.adopt((sandbox) => this.replayed?.attempts.has(sandbox as AttemptId) === true);
     this.sandboxes.killOrphans(this.log);
+    // A newcomer's data directory was last used under another boot or path, so it may be a copy
+    // whose original still runs with the same agent id. Both would answer requests for files, so a
+    // newcomer answers none until a master has accepted it.
     this.ports.files?.open(
       this.agentId,
       [...(this.replayed?.attempts.keys() ?? [])],
@@ -374,6 +380,7 @@ export class AgentActor implements Actor {
   }
 
   private recovered(): void {
+    // A stop may have been requested while the identity of a new agent was being saved.
     if (!this.registration.lifecycle.matches('recovering')) return;
     this.log.info('recovered', { attempts: this.attempts.size, epoch: this.registration.epoch });
     this.registration.recovered();

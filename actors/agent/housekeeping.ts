@@ -49,7 +49,10 @@ export class Housekeeping {
   private readonly monitor: UsageMonitor;
   private readonly diskLimits: DiskLimitEnforcer;
   private timer: Timer | undefined;
-  /** Set while the lender is active. */
+  /**
+   * Set while the agent lends unused cpus to revocable tasks, or has done so recently. Usage is
+   * then sampled more often, by a monitor of its own.
+   */
   private lending: { readonly monitor: UsageMonitor; timer?: Timer } | undefined;
   private reportedLendableCpus = 0;
   private hadUsage = false;
@@ -101,6 +104,7 @@ export class Housekeeping {
 
   private collectGarbage(): void {
     const { journal, sandboxes, files, log } = this.deps;
+    // Records that nobody waits for, such as acknowledgements, are otherwise only buffered.
     journal.commit(true);
     sandboxes.killOrphans(log);
     sandboxes.collect();

@@ -1,6 +1,12 @@
 /**
  * The agent process: `node actors/agent/main.ts --data DIR`. The options are defined in
  * runtime/process/.
+ *
+ * Two kinds of start differ from the usual one. A *cleanup* (`--recover cleanup`, `onlyCleansUp`)
+ * only kills the tasks that an earlier agent process has left running, reports them for requeueing,
+ * and exits. It must work on a host where an ordinary start would fail. An agent on a *joined host*
+ * (`joinedHost`) has that host's own secret instead of the cluster's, and the leading master relays
+ * its events.
  */
 
 import { join, resolve } from 'node:path';
@@ -90,12 +96,16 @@ void runProcess({
     makeTraversable(config.data);
     const unlock = await lockDataDirectory(config.data);
     const sandboxes = resolve(config.data, 'sandboxes');
+    // A task of the previous run may have filled the disk, and we cannot start without writing the
+    // journal. So we first free space, if necessary by deleting finished tasks' files.
     await freeDisk(config.data, sandboxes, log);
     const storage = openFileStorage(join(config.data, 'state'), () =>
       awaitDiskSpace(config.data, sandboxes, log),
     );
     // A cleanup starts no task, and finds the cgroups of earlier runs in any mode.
     const isolation = config.recover === 'cleanup' ? 'none' : config.isolation;
+    // Under systemd, tasks need a cgroup that is delegated to us, and `placeTasks` finds or creates
+    // one. We skip that if no limits are enforced, or the operator has named the cgroup.
     const isPlaced = isolation === 'none' || config.cgroupRoot !== undefined;
     const placement = isPlaced ? undefined : await placeTasks(config, log);
     const cgroups = new CgroupManager({ ...config, isolation, placement });
@@ -109,11 +119,14 @@ void runProcess({
     const lending = processes.probeLending(
       config.lendableCpus === 0 ? '--lendable-cpus 0' : undefined,
     );
+    // With device limits, a task cannot open the device nodes of other tasks' GPUs. That changes
+    // the numbers that CUDA gives to its own.
     const closesNodes = toAttributes(cgroups.getCapabilities())['limits.devices'] === 'yes';
     const inventory = new GpuInventory(join(config.data, 'gpus.json'), log);
     const healthTimeoutSeconds =
       config.recover === 'cleanup' ? CLEANUP_GPU_TIMEOUT_SECONDS : config.healthTimeoutSeconds;
     const nvidia = new Nvidia({ ...config, healthTimeoutSeconds, closesNodes, inventory });
+    // The host readings replace `current` if they find GPUs later, as when the driver loads late.
     const detection = { current: await nvidia.find(process.env.CUDA_VISIBLE_DEVICES) };
     const { gpus, capability } = detection.current;
     const capabilities = [
@@ -125,12 +138,16 @@ void runProcess({
     log.info('isolation', { capabilities: formatCapabilities([...capabilities, ...ofEngine]) });
     const stop = new ShutdownTrigger(config);
     if (!stop.onlyCleansUp) {
+      // A cleanup has turned isolation off, so it would record every limit as missing.
       writeMissingLimits(config.data, formatMissingLimits(capabilities));
       writeMissingLimits(config.data, formatMissingLending(lending), 'lending');
     }
     if (config.isolation === 'required' && !stop.onlyCleansUp) requireIsolation(capabilities);
     const proxyDirectory = config.proxyDirectory ?? join(config.data, 'proxy');
     const { proxyHost, dnsPort } = config;
+    // A container with its own network cannot reach a proxy that listens on loopback. Such a proxy
+    // also listens at an address that containers do reach, such as that of Docker's bridge. The
+    // engine may start after us, so `onStarted` below looks for that address again.
     let addresses = await findContainerAddresses(processes, proxyHost);
     // The proxy starts first, because it can serve its stored catalog without NATS.
     const proxy = stop.onlyCleansUp
@@ -155,12 +172,16 @@ void runProcess({
     const hostShutdown = new LocalHostShutdown(proxyDirectory, config);
     let actor: AgentActor | undefined;
     const connected = await stop.connect(log, () => actor?.pingIntervalMs);
+    // The HTTP API can run commands, so by default it admits anonymous clients only if NATS does. A
+    // cleanup may have no NATS to ask, and has no certificate. It therefore listens only on
+    // loopback, and admits no anonymous client.
     const settings = stop.onlyCleansUp
       ? requestedHttp && { ...requestedHttp, host: '127.0.0.1', anonymous: 'none' as const }
       : await followNatsAnonymousAccess(
           requestedHttp,
           new AnonymousProbe(config.nats, log, connected.transport),
         );
+    // The report of an earlier shutdown must not be taken for that of this process.
     removeShutdownReport(config.data);
     const http = openHttp(httpTls);
     const { joinedHost } = config;
@@ -169,6 +190,7 @@ void runProcess({
     // On a host with several networks, the name in `--url` is the one that other hosts can reach.
     const advertisedName = config.url ? new URL(config.url).hostname : config.hostname;
     const ip = config.ip ?? (await findLocalIp(config.httpHost, advertisedName));
+    // Behind NAT, `--ip` is not an address of this host, and Docker could not bind ports to it.
     const bindAddress = isLocalIp(ip) ? ip : await findLocalIp(config.httpHost, advertisedName);
     const nodeName = await chooseNodeName({ ...config, ip });
     const identity = { name: config.name ?? config.hostname, clusterId: config.clusterId, digest };
@@ -176,7 +198,9 @@ void runProcess({
       clock: systemClock,
       random: systemRandom,
       log,
-      // The key of a joined host opens only its own cluster's NATS, also after a recovery.
+      // Another cluster may use the same NATS servers and subjects, so we drop its messages. A
+      // joined host needs no such filter: its key opens only its own cluster's NATS, also after a
+      // recovery.
       transport:
         joinedHost === undefined
           ? new ClusterFilter({ clock: systemClock, log }, identity).wrap(connected.transport)
@@ -253,7 +277,9 @@ void runProcess({
           ...describeHost(),
           describeHost,
           rereadResources() {
-            // By now the free space lacks what tasks have written within their allocations.
+            // The agent reads its resources again at each registration. The disk keeps its first
+            // value: the free space now lacks what tasks have written within their allocations, and
+            // the master would subtract that a second time.
             total = detectAndLimit(total.disk);
           },
           whyNotLending: lending[0].missing,
@@ -283,8 +309,9 @@ void runProcess({
           digest,
           executorSecret: loadLocalSecret(join(config.data, 'executor-secret')),
         });
-        // The actor starts synchronously after this, and claims its containers before orphans are
-        // removed.
+        // An orphan is a container of this agent that no recovered attempt watches. The removal
+        // first waits for the engine's list of containers. The actor starts synchronously after we
+        // return, so it has claimed its own containers by the time that list arrives.
         void processes.removeOrphans();
         engine.start();
         return actor;
@@ -298,6 +325,8 @@ void runProcess({
         hostShutdown.close();
         cgroups.listAndPrune();
         proxy?.close();
+        // Tasks that keep running for the next agent process still need their private networks and
+        // the proxy. Otherwise we remove both.
         if (stop.tasks !== 'keep') await processes.networks.retain([]);
         // A shared proxy is stopped by the supervisor, after all of its agents.
         if (stop.tasks !== 'keep' && !config.proxyDirectory) await stopProxy(proxyDirectory);

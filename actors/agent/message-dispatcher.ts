@@ -29,7 +29,10 @@ import { FileReplacer } from './services/file-replacer.ts';
 import { ImageFetcher } from './services/image-fetcher.ts';
 import type { StatusUpdateManager } from './status-updates/status-update-manager.ts';
 
-/** For deduplication. A duplicate message follows its original closely. */
+/**
+ * A `signal` message may arrive twice, and the task must get the signal only once. A duplicate
+ * follows its original closely, so we remember only this many requests.
+ */
 const SIGNALS_REMEMBERED = 256;
 
 export interface MessageDispatcherDeps {
@@ -70,6 +73,8 @@ export class MessageDispatcher {
       this.deps.log.warn('ignoring invalid message from master', { code, reason });
       return;
     }
+    // An agent on a copied disk has the id, and so the subject, of its original. The incarnation
+    // says which of the two processes the master means (decision 137).
     if (message.incarnation !== undefined && message.incarnation !== this.deps.incarnation) return;
     for (const single of splitMasterMessage(message)) this.dispatch(single);
   }
@@ -103,8 +108,11 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
       const { volumeSizesMiB, confirmEnded } = message;
       const volumeUsageMiB = attempts.hooks.volumes.onPing(volumeSizesMiB);
       deps.execSessions.onPing(message.partitioned);
-      // This also refuses a launch of the attempt that is still on its way.
+      // The master has lost these attempts of singleton services, and starts no replacement until
+      // we confirm that their tasks have no process here. Abandoning an attempt kills it, and also
+      // refuses a launch of it that is still on its way.
       for (const attemptId of confirmEnded ?? []) attempts.abandon(attemptId);
+      // An attempt's id begins with its task's id. Any live attempt of that task counts.
       const isLive = (id: string) =>
         [...attempts.live()].some((one) => one.attemptId.split('.')[0] === id.split('.')[0]);
       registration.ping(message, {

@@ -128,6 +128,7 @@ export class Journal {
 
   /** Writes what the launches of one commit have in common only once. */
   private shorten(record: JournalRecord): JournalRecord {
+    // Replay drops a forgotten attempt, and could not rebuild a later launch that refers to it.
     if (record.kind === 'forgotten') this.lastLaunched = undefined;
     if (record.kind !== 'launch') return record;
     const { lastLaunched } = this;

@@ -16,7 +16,7 @@ import type { AssignedTask } from '../model/task.ts';
 export type JournalRecord =
   /** Written before anything is started. */
   | { readonly kind: 'launch'; readonly task: AssignedTask }
-  /** A launch that differs only so from an earlier one. */
+  /** A launch that is stored as its difference from the earlier launch `to`, to save space. */
   | ({ readonly kind: 'similar'; readonly to: AttemptId } & LaunchDifference)
   /** The launch was rejected; the attempt will never start. */
   | { readonly kind: 'refused'; readonly attemptId: AttemptId }
@@ -161,6 +161,8 @@ export function toRecords(attempt: CheckpointedAttempt): JournalRecord[] {
   if (attempt.warnedLimitMs !== undefined)
     records.push({ kind: 'warned', attemptId, limitMs: attempt.warnedLimitMs });
   if (stopping !== undefined) records.push({ kind: 'stopping', attemptId, ...stopping });
+  // All updates are acknowledged. We keep the last one, because after a restart it gives the
+  // attempt's state and the number of its next update.
   if (lastUpdate !== undefined && updates.length === 0)
     records.push(
       { kind: 'update', update: lastUpdate },

@@ -37,7 +37,11 @@ interface Input {
   state: Exclude<InputState, 'replaced'>;
   channel?: ByteChannel;
   writer?: AttachSession;
-  /** A previous agent process may have acknowledged more than it has passed on. */
+  /**
+   * Set if an earlier agent process has written to this stdin. It may have acknowledged more bytes
+   * than it has passed on. Only a client that can send those again may continue; any other is told
+   * that the input is lost, because it would leave a gap.
+   */
   needsReplay?: boolean;
 }
 
@@ -105,6 +109,7 @@ export class AttachManager {
       client.send({ type: 'agentHeartbeat', input: 'lost' });
       return;
     }
+    // Only one client writes to stdin. The newest takes over, and the earlier one is told so.
     if (isFirst && input !== undefined) input.writer = client;
     const isWriter = input?.writer === client;
     const state = input?.state ?? 'none';

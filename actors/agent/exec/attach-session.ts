@@ -138,9 +138,13 @@ export class AttachSession {
     if (!isInbox(inbox, this.deps.transport.replyPrefixes)) return;
     const isFirst = this.inbox === undefined;
     this.inbox = inbox;
-    // The next session of a resumable command has to wait for the end of this one.
+    // A client can ask us to keep its session through a network partition, instead of timing out.
+    // We ignore that for a resumable command: it survives anyway, and its client's next session
+    // would have to wait for the end of this one.
     this.survivesPartitions = survivesPartitions && resumption === undefined;
     this.target.heartbeat(message, isFirst);
+    // Each heartbeat has the total number of Ctrl-Cs, so that a lost or repeated message is
+    // harmless.
     if (interrupts > this.interrupts) this.target.signal('SIGINT');
     this.interrupts = Math.max(this.interrupts, interrupts);
     if (size && (size.columns !== this.size?.columns || size.rows !== this.size.rows))

@@ -47,6 +47,8 @@ export class StreamedExec {
       revoked: (reason) =>
         this.session.send({ type: 'exited', failure: `${reason}, which ends the command` }),
       closed: (mayReturn) => {
+        // The client has timed out, or the agent is stopping. A resumable command then waits under
+        // its wrapper process, and the client continues it in a new session.
         if (mayReturn && this.isResumable) this.command!.detach!();
         else this.command?.destroy();
         onClosed();
@@ -85,6 +87,7 @@ export class StreamedExec {
     this.isResumable = spec.resumption !== undefined && this.command.detach !== undefined;
     if (hasInput)
       session.openChannel(INPUT_CHANNEL, 'in', () => this.sendExit()).pipe = this.command;
+    // The client sends no input. A terminal stays open, because its end of input would be Ctrl-D.
     else if (spec.terminal === undefined) this.command.end();
   }
 

@@ -126,6 +126,10 @@ class Interpolator {
     return parts.map((part) => (typeof part === 'string' ? part : this.getValue(part))).join('');
   }
 
+  /**
+   * A value that is written into a shell script would be parsed by the shell. So the script refers
+   * to a variable that has the value, except where the shell expands no variables.
+   */
   private fillScript(script: string): string {
     const getVariable = (placeholder: Placeholder) => {
       if (placeholder.kind === 'secret') return placeholder.name;
@@ -173,6 +177,10 @@ class Interpolator {
     return isInside && mapping ? mapping.container_port : port;
   }
 
+  /**
+   * Returns the address at which the task reaches its host's service proxy. For a container with
+   * its own network, loopback is the container itself, so it needs another address of the host.
+   */
   private getProxyHost(): string {
     const { proxyHost = '127.0.0.1', ip = '127.0.0.1', bridgeAddress } = this.host;
     const { network = 'HOST', image } = this.info.container?.docker ?? {};

@@ -19,7 +19,7 @@ import type { Registration } from './registration.ts';
 const POLL_MS = 200;
 /** What the agent and the servers need for their own stop, before the init system kills them. */
 const EXIT_RESERVE_MS = 10_000;
-/** For a lost catalog. */
+/** For a service that is missing from the catalog, the host's stored list of services. */
 const DEFAULT_SETTINGS: StopSettings = {
   dependsOn: [],
   delaySeconds: 1,
@@ -43,7 +43,10 @@ export interface InstanceStopperDeps {
 /** Times are monotonic. */
 interface Entry extends Omit<StoppingInstance, 'status'> {
   readonly attempt: Attempt;
-  /** The master retires the instance, as far as is known until then. */
+  /**
+   * Until this time, we leave the instance to the master. The master renews the time with each
+   * `retiring` message; if it falls silent, we drain the instance ourselves.
+   */
   leaseEndMs: number;
   withdrawnAtMs?: number;
   /** Its grace period has been shortened to end at the deadline. */
@@ -97,6 +100,9 @@ export class InstanceStopper {
     if (live.length !== this.announcedCount) registration.announceDraining();
     this.announcedCount = live.length;
     const peers = live.length > 0 ? host?.readPeers() : undefined;
+    // Peers are the other agents on this host. One that is stopped together with us may not have
+    // published its instances yet, and one of those may depend on ours. So for a short time we
+    // assume that every service has an instance that must stop first.
     const mayMissPeers =
       peers?.isComplete === false && clock.monotonicMs() - this.beganAtMs < SHUTDOWN_SKEW_MS;
     const stopping = [...live, ...(peers?.instances ?? [])].map(({ service }) => service);
@@ -118,8 +124,11 @@ export class InstanceStopper {
     // A change of the grace period may have reached only the catalog.
     const graceMs = Math.max(getKillGraceMs(attempt), settings.graceSeconds * 1000);
     const leftMs = this.deadlineMs - this.deps.clock.monotonicMs();
-    // Before a deadline, the signal and the grace period matter more than the order and the drain.
+    // The init system kills everything at the deadline, and a server that is killed without its
+    // signal may lose data. So we stop waiting for dependents and connections when only the grace
+    // period is left, but not before half of the time has passed.
     const isDue = leftMs <= Math.min(graceMs, (this.deadlineMs - this.beganAtMs) / 2);
+    // The operator has asked for a quick stop, so we skip the order and the drain.
     if (host?.isHurried()) this.signal(entry, Math.min(graceMs, hurriedGraceMs));
     else if (leftMs < graceMs && (isDue || attempt.stopping !== undefined)) {
       if (!entry.isLimited) this.signal(entry, Math.max(0, Math.floor(leftMs / 1000) * 1000));
@@ -144,6 +153,8 @@ export class InstanceStopper {
 
   private listAwaitedDependents(service: string, candidates: readonly string[]): string[] {
     const { settings } = this;
+    // Anybody may depend on a service, and could keep it from its signal until the host loses
+    // power. So we wait only a limited time for the dependents of other owners.
     const awaitsAll = this.deps.clock.monotonicMs() - this.beganAtMs < FOREIGN_DEPENDENTS_MS;
     return findDependents(service, candidates, (name) => settings.get(name)?.dependsOn).filter(
       (name) => awaitsAll || settings.get(name)?.owner === settings.get(service)?.owner,

@@ -88,6 +88,7 @@ export class AgentPresence {
   }
 
   private onAnnouncement({ payload, status }: Delivery): void {
+    // NATS itself answers with a status if no master listens for our question.
     if (status !== undefined) return;
     try {
       const { masterId, epoch, hostname, spreadMs } = readLeaderAnnouncement(payload);

@@ -1,7 +1,8 @@
 /**
- * Registration with the leading master, and fencing by epoch. The agent's statechart holds the
- * state; this class implements its actions and tracks the current leader. Once an epoch is
- * checkpointed, messages with an older one are rejected, even after a restart.
+ * Registration with the leading master, and fencing by epoch, a number that rises with each new
+ * leader. The agent's statechart holds the state; this class implements its actions and tracks the
+ * current leader. Once an epoch is checkpointed, messages with an older one are rejected, even
+ * after a restart.
  */
 
 import { agentMachine } from '#machines/agent/agent.ts';
@@ -37,7 +38,11 @@ export interface LeadingMaster {
  * means that it is busy. The backoff skips this many steps, because a retry would add to its work.
  */
 const STEPS_SKIPPED_IF_LISTENING = 2;
-/** A newcomer gets no reply until its predecessor has timed out, and should not wait much longer. */
+/**
+ * A newcomer is an agent whose host has rebooted, or whose disk is a copy (see `isNewcomer`). The
+ * master ignores its registrations until the earlier process with its id has timed out. With the
+ * usual backoff, the agent would then stay unregistered for seconds more.
+ */
 const NEWCOMER_BACKOFF_MAX_MS = 1_000;
 const REJECTED_MESSAGE =
   'registration rejected: an operator has marked this agent as gone (start it with an empty data directory) or down for maintenance';
@@ -95,7 +100,10 @@ export class Registration {
    */
   private isRejected = false;
   private attemptCount = 0;
-  /** Rises with each completed registration, from a value that differs between restarts. */
+  /**
+   * Tells a reply to the current registration from a late reply to an earlier one. It rises with
+   * each completed registration, from a value that differs between restarts.
+   */
   private round: number;
   /** Set if the leader has announced the end of its recovery. */
   private spreadMs: number | undefined;
@@ -141,7 +149,11 @@ export class Registration {
     return this.identity.epoch;
   }
 
-  /** Whether the checkpoint is from another incarnation, which may still run. */
+  /**
+   * Whether the checkpoint is from another incarnation, which may still run. An incarnation names
+   * the boot, the network namespace and the path of the data directory. So it differs after a
+   * reboot and on a copied disk, but not after a restart of the agent.
+   */
   get isNewcomer(): boolean {
     const { incarnation } = this.identity;
     return incarnation !== undefined && incarnation !== this.deps.incarnation;
@@ -165,7 +177,8 @@ export class Registration {
     const known = Math.max(this.highestEpoch, this.leader?.epoch ?? 0);
     if (leader.epoch < known) return;
     const isKnown = this.leader?.epoch === leader.epoch;
-    // The leader has ignored the registrations that arrived during its recovery.
+    // A leader announces itself again, with `spreadMs`, when it has recovered its state. It has
+    // ignored the registrations that arrived before that, so we start over although we know it.
     const hasRecovered = leader.spreadMs !== undefined && this.lifecycle.matches('registering');
     if (isKnown && !hasRecovered) return;
     this.spreadMs = leader.spreadMs;
@@ -209,13 +222,17 @@ export class Registration {
       this.onLeaderDetected({ masterId: message.masterId, epoch: message.epoch });
     const isFromLeader = message.epoch === this.leader?.epoch;
     if (isFromLeader && this.hasMissedPings()) {
-      // The leader has regained its quorum or its connection, so the backoff starts again.
+      // The leader speaks again after more than the ping timeout, and may have given up our
+      // attempts meanwhile. If we were paused, the ping timer has not fired yet, so we time out
+      // here. If we are registering already, a ping shows that the leader has regained its quorum
+      // or its connection, so the backoff starts again.
       if (message.type === 'ping' && this.lifecycle.matches('registering'))
         this.lifecycle.send({ type: 'LEADER_DETECTED' });
       else this.pingsMissed();
     }
     if (isFromLeader) this.lastMessageAtMs = this.deps.clock.monotonicMs();
     if (message.type === 'launch' && !this.mayLaunch()) return false;
+    // These answer a registration, so they arrive before the leader's epoch is checkpointed.
     if (['registered', 'registerAgain', 'duplicate'].includes(message.type)) return isFromLeader;
     return message.epoch <= this.epoch;
   }
@@ -245,7 +262,8 @@ export class Registration {
       this.onEpochStored(message);
       return;
     }
-    // On a full disk the epoch waits for space, and the master should know why.
+    // On a full disk, the save below waits for space, and the registration stays incomplete. We
+    // report the fault now, so that the master can say why.
     const withdrawal = this.deps.withdrawal();
     if (withdrawal.fault) this.send(message.masterId, { type: 'pong', epoch, ...withdrawal });
     // The epoch may already be on its way to disk. Save again anyway, because this reply has the
@@ -306,8 +324,10 @@ export class Registration {
   }
 
   send(to: MasterId, message: AgentMessageBody): void {
-    // An agent that can only send would stay connected for good, and its launches would never start.
-    // It goes on asking for the leader (presence.ts), and the first answer ends its silence.
+    // No master has been heard for a whole ping timeout since we began to register, so perhaps we
+    // can send but not receive. Our messages would keep us connected in the master's view, and the
+    // launches placed here would never start. So we send nothing, and the master times us out. We
+    // go on asking for the leader (presence.ts), and the first answer ends the silence.
     const silentMs = this.deps.clock.monotonicMs() - this.silentSinceMs;
     if (silentMs > this.pingTimeoutMs && this.lifecycle.matches('registering')) return;
     this.deps.send(to, message);
@@ -326,6 +346,9 @@ export class Registration {
     const info = { ...this.deps.info(), protocolVersion: formatVersions.agentProtocol };
     const attempts = this.deps.reports();
     const { epoch } = leader;
+    // A registration can be delayed, and then lacks the attempts that were launched since. The
+    // serial of the last reply tells the master how recent our list is, so that it does not give
+    // those attempts up.
     const afterSerial = this.lastReply?.epoch === epoch ? this.lastReply.serial : 0;
     const fields = { info, epoch, afterSerial, round, ...(isNewcomer && { isNewcomer }) };
     try {
@@ -354,7 +377,8 @@ export class Registration {
     const { leader } = this;
     if (leader?.epoch !== epoch) return;
     if (this.lifecycle.matches('registering')) {
-      // Launches that the master has abandoned since may follow the reply to an earlier round.
+      // This is a late reply to an earlier registration. Launches that the master has abandoned
+      // since may be on their way behind it, and we would run them if we counted as registered now.
       if (round !== undefined && round !== this.round) return;
       this.round += 1;
     }

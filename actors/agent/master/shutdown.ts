@@ -75,6 +75,9 @@ export class Shutdown {
       if (hasBegun && getInstance(attempt) !== undefined) instances.push(attempt);
       else this.stop(attempt, Math.min(timing.stopGraceMaxMs, getKillGraceMs(attempt)));
     }
+    // A process may survive even SIGKILL, as on a hung file system. We then exit without its end,
+    // after the grace period and the time for acknowledgements. That time begins only when the
+    // instances of services, which have grace periods of their own, have ended or been killed.
     const forceMs = timing.stopGraceMaxMs + 2 * timing.stopAcknowledgeMs;
     const onDone = () => clock.after(forceMs, () => this.finish('timed out waiting for attempts'));
     if (this.tasks === 'keep') onDone();

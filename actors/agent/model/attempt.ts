@@ -140,7 +140,8 @@ export function toTerminalStatus(
       used: { cpuSeconds, ...(memMiB > 0 && { memMiB }) },
     }),
   };
-  // A task that waits for its killed child may hang until something else ends it.
+  // The kernel may have killed only a child of the task for lack of memory. The task may then hang
+  // until a timeout or a user ends it, so the message of such an end names the memory kill too.
   const explain = (message = '') => withMemoryKill(message, memoryKill);
   if (stopping?.verdict !== undefined)
     return {
@@ -162,6 +163,8 @@ export function toTerminalStatus(
       message: explain(`Command ${formatExit(end)}`),
       ...details,
     };
+  // The host's shutdown has signalled the task. That is not the task's failure, so it counts as
+  // lost, and may run again.
   if (end.duringShutdown)
     return {
       state: 'TASK_LOST',
@@ -170,6 +173,8 @@ export function toTerminalStatus(
       ...(details.used && { used: details.used }),
     };
   const { isOfHost: _isOfHost, peakMiB: _peakMiB, ...exceeded } = limitation ?? {};
+  // A task can exit with 0 although one of its processes has hit a limit. It then succeeds, unless
+  // it has asked to fail after any kill for memory (`failsOnOom`), as a Slurm job does.
   if (limitation !== undefined && details.exitCode !== 0)
     return { state: 'TASK_FAILED', ...exceeded, ...details };
   if (failsOnOom && limitation?.reason === 'REASON_CONTAINER_LIMITATION_MEMORY') {

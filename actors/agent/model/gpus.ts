@@ -1,4 +1,7 @@
-/** The GPUs of a host, and their assignment to an attempt. */
+/**
+ * The GPUs of a host, and their assignment to an attempt. With MIG (Multi-Instance GPU), one card
+ * is split into instances, each of which counts as a GPU here.
+ */
 
 import {
   GPU_ATTRIBUTE,
@@ -115,7 +118,9 @@ export function assignGpus(
       ...(areOthersClosed && { cudaNumbers: [...assigned.keys()] }),
     };
   }
-  // Behind a lost GPU, an index could name another task's device.
+  // The process can open all GPUs, so CUDA's numbers are the indices of nvidia-smi. But when a GPU
+  // is lost, those behind it move up, and an old index could name another task's device. We then
+  // give no numbers, and the task gets UUIDs.
   const areIndicesValid =
     !host.hasMig && assigned.every(({ id, index }) => listedIds[index] === id);
   return {

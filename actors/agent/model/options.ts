@@ -68,7 +68,10 @@ export interface AgentOptions {
   /** If absent, run times are measured with the wall clock. */
   readonly uptime?: () => Uptime;
   readonly uptimeRecord?: UptimeRecord;
-  /** Differs between any two running agents, and lasts through a restart (decision 137). */
+  /**
+   * Names the boot, the network namespace and the path of the data directory. So it tells an agent
+   * on a copied disk from its original, and lasts through a restart (decision 137).
+   */
   readonly incarnation?: string | undefined;
   /** Called at shutdown. Defaults to `keep`. */
   readonly tasksAtStop?: () => TasksAtStop;

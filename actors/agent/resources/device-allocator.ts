@@ -49,9 +49,17 @@ export class DeviceAllocator {
   private busyPorts: readonly number[] = [];
   /** Maps the id of each externally used GPU to the pid that uses it. */
   private busyGpus: ReadonlyMap<string, number> = new Map();
-  /** An attempt that ends during a reading may still appear on its GPU, but not on these. */
+  /**
+   * The GPUs that no attempt held when the reading began. An attempt that ends during a reading may
+   * still appear on its GPU, and would pass for a program outside the cluster. So only these GPUs
+   * can count as externally used.
+   */
   private unallocatedBeforeReading: readonly Gpu[] = [];
-  /** The launches that wait for a reading. */
+  /**
+   * The launches that wait for a *reading*: one run of `nvidia-smi` and of the operator's health
+   * check. A reading is due after a task has failed, because a dead GPU or a lost mount would
+   * otherwise fail one queued task after another.
+   */
   private readonly waiting = new Map<AttemptId, MasterMessages['launch']>();
   private timer: Timer | undefined;
 
@@ -161,7 +169,11 @@ export class DeviceAllocator {
     return options.gpus.own.filter((gpu) => !held.some((other) => isSameGpu(gpu, other)));
   }
 
-  /** A framework may launch with `gpus` alone, and then the master counts their models as free. */
+  /**
+   * On a host with several models of GPU, each model is a resource too. A framework may launch with
+   * `gpus` alone, and the master then counts the models of the assigned GPUs as free. This returns
+   * them, so that `report` withdraws them.
+   */
   private listUncountedModels(own: readonly Gpu[]): Resources[] {
     return [...this.deps.attempts.live()].flatMap(({ task, resources }) => {
       if (!task?.gpus?.assigned.length) return [];

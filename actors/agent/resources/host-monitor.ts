@@ -53,7 +53,11 @@ export class HostMonitor {
     this.read();
   }
 
-  /** A kill counts too: the rank on a bad host may hang until another rank has failed. */
+  /**
+   * A task that has not succeeded may be the first sign of a dead GPU or a lost mount. The next
+   * tasks would fail too, so starts wait for a new reading. A kill counts as well: in a job on
+   * several hosts, the part on the bad host may hang until another part fails, and is then killed.
+   */
   onEnded({ task, started }: Attempt, { state }: Status): void {
     if (task === undefined || state === 'TASK_FINISHED') return;
     if (started !== undefined || state === 'TASK_FAILED') this.invalidate();

@@ -1,6 +1,11 @@
 /**
  * Estimates the cpus that the agent can lend, and watches over the attempts that borrow them
  * (decision 108).
+ *
+ * An *owner* is an ordinary attempt, which may use less than its allocated cpus. A *revocable*
+ * attempt runs on those unused cpus at idle priority, so the kernel serves the owners first. It is
+ * *revoked*, and runs again elsewhere, if it *starves*: it is runnable, but gets almost no cpu
+ * time. It is *promoted* to an ordinary attempt when the master finds cpus of its own for it.
  */
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
@@ -15,7 +20,7 @@ import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 import type { UsageReport } from './usage-monitor.ts';
 
-/** A younger attempt counts as using all of its cpus. */
+/** A younger attempt may still be starting up, and so counts as using all of its cpus. */
 const OWNER_AGE_MIN_MS = 1_000;
 /** The estimate is the highest of this time: too high a value costs the owners nothing. */
 const ESTIMATE_WINDOW_MS = 900;
@@ -128,6 +133,8 @@ export class Lender {
         ? 0
         : ((idleCpuSeconds - before.idleCpuSeconds) * 1000) / (atMs - before.atMs);
     this.recent = this.recent.filter((sample) => atMs - sample.atMs < ESTIMATE_WINDOW_MS);
+    // Programs outside the cluster may be using what the owners leave. So we lend no more than the
+    // host has idle, plus what revocable attempts use already.
     this.recent.push({ atMs, cpus: fixedCpus ?? Math.min(unusedCpus, idleCpus + revocableCpus) });
     const cpus = Math.min(allocated, Math.max(...this.recent.map((sample) => sample.cpus)));
     const lendableCpus = Math.min(allocated, Math.round(cpus * 100) / 100);
@@ -158,8 +165,9 @@ export class Lender {
   }
 
   /**
-   * The kernel adds a process's size to its rank, so the usual ranks of ordinary attempts are too
-   * close to that of revocable ones. They are lowered only while one runs, because their order is
+   * Makes the OOM killer choose a revocable attempt before this owner. The kernel adds a process's
+   * size to its rank (`oom_score_adj`), so with the usual ranks a large owner could still be killed
+   * first. We lower the owners' ranks only while a revocable attempt runs, because their order is
    * lost meanwhile: a service within its limit may then be killed before a task without one.
    */
   private rankForOom(lending: Lending, owner: Attempt): void {

@@ -148,6 +148,7 @@ export class SandboxGarbageCollector {
 
   private measure(): void {
     const names = [...this.unmeasured].slice(0, MEASURED_AT_ONCE);
+    // No other measurement begins until this one has answered.
     this.measureAtMs = Number.POSITIVE_INFINITY;
     this.processes.measureSandboxes(names, (sizes) => {
       for (const sandbox of names) {

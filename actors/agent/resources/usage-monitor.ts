@@ -94,7 +94,11 @@ export class UsageMonitor {
     };
   }
 
-  /** Returns the attempt's cpu seconds at the sample of `sinceMs`. A recovered attempt has none. */
+  /**
+   * Returns the attempt's cpu seconds at the sample of `sinceMs`: 0 if it has started since. For an
+   * attempt from before the agent's restart, it returns undefined, because all its earlier cpu time
+   * would otherwise count as used in this one interval.
+   */
   private findBaseline(attempt: Attempt, sampled: ReadonlyMap<AttemptId, number>, sinceMs: number) {
     const known = sampled.get(attempt.attemptId);
     if (known !== undefined) return known;

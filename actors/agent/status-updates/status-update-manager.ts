@@ -39,7 +39,10 @@ interface Queue {
 }
 
 const RETRY_TICK_MS = 250;
-/** Longer than a series is meant to take, so that most series report only at their end. */
+/**
+ * A series is a batch of short tasks that run one after another on the same resources. This is
+ * longer than a series is meant to take, so that most series report only at their end.
+ */
 const CHECKPOINT_DELAY_MAX_MS = 250;
 /**
  * With this many launches pending the agent needs no new work, so updates may linger up to
@@ -217,7 +220,9 @@ export class StatusUpdateManager {
     this.lingerTimer?.cancel();
     this.lingerTimer = undefined;
     this.justStarted.clear();
-    // An earlier update may have been lost. The master accepts the gap and acknowledges both.
+    // We send the new updates without waiting for earlier ones to be acknowledged. If one of those
+    // was lost, the master accepts the gap and acknowledges both. We skip an update that was
+    // acknowledged or forgotten while it lingered.
     this.sendAll(
       this.batch.splice(0).filter((update) => this.pending(update.attemptId).includes(update)),
     );

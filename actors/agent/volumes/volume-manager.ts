@@ -38,7 +38,10 @@ export class VolumeManager {
   private readonly usageMiB = new Map<string, number>();
   /** Volumes to measure once more, although no task uses them. */
   private readonly unmeasured = new Set<string>();
-  /** The attempts from before this agent's start, until a ping says whether their volumes have grown. */
+  /**
+   * The recovered attempts, until the first ping. Their records have the sizes at their launch, and
+   * a volume may have been enlarged since. We enforce no size for them until we know.
+   */
   private awaitingSizes: readonly Attempt[] = [];
   private measureTimer: Timer | undefined;
 
@@ -131,6 +134,7 @@ export class VolumeManager {
     });
   }
 
+  /** A volume with this prefix belongs to a group of tasks, and goes when none of them is live. */
   private removeShared(ids: readonly string[]): void {
     for (const id of ids) if (id.startsWith(SHARED_PREFIX)) this.remove(id);
   }
@@ -156,7 +160,9 @@ export class VolumeManager {
       for (const [id, bytes] of sizes) this.bytesSeen.set(id, bytes);
       for (const id of ids)
         this.usageMiB.set(id, Math.round((10 * (sizes.get(id) ?? 0)) / MIB) / 10);
-      // Data that a stopping attempt still writes does not count as growth for the next task.
+      // A stopping attempt may write more after this measurement. That would look like growth by
+      // the next task on the volume, and kill it. With infinity, the next measurement only sets a
+      // new base.
       for (const id of getVolumeIds(users.filter(({ stopping }) => stopping)))
         this.bytesSeen.set(id, Number.POSITIVE_INFINITY);
       const pauseMs = Math.max(POLL_MS, PAUSE_FACTOR * (clock.monotonicMs() - beganAtMs));

@@ -50,6 +50,8 @@ function read(context: AgentContext, request: HttpRequest, reply: HttpReply): vo
   found?.files.read(found.where, from, length, (piece) => {
     if ('refused' in piece) return reply(fileErrorResponse(piece, path));
     const { data, offset, size } = piece;
+    // A UTF-8 character that the chunk splits is left for the next read, unless nothing would
+    // remain.
     const whole = (offset + data.length < size && countCompleteUtf8Bytes(data)) || data.length;
     reply(json({ data: Buffer.from(data).toString('utf8', 0, whole), offset }));
   });
@@ -85,6 +87,7 @@ function download(context: AgentContext, request: HttpRequest, reply: HttpReply)
     const send = (piece: SandboxPiece | FileAccessError) => {
       if ('refused' in piece && piece.refused === 'busy')
         context.ports.clock.after(BUSY_PAUSE_MS, next);
+      // The file has been removed or truncated, or rotation has dropped the part that we need.
       else if ('refused' in piece || piece.offset !== offset || piece.data.length === 0)
         stream.abort();
       else {

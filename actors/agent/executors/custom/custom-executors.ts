@@ -156,6 +156,8 @@ export class CustomExecutors implements ExecutorService {
       token === undefined ? connection && one.isPeerOf(connection) : this.hasToken(one, token),
     );
     if (proven !== undefined) return proven;
+    // Without a token, we recognize an executor by the process that has opened the connection. A
+    // fast executor can call before we have learned its pid, so it must try again, not give up.
     if (token === undefined && named.some(({ attempt }) => attempt.started === undefined))
       throw new MesozooError('UNAVAILABLE', 'the executor is being started: call again');
     throw new MesozooError(

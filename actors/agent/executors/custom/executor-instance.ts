@@ -103,6 +103,9 @@ export class ExecutorInstance {
   subscribe({ unacknowledged_tasks, unacknowledged_updates }: Subscribe, open: OpenStream): void {
     this.connect(open);
     for (const { status } of unacknowledged_updates) this.acceptUpdate(status);
+    // The executor may be subscribing again after a lost stream or our own restart. A task that we
+    // sent, but that it neither lists nor has reported on, never reached it, and is lost. A KILL
+    // may have been lost in the same way, so we send it again.
     const known = new Set(unacknowledged_tasks.map(({ task_id }) => task_id.value));
     for (const task of this.tasks.values()) {
       if (!task.delivery.matches('delivered')) continue;
@@ -136,6 +139,8 @@ export class ExecutorInstance {
     const task: Task = { attempt, ended, delivery, isKillSent: false };
     this.tasks.set(attempt.attemptId, task);
     this.fitToTasks();
+    // A new task is delivered only once its start is in the journal. Otherwise a restarted agent
+    // would not know that the executor has it.
     if (attempt.lifecycle.matches('running')) delivery.send({ type: 'ADOPTED' });
     else
       this.deps.journal.whenSaved(() => {
