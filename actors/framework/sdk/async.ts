@@ -320,7 +320,9 @@ export class Framework {
   async teardown({ signal }: Abortable = {}): Promise<void> {
     this.isTearingDown = true;
     await promisify(signal, (callback) => this.scheduler.teardown(callback)).catch((error) => {
-      // The refusal of a later call may have overtaken the reply.
+      // The teardown has succeeded, but the master's NO_FRAMEWORK for a later call has overtaken
+      // its reply. That has ended the subscription, and failed all pending calls, including this
+      // one.
       if (this.link.state() === 'tornDown') return;
       this.isTearingDown = false;
       throw error;

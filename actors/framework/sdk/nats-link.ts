@@ -289,6 +289,8 @@ export class NatsLink implements SchedulerLink {
       this.onLost('an event could not be decoded');
       return;
     }
+    // The event has overtaken the reply to SUBSCRIBE. A handler could make no call without the
+    // stream id in that reply, so the event waits. One that is dropped here shows up as a gap.
     if (this.streamId === undefined) {
       if (this.early.length < EARLY_EVENTS_MAX) this.early.push(event);
       return;
@@ -352,6 +354,8 @@ export class NatsLink implements SchedulerLink {
   private onCallOutcome(type: CallBody['type'], outcome: Outcome): void {
     if (outcome.kind === 'noResponder') this.onLost('there is no leading master');
     else if (outcome.kind === 'timeout') {
+      // We cannot tell whether the call has taken effect, or still will. After a new subscription,
+      // the master rejects it if it arrives late.
       if (!readOnlyCalls.has(type)) this.onLost(`${type} timed out`);
     } else if (outcome.kind === 'error') {
       if (outcome.error.code === 'NO_FRAMEWORK') this.end('TORN_DOWN', outcome.error.message);

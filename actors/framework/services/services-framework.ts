@@ -102,7 +102,11 @@ export class ServicesFramework implements ServiceListener {
     return this.commandOwnersCache;
   }
 
-  /** The instances that agents allow must ask for room before batch work takes those agents. */
+  /**
+   * Marks the services that a change of the agents may let start an instance. If they waited for
+   * their periodic pass, batch work would take a new agent's room first. A new leader is *settled*
+   * once the live agents have had time to register with it.
+   */
   private observeAgents(): void {
     const { serviceHost } = this.deps;
     const { isSettled, agentsVersion } = this.seen;
@@ -204,7 +208,8 @@ export class ServicesFramework implements ServiceListener {
 
   getPreemptionCost(attemptId: string): number {
     const instance = this.findInstance(attemptId);
-    // Half a migration is worse than any stopped instance.
+    // A service's task without an instance is its `beforeDeploy` command, often a migration of a
+    // database. Stopping that halfway is worse than stopping any instance.
     return instance === undefined
       ? Number.MAX_SAFE_INTEGER
       : this.preemption.getCost(instance.service);
@@ -229,6 +234,7 @@ export class ServicesFramework implements ServiceListener {
 
   onFilesReplaced(attemptId: string, revision: number, error: string | undefined): void {
     const instance = this.findInstance(attemptId);
+    // The reply is outdated if the task has ended, or newer files have been sent since.
     if (instance === undefined || revision !== instance.volatile.filesSent?.revision) return;
     instance.volatile.filesError = error && `its configuration files are outdated: ${error}`;
     if (error !== undefined) return;

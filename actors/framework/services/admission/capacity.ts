@@ -88,7 +88,7 @@ export function checkReplacements(
     if (drain)
       throw refuse(`instance ${index} of ${name} cannot be replaced now, since ${drain} first`);
   }
-  // Otherwise an agent that is away may have the room.
+  // While an agent is away or drained, it may be the one with the room, so we refuse nothing.
   if (replacements.length === 0 || !deps.serviceHost.areAllAgentsOpen()) return;
   const tooLarge = replacements.find(({ obstacle }) => obstacle === 'size');
   if (tooLarge !== undefined)

@@ -190,7 +190,12 @@ export function checkCount(definition: Definition, count: InstanceCount): void {
   if (issue) throw new MesozooError('BAD_REQUEST', `${issue.path.join('.')}: ${issue.message}`);
 }
 
-/** Unlike an engine that has stopped, Podman is nothing that a new service could wait for. */
+/**
+ * Refuses a new service if every agent that could run it has Podman, which runs images only as
+ * batch tasks. A service may wait for a Docker engine that has stopped, but this wait would not
+ * end. While an agent or host is down or drained, it may be the one with Docker, so we accept the
+ * service.
+ */
 function checkEngine(deps: Deps, definition: Definition, owner: string): void {
   if (!definition.avoidsPodman || deps.store.services.has(definition.settings.name)) return;
   const task = { owner, definition };

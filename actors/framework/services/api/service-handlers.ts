@@ -145,6 +145,8 @@ function applyAll(deps: HandlerDeps, application: Application, payloads: Payload
     const after = application.listPredecessors(spec.name);
     return deploy(deps, spec, payloads.get(spec.name), caller, after);
   });
+  // A service whose own definition is unchanged may refer to a port that another one of this
+  // request has changed. Its deployment starts here, so that the reply can name it.
   return replies.map(({ name, changed, deployment }) => {
     const service = deps.store.get(name);
     deps.deployments.deployLinkChange(service);
@@ -170,6 +172,8 @@ function deploy(
   const service = existing ?? deps.store.addService({ name: spec.name, owner, count });
   deps.store.recordWrittenValues(service, definition);
   if (existing && isApplied(existing, definition)) {
+    // The file is unchanged, but its tag may name a newer image by now. We have an agent look the
+    // tag up, and a deployment starts only if the image differs.
     if (definition.isUnresolved && !awaitsImage(service)) {
       service.imageCheck = { author: caller.name, after };
       service.volatile.imageFetches.clear();
@@ -190,6 +194,8 @@ function deploy(
 function isApplied(service: Service, definition: Definition): boolean {
   const target = getTargetVersion(service);
   const { chart, cause } = getDeployment(service);
+  // After a deployment has failed without a rollback, scaling keeps the instances of the other
+  // version. That scaling succeeds, but applying the file must still replace them.
   const keepsOutdated =
     cause === 'scale' &&
     listInstances(service).some((one) => one.version !== target.number && !isRetired(one));
@@ -244,6 +250,7 @@ function deployOnce(
   if (earlier) return toReply(deps, service, true, caller, earlier);
   const definition = getDefinition(service);
   const { queue } = definition.request;
+  // A rollback may return to a version in another role, and is then admitted like a new service.
   const staysInRole = listLiveVersions(service).some((one) => one.request.queue === queue);
   const candidate = { request: definition.request, owner: service.owner };
   deps.tasks.admit(staysInRole ? 'serviceTask' : 'service', candidate, caller);

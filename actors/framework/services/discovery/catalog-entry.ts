@@ -69,6 +69,10 @@ export function buildCatalogEntry(service: Service): CatalogEntry {
   };
 }
 
+/**
+ * Returns the images from no registry that the service uses, or would after a rollback. Agents keep
+ * them, because they could not pull them again.
+ */
 function listLocalImages(service: Service): string[] {
   const previous = service.volatile.versions.get(service.previousVersion ?? 0);
   const ids = listPlacedVersions(service)
@@ -82,7 +86,10 @@ function toUnlisted({ taskId, chart: { value } }: Instance): UnlistedEndpoint[] 
   return value === 'unready' || value === 'unreachable' ? [{ id: taskId!, state: 'unready' }] : [];
 }
 
-/** Holding clients does not help if the service has never worked, fails its checks or keeps crashing. */
+/**
+ * Whether the proxies should let clients wait while no instance is ready, as during a restart. They
+ * refuse them at once if the service has never worked, fails its checks or keeps crashing.
+ */
 function expectsInstance(service: Service): boolean {
   if (service.stableVersion === undefined || service.volatile.indexes.length === 0) return false;
   const isPromising = ({ chart }: Instance) =>

@@ -2,6 +2,10 @@
  * Keeps the system's znodes in a public subtree equal to a desired state. It reads the subtree on
  * first use, and then writes the differences, one multi at a time. Clients can interfere with these
  * paths, so a failed write only makes it read the subtree again.
+ *
+ * A *group* is the znodes under one name, such as those of one service. A group is *refused* if
+ * another client's znode or ACL keeps it from being written. It is then retried only rarely, so
+ * that it does not hold up the others.
  */
 
 import type { CoordClient } from '#actors/client/contract.ts';
@@ -106,7 +110,8 @@ export class TreeMirror {
         this.update(this.tree, group, guards);
         if (this.isBusy) break;
       }
-      // This turn's services have been reconciled already.
+      // We run at the end of a turn, after its services have been reconciled. `onWritten` marks
+      // services for another pass, so it needs a turn of its own.
       this.deps.clock.after(0, this.deps.onWritten);
     }
   }

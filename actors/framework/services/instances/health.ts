@@ -29,7 +29,10 @@ import type { ServiceStore } from '../store/service-store.ts';
 const MIN_READY_AFTER_CRASH_MS = 10_000;
 /** An instance that has been available for this long forgets its crashes, and ends a probation. */
 export const STABLE_AFTER_MS = 60_000;
-/** A program may exit until something that it needs has started. With the backoff, this is five tries. */
+/**
+ * A program may exit until something that it needs has started, so a few quick crashes must not
+ * fail its deployment. They must span this time, which with the backoff is five tries.
+ */
 const TRIES_SPAN_MS = 7_000;
 const TRIES_MAX = 5;
 
@@ -44,7 +47,10 @@ export function passesChecks({ state, attempt }: InstanceTask, version: Version)
   return ready && (healthy || mayBeTimingOut(attempt)) && suspendedAtMs === undefined;
 }
 
-/** If the agent does not say why a check fails, the instance keeps its clients. */
+/**
+ * Whether a failing check may only be timing out, as under load. If the agent does not say why a
+ * check fails, we assume that, and the instance keeps its clients.
+ */
 function mayBeTimingOut({ healthy, ready, checkTimedOut }: HealthView): boolean {
   return checkTimedOut ?? (healthy === false || ready === false);
 }
@@ -156,6 +162,7 @@ function lacksDependency(store: ServiceStore, service: Service): boolean {
   });
 }
 
+/** Whether another service has taken a port of the previous version, which then cannot return. */
 function hasLostPort(store: ServiceStore, service: Service, previous: Version): boolean {
   const listPorts = ({ settings }: Version) =>
     listProxiedPorts(settings).map(({ listen }) => listen);

@@ -40,7 +40,10 @@ import { takeRestart } from './restart-policy.ts';
 
 /** Doubles with each consecutive crash, up to 64 s. */
 const BACKOFF_MIN_MS = 500;
-/** A signal would kill a process that has not installed its handler yet. */
+/**
+ * A changed configuration file may come with a signal, which would kill a process that has not
+ * installed its handler yet. So an instance that is still starting gets it only after this time.
+ */
 const SIGNAL_STARTING_AFTER_MS = 30_000;
 const FILES_RESEND_MS = 2_000;
 
@@ -84,7 +87,8 @@ export class InstanceController {
       store.setTask(instance, taskId);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      // Its volume is created where its place gets room (rollout/places.ts).
+      // The instance needs a new volume, and no agent has room for both yet. That is no crash. It
+      // stays pending, and its volume is created where it gets room (rollout/places.ts).
       if (error.code === 'NO_AGENT') return;
       this.onCrash(service, instance, `it could not be started: ${error.message}`);
       return;
@@ -174,7 +178,8 @@ export class InstanceController {
     recordUnconfirmedEnd(this.deps, service, instance, task);
     if (task?.attempt !== undefined)
       store.ends.put(service, describeEnd(instance, task, ports.clock.wallMs()));
-    // The next submission is no restart, not even for a later leader.
+    // We have withdrawn this task from the queue ourselves. `submit` counts a restart if the
+    // instance has a task id, so we clear it. That is stored, and so holds for a later leader too.
     if (instance.taskId === instance.volatile.withdrawnTaskId) store.setTask(instance, undefined);
     instance.location = instance.stopReason = instance.volatile.crowdedSinceMs = undefined;
     const version = getVersion(service, instance.version);

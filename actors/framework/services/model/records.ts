@@ -1,6 +1,11 @@
 /**
  * The records of the services framework. Each is stored as JSON, except for its `volatile` part,
  * which a new leader starts afresh. Times there are monotonic; all others are wall times.
+ *
+ * A *service* has numbered *versions* of its definition. A *deployment* moves the service to one
+ * version. An *instance* runs one version at one *index* (0 to count - 1), in one task after
+ * another. A *place* holds the resources of an index between its tasks, so that nothing else takes
+ * them.
  */
 
 import type { KeptAllocation } from '#actors/client/system/service-host.ts';
@@ -31,7 +36,10 @@ export interface Definition extends TaskTemplate {
   readonly pins: readonly ConfigPin[];
   /** What `request.image` named when it was deployed. Absent until then, and before release 1.2. */
   readonly image?: VersionImage;
-  /** No task may start yet, and `image` is only what the tag named in an earlier version. */
+  /**
+   * Set while no agent has said which image the tag names now. No task may start yet, and `image`
+   * is only what the tag named in an earlier version.
+   */
   readonly isUnresolved?: true;
   /** Absent in a version from before release 1.2, whose image runs like a batch task's. */
   readonly containerUser?: ContainerUser;
@@ -189,7 +197,10 @@ export interface Service {
   /** The last version that was deployed successfully, and the one before it. */
   stableVersion?: number;
   previousVersion?: number;
-  /** Set until an instance of a new last good version is stable. Has the former `previousVersion`. */
+  /**
+   * Set from the success of a new version until one of its instances has stayed available for a
+   * while. A crash loop in that time still rolls it back, which restores this `previousVersion`.
+   */
   probation?: { readonly version: number; readonly previousVersion?: number };
   /** Set from the start of a stopped service until all its instances have been available. */
   isResuming?: true;
@@ -284,7 +295,11 @@ export function listInstances(service: Service): Instance[] {
   return [...service.volatile.instances];
 }
 
-/** A service whose ended version is being replaced has only a previous good version. */
+/**
+ * Whether the service has had a good version, or has a ready instance. While a version whose
+ * instances have ended is being replaced, `stableVersion` is unset, and only `previousVersion`
+ * shows that.
+ */
 export function hasWorked(service: Service): boolean {
   const goodVersion = service.stableVersion ?? service.previousVersion;
   return goodVersion !== undefined || listInstances(service).some(isReady);
@@ -358,7 +373,11 @@ export function isRetired({ chart }: Instance): boolean {
   return chart.value === 'draining' || chart.value === 'stopping';
 }
 
-/** Being available ends a crash loop, unless the last task has been available too. */
+/**
+ * An instance that has become available has left its crash loop. The exception is a program that
+ * keeps crashing only after it has become available (`hasCrashedLate`), which would otherwise seem
+ * to recover at each restart.
+ */
 export function isInCrashLoop({ chart, hasCrashedLate = false }: Instance): boolean {
   if (chart.context.crashes < CRASH_LOOP_THRESHOLD) return false;
   return chart.value !== 'available' || hasCrashedLate;

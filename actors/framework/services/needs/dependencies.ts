@@ -127,7 +127,11 @@ function listIncomplete(deps: Deps, service: Service): Service[] {
   );
 }
 
-/** Such a version must be able to restart while the migration for a later one runs, or has failed. */
+/**
+ * Whether the version has served before: it is the last good one, or the target of a rollback. It
+ * then does not wait for a dependency that must complete, such as a migration. Otherwise it could
+ * not restart while the migration for a later version runs, or has failed.
+ */
 function hasServed(service: Service, version: Definition): boolean {
   const { isResuming, stableVersion = 0, volatile } = service;
   const isRollback = getDeployment(service).cause === 'rollback';
@@ -142,7 +146,10 @@ function meetsCondition(deps: Deps, service: Service, condition: DependencyCondi
   );
 }
 
-/** A program may crash at once for as long as its dependent is missing. */
+/**
+ * An instance that has crashed or ended counts as started too. Its program may crash at once for as
+ * long as its dependent is missing, and the two would then wait for each other.
+ */
 function hasStarted(deps: Deps, instance: Instance): boolean {
   return hasEnded(instance) || instance.chart.context.crashes > 0 || isKnownRunning(deps, instance);
 }

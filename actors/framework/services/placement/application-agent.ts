@@ -1,6 +1,8 @@
 /**
- * Chooses the one agent of an application with networks. The choice changes only while the
- * application has no task there that the master still counts on (decision 127).
+ * Chooses the one agent of an application with networks. An application is a set of services (its
+ * *members*) from one file. Its private networks exist on one host only, so all its instances must
+ * run there. The choice (the *binding*) changes only while the application has no task there that
+ * the master still counts on (decision 127).
  */
 
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';
@@ -66,7 +68,10 @@ export function updateBinding(deps: Deps, service: Service): Instance[] {
         formerAgentId: returnId ? undefined : binding?.agentId,
       };
   }
-  // The previous leader may have committed a move, but not the withdrawal of those tasks.
+  // The previous leader may have committed a move, but not the withdrawal of the queued tasks that
+  // name the former agent. They would wait for that agent, or start there. So until the agents have
+  // registered with this leader, we withdraw the queued tasks of any application that has ever
+  // moved.
   const isInDoubt = !deps.serviceHost.isSettled() && (binding?.generation ?? 0) > 1;
   const moved = members.filter((one) => isInDoubt || one.binding?.agentId !== binding?.agentId);
   for (const member of members) setBinding(deps, member, binding);
@@ -205,8 +210,11 @@ function mayChoose(
     listLiveTasks(deps, one).some(({ state }) => one.beforeDeploy || state !== 'TASK_QUEUED');
   if (members.some(hasStartedTask)) return false;
   if (serviceHost.isAgentGone(agentId)) return true;
+  // The agent is still known. It must first have reported what has ended in its absence, and an
+  // application that uses its paths or devices stays.
   if (serviceHost.getAgent(agentId) !== undefined)
     return serviceHost.isAgentReconciled(agentId) && !members.some(needsItsHost);
+  // The agent is unknown, but a new leader knows an idle agent only once it has registered.
   return serviceHost.servingForMs() > AGENTS_REGISTER_MS && !findLocalNeed(deps, members, agentId);
 }
 

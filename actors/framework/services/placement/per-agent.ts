@@ -42,7 +42,9 @@ export function assignAgentIndexes(
   const allowed = collectAllowedIds(deps, task, IMPLIED_RULES);
   for (const [agentId] of includesDraining ? service!.agentIndexes : [])
     if (serviceHost.isDrainingWithWork(agentId, constraints)) wanted.add(agentId);
-  // After a revocation the instances wait for the grant, so that the service is reported as down.
+  // An operator has revoked the owner's permission to run images, so no agent is allowed. With no
+  // index wanted, the service would look healthy. We keep its indexes, whose instances then wait
+  // for the permission, so that the service is reported as down.
   const isRevoked = definition.request.image !== undefined && !serviceHost.isImageAllowed(owner);
   for (const [agentId] of service?.agentIndexes ?? [])
     if (isRevoked && allowed.has(agentId)) wanted.add(agentId);
@@ -62,7 +64,8 @@ export function assignAgentIndexes(
     if (!withAccount.has(location.agentId) && selectsSameAgents(own, definition))
       wanted.add(location.agentId);
   }
-  // An ended instance outlasts the absence of its agent, on whose return it would otherwise run again.
+  // An instance has ended, and its restart policy does not restart it. If we dropped its index
+  // while its agent is away, it would run again on the agent's return. So the index stays wanted.
   const ended = instances.filter(
     (one) =>
       hasEnded(one) &&

@@ -1,6 +1,9 @@
 /**
  * Keeps instances spread that have to wait: for the agents after a start of the cluster, or for
  * resources. Otherwise all of them would go to the first agent that has room.
+ *
+ * An instance's *place* is the master's reservation of room for it on one agent. An agent's *share*
+ * is the number of instances that it would have if they were spread evenly.
  */
 
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
@@ -81,10 +84,13 @@ export class RoomSearch {
     if (mayWait && before === undefined && this.versionsWithoutRoom.has(version.number))
       return false;
     const demand = toPlaceDemand(deps, toNextTask(service, instance));
-    // A request that fails would take turns with the one that counts on the predecessor, in each pass.
+    // This pass has already asked for the place's room together with what the running predecessor
+    // will free. A request without that room would fail, and the two would replace each other in
+    // every pass. So we make it only if it can succeed.
     if (mayWait && isSuccessor && places.findObstacle(id, demand) !== 'none') return false;
     const hasMoved = instance.volatile.crowdedSinceMs && !this.getPerAgentMax(instance);
-    // Its predecessor has stopped because this agent has the image.
+    // The predecessor was stopped only once this agent had the image. On another agent, the index
+    // would stay down during a pull.
     const hasImage = instance.taskId === undefined && wasProvided(service, version, before);
     const hasOneAgent = service.count === PER_AGENT || version.settings.networks;
     const isChosen = hasMoved || hasImage || version.request.placement || hasOneAgent;

@@ -157,7 +157,8 @@ export function selectSubmittable(deps: Deps, service: Service): Instance[] {
     const shared = findWait(deps, { owner: service.owner, definition }, VERSION_CONDITIONS);
     const mayStart = !shared && hasAgents && areDependenciesPublished(deps, definition);
     for (const instance of instances) {
-      // After a reboot, a queued task would otherwise start before its dependency.
+      // The task was queued while the version's conditions held, but they no longer do. After a
+      // reboot, for example, it would start before its dependency. So we take it out of the queue.
       if (shared) withdrawIfQueued(deps, instance);
       if (instance.chart.value !== 'pending') continue;
       // The deployment gets its whole deadline once the wait is over.
@@ -183,7 +184,11 @@ export function withdrawIfQueued({ tasks }: Deps, { chart, taskId, volatile }: I
   tasks.kill(taskId!);
 }
 
-/** Such a queued task would wait for the old agent for ever, or start on a new volume of that name. */
+/**
+ * Whether one of the task's volumes is missing, lost or on an absent agent. The caller then
+ * withdraws the queued task, which would otherwise wait for the old agent for ever, or start on a
+ * new, empty volume of that name.
+ */
 export function hasLostVolume(deps: Deps, task: NextTask): boolean {
   const isMissing = listTaskVolumes(deps, task).some(({ existing }) => existing === undefined);
   return isMissing || findVolumeWait(deps, task) !== undefined;

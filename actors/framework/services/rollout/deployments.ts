@@ -55,7 +55,9 @@ export class DeploymentController {
   start(service: Service, definition: Definition, request: DeploymentRequest): void {
     const { store, ports } = this.deps;
     const previous = service.deployments.at(-1);
-    // These causes deploy the same definition, so they must not overtake what it waits for.
+    // A restart or a changed configuration value may supersede a deployment that still waits for
+    // its image or for other services. The new deployment has the same definition, so it inherits
+    // those waits. Otherwise its instances would start too early.
     const isContinued = request.cause === 'restart' || request.cause === 'config';
     const pending =
       previous && isContinued && isPreparing(service) ? previous.preparation : undefined;
@@ -183,6 +185,8 @@ export class DeploymentController {
       service.isResuming = undefined;
       store.saveService(service);
     }
+    // The deployment has ended, but its verdict can still change: a first version that has failed
+    // may come to work, and a version that has just succeeded may begin to crash.
     if (isFinal) {
       if (service.stableVersion === undefined) this.reviewFailedFirstVersion(service, isComplete);
       else this.rollBackLateCrash(service);
@@ -207,15 +211,20 @@ export class DeploymentController {
   }
 
   /**
-   * The version keeps being restarted, and may still turn out to be good. If another program has its
-   * port, the service stops: the proxies would take the port as soon as that program restarts.
+   * The service's first deployment has failed, so there is no version to roll back to. Its
+   * instances keep being restarted, and the version becomes the stable one if they all come to
+   * work. But if no proxy can listen on the service's port, another program has it. We then stop
+   * the service, because the proxies would take the port as soon as that program restarts.
    */
   private reviewFailedFirstVersion(service: Service, isComplete: boolean): void {
     if (this.findListenFailure(service)) this.deps.store.sendToService(service, 'STOP_REQUESTED');
     else if (isComplete) this.markStable(service);
   }
 
-  /** The deployment has ended, so the history gets another one, which fails at once. */
+  /**
+   * Rolls back a version that goes into a crash loop soon after its deployment has succeeded. Only
+   * a deployment in progress can roll back, so we start another one and fail it at once.
+   */
   private rollBackLateCrash(service: Service): void {
     const version = getTargetVersion(service);
     const { author } = getDeployment(service);
@@ -267,7 +276,9 @@ export class DeploymentController {
     if (version === service.stableVersion) return;
     const next = getVersion(service, version);
     const stable = getVersion(service, service.stableVersion ?? version);
-    // After a restart, a rollback must still leave the definition that was restarted.
+    // `service restart` creates a version that differs only in `restartedBy`. If the one before it
+    // became `previousVersion`, a rollback would return to the same definition. So we keep the
+    // older one.
     const isRestart = isSameDefinition({ ...stable, restartedBy: next.restartedBy }, next);
     const { previousVersion } = service;
     const hasPredecessor = service.stableVersion !== undefined;
@@ -296,6 +307,8 @@ export class DeploymentController {
     if (chart.value === 'awaitingPromotion') return undefined;
     const { imageFailure, wait } = service.volatile;
     if (imageFailure !== undefined) return recordImageFailure(service, imageFailure);
+    // The deployment is blocked if it lacks room that it would not get even once all batch work has
+    // ended. It then fails without waiting for its deadline.
     const isBlocked = isBlockedForGood(this.deps, service);
     if (!this.isPastDeadline(service) && !isBlocked) return undefined;
     service.volatile.blockedSinceMs = undefined;
@@ -324,6 +337,8 @@ export class DeploymentController {
   private isPastDeadline(service: Service): boolean {
     const { timers, ports, tasks } = this.deps;
     const { volatile } = service;
+    // The deadline restarts whenever more instances are updated than ever before. Comparing with
+    // the highest count keeps an instance that crashes and recovers from restarting it each time.
     const best = volatile.progress?.updated ?? -1;
     const updated = Math.max(best, countUpdated(service));
     const isShuttingDown = (one: Instance) =>

@@ -47,7 +47,9 @@ function findPresent(
   const answers = inspectOnAll(deps, service, request.image!, agentIds);
   if (answers === undefined) return { waitingFor: () => `it looks for the image ${request.image}` };
   const images = [...answers].flatMap(([foundOn, image]) => (image ? { ...image, foundOn } : []));
-  // The absence of one agent must not bring back an older image that another one still has.
+  // The agent that had the newest image may not have answered. Another one may still have an older
+  // image under the tag, and we would deploy that. So the last image stays a candidate, unless it
+  // is a local one whose agent has left.
   const isUsable = last && (last.digest !== undefined || deps.serviceHost.getAgent(last.foundOn));
   if (isUsable && !answers.has(last.foundOn)) images.push(last);
   const isFromSameAgent = ({ foundOn }: VersionImage) => Number(foundOn === last?.foundOn);
@@ -85,7 +87,11 @@ function pull(
   };
 }
 
-/** A digest has another id on each platform, and a local image gets a digest when it is pushed. */
+/**
+ * Keeps the last image if `found` is the same one, so that no instance is restarted for nothing.
+ * Either the id or the digest may differ: a digest has another id on each platform, and a local
+ * image gets a digest when it is pushed.
+ */
 function keepIdentity(last: VersionImage | undefined, found: VersionImage): VersionImage {
   const hasSameDigest = found.digest !== undefined && found.digest === last?.digest;
   if (last === undefined || (last.id !== found.id && !hasSameDigest)) return found;

@@ -1,6 +1,12 @@
 /**
  * Keeps the resources of a service's instances between their tasks, and lets an instance stop for
  * its successor only when the successor has room (decision 90).
+ *
+ * A *place* is the master's reservation for one index of a service. When the index's task ends, the
+ * place keeps its resources, so that queued batch tasks cannot take them. Each pass of the
+ * reconciler declares the places that the service wants: with a *demand*, a place asks for that
+ * much room; with `undefined`, it only keeps what it has. A *successor* is the next instance of the
+ * same index. An *obstacle* says what is in a demand's way, such as other instances or batch work.
  */
 
 import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
@@ -94,6 +100,8 @@ export class PlacePlan {
       isSkipped: (one) => needsSuccessor(one) && this.skip(one.instance, version),
       mayRetire: (one) => {
         const successor = placed.find(({ index }) => index === one.index);
+        // The successor has an agent, but is not ready. Its image may still have to be pulled,
+        // which can take long or fail, so the old instance serves until that agent has the image.
         if (isServingOutdated(one) && successor?.health === 'down') {
           const agentId = findAgent(this.deps, this.service, successor.instance)!;
           return isImageProvided(this.deps, this.service, version, agentId, one.instance);
@@ -107,12 +115,15 @@ export class PlacePlan {
       if (intent === 'retired' && wanted.has(index)) this.requestSuccessor(instance, version);
     if (planned.every(({ intent }) => intent === 'keep'))
       this.service.volatile.roomWarning = undefined;
+    // An instance on an agent whose drain has passed its deadline stops even without a successor.
     const isEvicted = (one: Planned) => this.getAgentState(one.instance) === 'pastDrainDeadline';
     const step = planStep(goal, planned, {
       isSkipped: (one) => !isEvicted(one) && rules.isSkipped(one),
       mayRetire: (one) => isEvicted(one) || rules.mayRetire(one),
     });
     if (step.retire.length + step.start.length > 0) return step;
+    // The planner has no step left. On a full cluster, a new instance may be waiting for the room
+    // of an old one, which waits for the new one to be available. We then stop the old one first.
     const isOverdue = this.hasWaitedForBatchWork(version);
     if (!this.needsRoomOfOld(planned, version, isOverdue)) return step;
     const warning = isOverdue ? STOPS_FIRST_FOR_BATCH : STOPS_FIRST;
@@ -144,7 +155,11 @@ export class PlacePlan {
     return retire;
   }
 
-  /** Tasks may run for hours, and an update that waits for them would only reach its deadline. */
+  /**
+   * Whether the update has made no progress for half of its deadline. Batch tasks may hold the room
+   * for hours, and the update would fail. So old instances then stop first, which has the other
+   * half of the deadline to work. The choice holds for the rest of the update.
+   */
   private hasWaitedForBatchWork(version: Version): boolean {
     const { update, mayStopFirst } = resolveAuto(version);
     const { volatile } = this.service;
@@ -203,7 +218,11 @@ export class PlacePlan {
     this.storeKept();
   }
 
-  /** The record that says that a task has ended also says what the place keeps of it. */
+  /**
+   * Stores what each place keeps in the record of its newest instance. That record also says that
+   * the task has ended, so a new leader cannot see the one without the other, and give the room
+   * away.
+   */
   private storeKept(): void {
     const { deps, service } = this;
     const seen = new Set<string>();

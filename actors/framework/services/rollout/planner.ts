@@ -17,7 +17,10 @@ export interface PlannedInstance {
    */
   readonly intent: 'keep' | 'replace' | 'move' | 'retired';
   readonly health: (typeof healthOrder)[number];
-  /** It is down, but its replacement counts against `maxUnavailable` as if it were available. */
+  /**
+   * It is down, but perhaps only because the update has stopped its peer, as in a replicated store.
+   * So retiring it counts against `maxUnavailable` as if it were available.
+   */
   readonly mayLackPeer?: boolean;
   /** It is retired and slow to stop, and the next instance need not wait for it. */
   readonly isLingering?: boolean;
@@ -112,6 +115,8 @@ function chooseRetired<Instance extends PlannedInstance>(
     (one.mayLackPeer === true && one.intent === 'replace' && !isRedundant(one));
   let spare = live.filter(isCounted).length - (indexes.length - maxUnavailable);
   return candidates.filter((one) => {
+    // An instance that serves nobody can go at once. One that is ready, but not yet available,
+    // costs nothing of `spare`, but still serves clients, and so stays while too few are available.
     if (!isCounted(one) && one.health !== 'ready') return true;
     const cost = Number(isCounted(one));
     if (spare >= cost && isSkipped(one)) return false;

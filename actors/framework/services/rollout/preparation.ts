@@ -1,7 +1,8 @@
 /**
- * The first two states of a deployment, in which it replaces no instance. In `waiting`, its tag is
- * resolved, and the deployments of its dependencies from the same file finish.
- * In `preparing`, `beforeDeploy` runs.
+ * The first two states of a deployment, in which it replaces no instance. In `waiting`, its image's
+ * tag is resolved, and the deployments of its dependencies from the same file finish. In
+ * `preparing`, `beforeDeploy` runs: a one-off task with the new version's settings, such as the
+ * migration of a database. This file calls that task the *command*.
  */
 
 import type { Obstacle, PlaceDemand } from '#actors/client/system/service-host.ts';
@@ -66,6 +67,8 @@ export function needsBeforeDeploy(
   if (version.settings.beforeDeploy === undefined) return false;
   if (!wasPrepared(service, version)) return true;
   markPrepared(service, version);
+  // The command has succeeded for this definition before. A restart, a rollback or a scaling does
+  // not repeat it. Applying a definition other than the last good one does.
   return (cause === 'apply' || cause === 'config') && version.number !== service.stableVersion;
 }
 
@@ -136,6 +139,7 @@ export function yieldRoomToCommand(deps: Deps, service: Service): void {
   const running = instances.filter(
     ({ location, taskId }) => location && deps.tasks.get(taskId!)?.state !== 'TASK_UNREACHABLE',
   );
+  // The room of an earlier choice is not free yet, and may be all that the command needs.
   if (running.some(isRetired) || yielded.some(hasPlace)) return;
   if (findCommandObstacle(deps, service) !== 'instances') return;
   const byIndex = Map.groupBy(running, ({ index }) => index);
@@ -224,7 +228,11 @@ function startCommand(deps: Deps, service: Service, version: Version): void {
   }
 }
 
-/** Tracks a command again if the previous leader committed its end in the service's record only. */
+/**
+ * The writes of a turn may be split, so the previous leader may have cleared `beforeDeploy` in the
+ * service's record without committing the end of its task. That task then seems to run. We track it
+ * again, so that no second command starts beside it.
+ */
 function recoverCommand({ tasks, store }: Deps, service: Service): void {
   if (service.beforeDeploy && tasks.get(service.beforeDeploy.taskId)) return;
   for (const { beforeDeployTaskId: taskId, number } of service.deployments) {

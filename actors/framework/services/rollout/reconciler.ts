@@ -1,6 +1,12 @@
 /**
- * The control loop of a service: compares its instances with what its deployment wants, and takes the
- * next step. It acts only on stored state, so a new leader continues wherever the old one stopped.
+ * The control loop of a service: compares its instances with what its deployment wants, and takes
+ * the next step. It acts only on stored state, so a new leader continues wherever the old one
+ * stopped.
+ *
+ * A *pass* is one call of `reconcile`. The *stable* version is the last one that was deployed
+ * successfully. *Canaries* are instances of a new version that run beside the stable ones, on
+ * trial. *Surge* is the number of instances above the count during an update. To *retire* an
+ * instance is to take it out of discovery, let its connections drain, and stop it.
  */
 
 import { resolveAuto } from '#protocol/services/auto-values.ts';
@@ -95,7 +101,9 @@ export class Reconciler {
     const isComplete = this.stepAll(service);
     const submittable = selectSubmittable(this.deps, service);
     const isWaiting = listInstances(service).some(hasVersionWait);
-    // The deadline is paused during a wait that has a time limit of its own.
+    // A deployment fails if it makes no progress until its deadline. While it waits for something
+    // with a time limit of its own, such as `beforeDeploy` or the deployment of a dependency, that
+    // would be premature. Clearing `progress` restarts the deadline.
     if (
       isPreparationTimed ||
       awaitsCompletion(this.deps, service) ||
@@ -114,6 +122,8 @@ export class Reconciler {
       this.registry.isWritten(service.name) && serviceHost.catalog.isApplied(service.name);
     if (service.chart.isActive) this.deployments.advance(service, isComplete && isPublished());
     const hasTasks = service.volatile.instances.size > 0 || service.beforeDeploy !== undefined;
+    // A stop or removal is complete only when no task is left, the agents have confirmed the end of
+    // a singleton's lost tasks, and discovery no longer lists the instances.
     if (!service.chart.isActive && (hasTasks || service.unconfirmed || !isPublished())) return;
     const event = toServiceEvent(service);
     if (event && serviceChart.canHandle(service.chart, event)) store.sendToService(service, event);
@@ -145,6 +155,7 @@ export class Reconciler {
     const target = getTargetVersion(service);
     const { indexes } = service.volatile;
     const all = listInstances(service);
+    // The service is being stopped, but keeps its instances until its dependents have stopped.
     if (service.volatile.stopsAfter?.length) return false;
     if (service.chart.isActive && (isPreparing(service) || !isPrepared(service, target))) {
       this.keepStable(service);
@@ -214,7 +225,9 @@ export class Reconciler {
     const isUnreachable = location && this.deps.tasks.get(taskId!)?.state === 'TASK_UNREACHABLE';
     let health: PlannedInstance['health'] = isReady(instance) ? 'ready' : 'down';
     if (isUnreachable) health = 'unreachable';
-    // An agent that this leader has not heard from may have died with the previous one.
+    // After an election, an agent is `away` until it registers with the new leader. It may have
+    // died with the previous one, so its instance must not count as available, or we would retire
+    // another.
     else if (chart.value === 'available' && agent !== 'away') health = 'available';
 
     const { singleton } = version.settings;
@@ -231,7 +244,8 @@ export class Reconciler {
     let intent: PlannedInstance['intent'] = 'keep';
     if (isRetired(instance)) intent = 'retired';
     else if (isUnreachable) intent = isMovable && !singleton ? 'move' : 'keep';
-    // It stops when its index is no longer wanted. A draining agent keeps no room for a successor.
+    // A per-agent instance on a drained agent has nowhere to move. It keeps running until its index
+    // is no longer wanted. A draining agent keeps no room for a successor, so we do not replace it.
     else if (stopsLast) intent = 'keep';
     else if (isOutdated || isMisplaced || agent === 'pastDrainDeadline') intent = 'replace';
     // Without surge, an instance stops first, and so only when its successor has room (places.ts).
@@ -271,7 +285,11 @@ function assessEnded(service: Service, instance: Instance, version: Version): Pl
   return { index, intent: 'keep', health: hasCompleted(instance) ? 'available' : 'down' };
 }
 
-/** A member of a replicated store may fail its check only because the update has stopped a peer. */
+/**
+ * Whether the instance has become unready during an update that stops instances first. A member of
+ * a replicated store may fail its check only because the update has stopped a peer. If we took it
+ * for broken, we would replace it at once, and the store would lose another member.
+ */
 function mayLackPeer(service: Service, { chart, sinceMs }: Instance, next: Version): boolean {
   const deployment = getDeployment(service);
   return (

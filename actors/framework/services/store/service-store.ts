@@ -149,7 +149,8 @@ export class ServiceStore {
 
   /** The caller must add a deployment at once. */
   addService(fields: Pick<Service, 'name' | 'owner' | 'count'>): Service {
-    // The records of a skipped service of this name must not pass for those of the new one.
+    // Recovery skips a service whose record is unreadable, and leaves its versions and instances in
+    // the tree. A new service of that name uses the same record names, so we delete them now.
     for (const records of [this.versionRecords, this.instanceRecords])
       for (const name of records.skipped)
         if (name.replace(/-\d+$/, '') === fields.name) records.delete(name);
@@ -317,6 +318,8 @@ export class ServiceStore {
       const service = this.services.get(version.settings.name);
       if (this.serviceRecords.skipped.has(version.settings.name))
         this.versionRecords.skipped.add(getRecordName(version));
+      // The previous leader has committed only a part of its writes: this version without the
+      // service that refers to it, or the deletion of the service without that of its versions.
       else if (service === undefined || version.number > service.lastVersion)
         this.versionRecords.delete(getRecordName(version));
       else service.volatile.versions.set(version.number, version);
