@@ -1,6 +1,11 @@
 /**
  * Decides what a client does while local authentication gives it no login (decision 132). The
  * Python module has the same rules for a NATS server that a supervisor has started.
+ *
+ * A client on the cluster's host gets its login from the supervisor, the process of `mesozoo up`.
+ * No answer may mean that the supervisor is starting, upgrading or dead, or that the NATS server is
+ * an *external* one, which has no supervisor. We tell these apart through /proc, and wait only as
+ * long as a login may still come.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -118,7 +123,9 @@ export class LoginWait {
         notify?.(`no login yet from ${supervisor}; still trying`);
       }
     } else if (failure?.code === 'UNAVAILABLE') {
-      // A new supervisor opens its socket and then stops the old NATS, perhaps during this attempt.
+      // Neither a supervisor nor NATS answers, so the cluster is probably stopped. But a new
+      // supervisor opens its socket and then stops the old NATS, and this attempt may have missed
+      // both. So if NATS has answered the previous attempt, we try once more.
       if (!this.hasNatsAnswered) throw failure;
     } else if (failure && (reason === 'notIssued' || !findManagedServer(this.natsPort))) {
       if (isOver(UNKNOWN_SERVER_TIMEOUT_MS)) throw failure;

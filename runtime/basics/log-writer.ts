@@ -168,7 +168,9 @@ export class LogWriter {
     const { path } = this;
     try {
       this.descriptor ??= path === undefined ? openStderr() : openLog(path, OPEN_FLAGS);
-      // No callback runs any more, so only the size shows that a thread has done its part.
+      // A write or rotation may be in progress in the thread pool, and our last lines must follow
+      // it. No callback runs any more, so only the file's size shows that the thread has done its
+      // part.
       blockUntil(() => fs.fstatSync(this.descriptor!).size !== this.sizeBeforeBytes);
       this.unsent = Buffer.concat([this.unsent, Buffer.from(this.takeText())]);
       blockUntil(() => this.writeUnsent());

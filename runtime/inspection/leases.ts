@@ -50,6 +50,8 @@ export class LeaseTable {
     const existing = this.leases.get(key);
     if (existing !== undefined) {
       existing.untilMs = untilMs;
+      // Without a lease id, we cannot tell a renewal from a new listener, which needs the
+      // snapshots.
       return lease === '';
     }
     if (this.leases.size >= limits.inspectLeases)

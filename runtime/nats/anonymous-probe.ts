@@ -50,7 +50,8 @@ export class AnonymousProbe {
 
   private async tryConnect(): Promise<void> {
     const { url, tls } = this.address;
-    // The server's certificate is no anonymous client's, and without it the connect may never end.
+    // This process logs in with a client certificate. With it, the probe would not be anonymous,
+    // and without it, the connect may never end. So we assume that anonymous clients are refused.
     if (tls?.cert !== undefined) return;
     const isFirst = this.nextAttemptAtMs === Number.POSITIVE_INFINITY;
     this.nextAttemptAtMs = Number.POSITIVE_INFINITY;

@@ -53,7 +53,10 @@ export class NatsTransport implements Transport {
   private readonly connectionHandlers: ((connected: boolean) => void)[] = [];
   private readonly options: ConnectOptions;
   private readonly violations: PermissionViolations | undefined;
-  /** The package forgets these, but the next login may be allowed to have them. */
+  /**
+   * Reopens each subscription that the server has denied. The `nats` package forgets those, but
+   * after a reconnect our login may have the permission, so we then try them again.
+   */
   private readonly rejectedSubscriptions = new Set<() => void>();
   /** What was published during a switch of servers. */
   private held: { readonly sends: (() => void)[]; readonly timer: NodeJS.Timeout } | undefined;
@@ -207,7 +210,11 @@ export class NatsTransport implements Transport {
     this.connectionHandlers.push(handler);
   }
 
-  /** A request that our own switch dropped would time out, and could not safely be repeated. */
+  /**
+   * Call before we move to another NATS server by our own choice. A request that is published
+   * during the move would be dropped and time out, and its sender could not tell whether it is safe
+   * to repeat. So we hold messages until the new connection is up.
+   */
   holdMessages(): void {
     this.held ??= { sends: [], timer: setTimeout(() => this.releaseMessages(), HOLD_MS_MAX) };
   }
@@ -277,7 +284,10 @@ export class NatsTransport implements Transport {
   }
 }
 
-/** A JetStream stream answers each request that it captures, which would pass for a success. */
+/**
+ * On a shared NATS server, somebody's JetStream stream may cover our subjects. It then answers each
+ * request that it captures, which would pass for a successful reply. We drop such answers.
+ */
 function isStreamAcknowledgement(payload: Uint8Array): boolean {
   if (payload[0] !== OPENING_BRACE || payload.length > ACKNOWLEDGEMENT_BYTES_MAX) return false;
   return STREAM_ACKNOWLEDGEMENT.test(Buffer.from(payload).toString());

@@ -73,6 +73,8 @@ export async function connectUser(options: UserConnectOptions): Promise<Connecte
         isTransient(error) ? wait.awaitRecovery(error.message) : Promise.reject(error),
     );
     if (outcome === undefined) continue;
+    // The supervisor has issued a login. A string says why it has not (`NoLogin`), and `undefined`
+    // above means that we have waited after a transient error.
     if (typeof outcome !== 'string') {
       if (outcome.membership === undefined && port === parseLoopbackPort(options.url))
         return connectLocally(options, port, outcome);
@@ -87,6 +89,9 @@ export async function connectUser(options: UserConnectOptions): Promise<Connecte
       await wait.awaitRecovery(problem);
       continue;
     }
+    // We have no login. The server may be the user's own, which has no supervisor, or one that
+    // admits anonymous clients. But its supervisor may also just be restarting, and anonymously we
+    // would act as the wrong user. So `wait` decides whether we keep an anonymous connection.
     const anonymous = wait.externalRejection ?? (await tryAnonymous(options));
     if (anonymous instanceof MesozooError) {
       await wait.awaitRetry(outcome, anonymous);
@@ -98,7 +103,10 @@ export async function connectUser(options: UserConnectOptions): Promise<Connecte
   }
 }
 
-/** Returns the membership of this agent-only host, if the address means its cluster. */
+/**
+ * An agent-only host has joined a cluster, and runs no NATS server. Its *membership* is a file that
+ * names the cluster's servers. Returns it if the address means that cluster.
+ */
 export async function findMembership({ url, tls }: NatsAddress): Promise<Membership | undefined> {
   const port = parseLoopbackPort(url);
   return port === undefined ? findMembershipByCa(url, tls?.ca) : findMembershipByPort(port);

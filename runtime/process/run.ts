@@ -23,6 +23,10 @@ import { createWhenReady, startReadyFile } from './ready-file.ts';
 import { getSystemStats } from './system-stats.ts';
 import { version } from './version.ts';
 
+/**
+ * After a burst that takes this much cpu time, a coord's idle GC keeps the compiled code, because
+ * discarding it would slow down the next burst.
+ */
 const BUSY_COORD_CPU_MS = 3000;
 
 export interface PreparedProcess<P extends HostedPorts> {
@@ -65,6 +69,8 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
   const signalled = waitForSignal();
   try {
     const prepared = await Promise.race([options.prepare(config, log), signalled]);
+    // A signal has arrived during the preparation, which may wait for NATS without limit. No actor
+    // runs yet, so there is nothing to shut down.
     if (typeof prepared === 'string') return process.exit(0);
     requirePayloadLimit(prepared.ports.transport, log);
     await claimIdentity(prepared, { cluster: config.cluster, name: options.name(config) }, log);
@@ -118,7 +124,10 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
   }
 }
 
-/** Exits, now or later, if another process has this one's identity. */
+/**
+ * Exits, now or later, if another process has this one's identity. That happens when a disk is
+ * copied: two coords would then vote as one member (decision 137).
+ */
 async function claimIdentity(
   { claim, isReady }: Pick<PreparedProcess<HostedPorts>, 'claim' | 'isReady'>,
   names: { readonly cluster: string; readonly name: string },

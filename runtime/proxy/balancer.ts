@@ -87,7 +87,8 @@ export class Balancer {
     const listed = new Set(this.listed);
     const listedIds = this.listed.map(({ endpoint }) => endpoint.id);
     const states = new Map(entry?.unlisted?.map(({ id, state }) => [id, state]));
-    // An instance whose address has changed keeps its connections.
+    // An instance whose address has changed gets a new backend, and the old one drains. The state
+    // `unready` lets the old one keep its connections, which `stopping` would close.
     for (const id of listedIds) states.set(id, 'unready');
     for (const backend of this.backends.values()) {
       backend.drain = listed.has(backend) ? undefined : (backend.drain ?? new Drain(backend.flows));
@@ -118,6 +119,7 @@ export class Balancer {
       const index = (nextIndex + step) % listed.length;
       const backend = listed[index]!;
       let load = backend.flows.size;
+      // Both penalties exceed any real number of flows, and a recent failure weighs more.
       if (backend.avoidUntilMs > nowMs) load += 2 ** 29;
       if (isDisplaced && this.isOutdated(backend)) load += 2 ** 28;
       if (load >= bestLoad || excluded.includes(backend)) continue;

@@ -257,13 +257,16 @@ class Exchange {
     request.unpipe(upstream).pause();
     backend.avoid();
     backend.closeIdleConnections();
-    // A healthy instance may have closed a pooled connection, so it remains the last resort.
+    // A failure on a reused connection may only mean that a healthy instance has closed it as idle.
+    // So we do not exclude that instance; `avoid` only makes it the last choice.
     if (!upstream!.reusedSocket) this.failed.push(backend);
     const mayResend =
       IDEMPOTENT_METHODS.has(request.method!) &&
       this.sendCount <= RESENDS_MAX &&
       this.bodyBytes <= RESEND_BYTES_MAX;
-    // A request that may have crashed the only instance does not wait for its successor.
+    // With no other instance left, a request normally waits for one. But a request that was sent on
+    // a new connection may itself have crashed the instance, and would crash its successor too. So
+    // it gets only the instances that are ready now.
     if (!wasSent || mayResend) this.send(failure, !wasSent || upstream!.reusedSocket);
     else this.fail(502, failure);
   }

@@ -66,7 +66,9 @@ class ProxyProcess {
       control.on('error', (error) => log.warn('cannot accept an agent', { error })),
     );
     setInterval(() => this.enqueue(() => this.check()), CHECK_INTERVAL_MS);
-    // systemd signals all processes of a scope at once, while the agents still drain instances.
+    // At a shutdown of the host, systemd signals all processes of a scope at once, while the agents
+    // still drain instances through this proxy. So we then stay until the last agent has
+    // disconnected (`check`). Any other SIGTERM ends us at once.
     process.on('SIGTERM', () => {
       this.isHostStopping ||= isHostStopping() || exit();
     });

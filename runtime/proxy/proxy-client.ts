@@ -40,7 +40,10 @@ const RECONNECT_MS = 25;
 const START_BACKOFF_MS = 1000;
 const START_BACKOFF_MAX_MS = 30_000;
 const MISSED_HEARTBEATS_MAX = 20;
-/** V8 shrinks it in a quiet moment, and then collects every hundred requests of the next burst. */
+/**
+ * Fixes the size of V8's young generation. V8 would shrink it in a quiet moment, and then collect
+ * garbage every hundred requests of the next burst.
+ */
 const FIXED_YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=8'];
 
 export class ProxyClient implements ServiceProxy {
@@ -109,6 +112,7 @@ export class ProxyClient implements ServiceProxy {
       else if (performance.now() - this.startedAtMs >= this.backoffMs) this.startProxy();
     }
     this.isSupervising = false;
+    // No service exists, so no proxy runs that could confirm the catalog. We confirm it ourselves.
     const { epoch, revision } = this.catalog;
     this.onStatus?.({ epoch, revision, report: EMPTY_REPORT });
   }

@@ -169,7 +169,9 @@ export class CgroupManager {
     const { parents, shared } = this;
     const [allowance, baseAllowance] = [this.readAllowance(), readAllowance(this.aboveTasks)];
     const { processes } = baseAllowance;
-    // The task scope is outside the agent's unit, whose quota must hold for the tasks too.
+    // Under systemd, tasks run in a scope outside the agent's unit, and would escape a cpu quota
+    // that the operator has set on that unit. If that quota is the lower one, we repeat it for the
+    // tasks.
     const cpus = allowance.cpus < baseAllowance.cpus ? allowance.cpus : Infinity;
     const unreserved = Math.max(processes - PROCESSES_RESERVED, processes / 2);
     this.sharedMiB = Math.max(this.sharedMiB ?? 0, offeredMiB) || undefined;
@@ -220,6 +222,9 @@ export class CgroupManager {
     const { parents, withDevices, parentSettings } = this.fields;
     const closesDevices = settings.at(-1)?.[0] === 'devices.deny';
     const idle = [IDLE_FILE, 1] as const;
+    // A revocable task runs on cpus that other tasks leave unused, with idle priority. An idle
+    // cgroup yields only to its siblings, so with cgroup v1 the task gets an idle parent beside
+    // that of all other tasks. With v2 it would escape their common memory limit there.
     if (spec.isRevocable && version === 1) {
       this.idleParents.create(spec.sandbox);
       const own = formatParents(toIdleParents(this.parents, spec.sandbox), closesDevices);

@@ -36,6 +36,7 @@ export function prepareSandbox(
   const { work } = context;
   const { network, hostname } = container;
   const { HOME = '', TMPDIR } = spec.env;
+  // The command runs through env(1), which would take such a name for a variable.
   if (spec.argv[0]?.includes('='))
     throw new MesozooError('LAUNCH_FAILED', 'the name of a program must not contain "="');
   const mounts = [{ source: work, target: work, readOnly: false }, ...context.mounts]

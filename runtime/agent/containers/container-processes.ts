@@ -1,7 +1,8 @@
 /**
  * Extends the Processes port to Docker containers and bubblewrap sandboxes. Each is represented by
  * an ordinary process, so output, input, terminals and at-most-once launch work the same for all.
- * See docs/decisions/0035-relay-process-per-container.md.
+ * For a container, that process is its *relay* (docker/relay.pl), which starts it, copies its
+ * streams and exits with it. See docs/decisions/0035-relay-process-per-container.md.
  */
 
 import { once } from 'node:events';
@@ -207,6 +208,8 @@ export class ContainerProcesses extends LinuxProcesses {
     // An unwatched container is an orphan, and is removed by the sweep.
     if (kind === 'image') void this.findContainer(identity)?.signal(signal, to);
     else if (kind === undefined || to !== 'command') super.signal(identity, signal, to);
+    // In a bubblewrap sandbox, our process is `bwrap`, and the command is its grandchild. `usage`
+    // shows that the process still lives, and so that its pid has not been reused.
     else if (super.usage(identity) !== undefined)
       sendSignal(findSandboxCommand(identity.pid) ?? 0, signal);
   }
@@ -228,7 +231,9 @@ export class ContainerProcesses extends LinuxProcesses {
     const run = this.findRun(identity);
     if (run === undefined) return;
     if (to === 'all') {
-      // This signal starts the grace period, whose marker is record enough.
+      // A restarted agent stops the task again, and many servers take a second signal as an order
+      // to abandon their work. SIGTERM to all processes leaves the grace marker on disk, which
+      // tells us that it has been sent.
       if (!hasGrace(run)) this.signal(identity, 'SIGTERM');
       return;
     }
@@ -237,7 +242,7 @@ export class ContainerProcesses extends LinuxProcesses {
     // As in Slurm, the children of a step's task get no signal, also after it has exited.
     const isOnlyStep = isSingleStep([identity]) && findStepTasks(listMembers()).length === 0;
     if (to === 'topmost' && !isOnlyStep) {
-      // A SIGTERM to all processes leaves only this marker.
+      // A marker without a record means that all processes have had SIGTERM already.
       if (record.isEmpty && hasGrace(run)) return;
       setGrace(run, true);
       void new Termination({ listMembers, record, closed: this.closing.signal }, signal).run();
@@ -258,7 +263,8 @@ export class ContainerProcesses extends LinuxProcesses {
     } catch (error) {
       return (error as Error).message;
     } finally {
-      // Also after a failure, because the next attempt finds the earlier files unchanged.
+      // The files before a failed one have been replaced. A retry finds them unchanged and would
+      // send no signal for them, so we send it now.
       for (const signal of signals) this.signalServer(sandbox, signal);
     }
   }
@@ -267,6 +273,8 @@ export class ContainerProcesses extends LinuxProcesses {
     const identity = this.find(sandbox);
     if (identity === undefined) return;
     const targets = findReloadTargets(this.listMembers(identity), signal);
+    // An agent without root may not signal a container's processes of another account. The signal
+    // then goes to the main process, through the engine.
     if (targets.length > 0 && targets.every(maySignal))
       for (const { pid } of targets) sendSignal(pid, signal);
     else this.signal(identity, signal, 'command');

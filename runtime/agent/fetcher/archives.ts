@@ -50,6 +50,7 @@ export async function extract(name: string, fd: number, tree: SafeTree): Promise
 }
 
 async function extractTar(bytes: AsyncIterator<Uint8Array>, tree: SafeTree): Promise<void> {
+  // This iterator has no `return`, so the parser cannot close the stream after the last entry.
   const leftOpen = { [Symbol.asyncIterator]: () => ({ next: () => bytes.next() }) };
   for await (const entry of entries(leftOpen, { strict: true })) {
     const { type, path, linkpath = '' } = entry;

@@ -66,6 +66,8 @@ export const operations = {
   ): Promise<FileChunk> {
     const found = await find(roots, path, mounts);
     const piece = await readChunk(found, offset, length);
+    // The start of a long stdout or stderr is deallocated to save disk space, and reads as zeros.
+    // We refuse such a range instead of returning them.
     const dropped = /\/work\/([^/]+\/)?std(out|err)$/.test(found)
       ? getDroppedBytes(found, piece.data)
       : 0;
@@ -108,6 +110,8 @@ export const operations = {
     const found = await stat(path);
     if (found.isDirectory()) throw new MesozooError('NO_FILE', 'it is a directory');
     const real = await realpath(path);
+    // This device rejects every write as a full disk does, and has no directory for the trial
+    // below.
     if (real === '/dev/full') await writeFile(real, '\n');
     if (!found.isFile()) return;
     const { bavail, bsize } = await statfs(real);

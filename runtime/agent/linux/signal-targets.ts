@@ -90,7 +90,9 @@ export function findHandlers(members: readonly ProcessStat[], signal: TaskSignal
     findTopmost(members, members.slice(0, 1), (member) => {
       const { kind, handles } = readDisposition(member, signal);
       if (!handles || kind !== 'shell') return handles && kind === 'program';
-      // With a trap for EXIT, bash catches every fatal signal, and then dies of it.
+      // With a trap for EXIT, bash catches every fatal signal, and then dies of it. A shell that
+      // also catches SIGABRT probably has only that trap, so we choose it only if there is no other
+      // handler.
       return trustsEveryShell || !readDisposition(member, 'SIGABRT').handles;
     });
   const handlers = find(false);

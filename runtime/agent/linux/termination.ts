@@ -53,6 +53,8 @@ export class Termination {
       const members = excludeStepTasks(all, tasks);
       const signalled = members.filter((member) => record.has(member));
       const targets = signalled.length > 0 ? signalled : this.signalTopmost(members, isFirst);
+      // An srun that is still running may start more tasks, which need the signal too. So we do not
+      // wait for its exit, and look again soon.
       if (targets.length === 0 || targets.some(isSrun)) await this.wait(STEP_POLL_MS);
       else
         for (const target of targets) while (isAlive(target) && !closed.aborted) await this.wait();

@@ -1,6 +1,7 @@
 /**
- * Remembers where this host has had file systems, because a bare mount point looks like any other
- * directory. It reads only the kernel's table, which answers even if a file system hangs.
+ * Remembers where this host has had file systems. A mount point whose file system is missing (a
+ * *bare* one) looks like any other directory, and tasks would write to the disk below it. It reads
+ * only the kernel's table, which answers even if a file system hangs.
  */
 import { appendFileSync, readlinkSync } from 'node:fs';
 import { resolve } from 'node:path';

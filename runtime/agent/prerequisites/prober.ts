@@ -17,8 +17,9 @@ const ANSWER_TIMEOUT_MS = 10_000;
 /** Bounds the processes that one account can leave hanging. */
 const PROBES_PER_ACCOUNT_MAX = 500;
 /**
- * The submitter normally removes its marker file. It leaves one that a host still has to see, or
- * may be killed, so the agent removes it this long after the last probe.
+ * A submitter creates a marker file in its directory, by which a probe tells whether this host sees
+ * the same directory. The submitter normally removes it. It leaves one that a host still has to
+ * see, or may be killed, so the agent removes it this long after the last probe.
  */
 const MARKER_TTL_MS = 600_000;
 
@@ -64,6 +65,10 @@ export class Prober {
     return { fingerprint };
   }
 
+  /**
+   * Finds a path below a mount point whose file system is missing. The directory exists all the
+   * same, so a task would run there, and write to the wrong disk.
+   */
   findBareMount(prerequisites: readonly Prerequisite[] = []): Obstacle | undefined {
     for (const { kind, path } of prerequisites) {
       const point = path && this.mounts.findBare(path);

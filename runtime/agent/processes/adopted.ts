@@ -88,8 +88,10 @@ export class AdoptedProcessPoller {
     const { tree } = entry;
     const { run, wrapperPid, startTime } = tree.started;
     entry.wasRunning = tree.leader() !== undefined;
+    // A command with a terminal has a relay process, which may still be writing its last output.
     if (entry.wasRunning || tree.findPredating(readRelayPid(run))) return true;
-    // The order matters: a wrapper writes its exit record before it exits.
+    // A wrapper writes its exit record before it exits. If we read the record first, the wrapper
+    // could write it and exit between our two looks, and we would report the status as lost.
     const hasWrapper = tree.findPredating(wrapperPid) !== undefined;
     // A host that is a container keeps the kernel's boot id, but gets a new first process.
     const isRebooted = !tree.isOfThisBoot() || (readStat(1)?.startTime ?? 0) > startTime;
@@ -102,6 +104,7 @@ export class AdoptedProcessPoller {
   private isCleared(entry: Watched): boolean {
     const { tree } = entry;
     const run = tree.started.run;
+    // The task is being stopped, and its other processes get the rest of the grace period.
     if (hasGrace(run) && tree.members().length > 0) return false;
     if (tree.killRemaining()) return true;
     if (++entry.kills < KILLS_MAX) return false;

@@ -15,7 +15,11 @@ import { encodeMessage, forkAs } from '../wrapper/launcher.ts';
 import { encodeRequest, type WrapperRequest } from '../wrapper/request.ts';
 
 const HEADER_BYTES = 5;
-/** Each holds up to 12 MiB outside the limits of its task. A further command ends with its session. */
+/**
+ * A resumable command outlives the agent and its client's session. Its wrapper keeps up to 12 MiB
+ * of output for a replay, outside the limits of the task, so we bound their number. A further
+ * command still runs, but ends with its session.
+ */
 const RESUMABLE_COMMANDS_PER_CPU = 16;
 
 export interface ExecRequest {
@@ -103,6 +107,7 @@ export class WrapperExecProcess implements ExecProcess {
     this.socket = socket;
     socket.on('data', (bytes: Buffer) => this.onData(bytes));
     socket.on('close', () => this.reportEnd());
+    // The caller may have made these requests while the wrapper was starting.
     if (this.size !== undefined) this.resize(this.size);
     for (const signal of this.earlySignals) this.signal(signal);
     if (this.isPaused) this.pause();

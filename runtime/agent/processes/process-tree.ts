@@ -23,8 +23,8 @@ import { getCgroupName, getSandboxOfRun, getWorkOfRun } from '../sandbox/layout.
 import { readEnd, type StartRecord, setGrace } from '../sandbox/runs.ts';
 
 /**
- * How often the usage of an apparently idle command is reused: a coarse CPU clock can miss a short
- * burst.
+ * While a command's CPU time stands still, we reuse its last usage instead of reading it. A coarse
+ * CPU clock can miss a short burst, so every so many samples we read it anyway.
  */
 const REPEATS_MAX = 60;
 
@@ -151,7 +151,7 @@ export class ProcessTree {
     return [...new Map([...members, ...entered].map((stat) => [stat.pid, stat])).values()];
   }
 
-  /** A stopped wrapper would never report the exit. */
+  /** A task can send SIGSTOP to its parent, the wrapper, which would then never report the exit. */
   private wakeWrapper(): void {
     const wrapper = this.findPredating(this.started.wrapperPid);
     if (wrapper?.state === 'T') sendSignal(wrapper.pid, 'SIGCONT');
@@ -162,6 +162,8 @@ export class ProcessTree {
     // This run started nothing, so any process with its sandbox belongs to a later run.
     if (this.started.identity.pid === 0) return [];
     const { wrapperPid, run, startTime } = this.started;
+    // A wrapper is reused, so its descendants belong to this command only until it has recorded the
+    // exit. If the main process has another parent, the wrapper was killed.
     const hasWrapper =
       leader === undefined
         ? !this.hasLeftWrapper && this.findPredating(wrapperPid) && readEnd(run) === undefined

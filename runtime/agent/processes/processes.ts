@@ -137,7 +137,8 @@ export class LinuxProcesses implements Processes {
     const findRun = (sandbox: string) => findStarted(this.getSandboxPath(sandbox))?.run;
     this.lending = new LinuxLending({
       cgroups: this.hostContext.cgroups!,
-      // `find` would fence off a launch in progress.
+      // If nothing has started yet, `find` fences the sandbox: it makes sure that no wrapper can
+      // start a command there. That would fail a launch in progress, so we look first.
       listMembers: (sandbox) => (findRun(sandbox) ? this.listMembers(this.find(sandbox)!) : []),
       getCgroupName: (sandbox) =>
         getCgroupName(findRun(sandbox) ?? `${this.getSandboxPath(sandbox)}/run.1`),
@@ -204,9 +205,12 @@ export class LinuxProcesses implements Processes {
     }
     child.onExit = () => {
       this.children.delete(sandbox);
+      // Without a clean record, the wrapper was killed or could not kill every process. The poller
+      // then waits for the command, or kills what remains, before we report the end.
       if (child.record?.isClean) finish(child.record.end);
       else this.adopted.add(tree, finish, child.record);
     };
+    // A short command may have ended before the caller began to watch it.
     if (tree.hasLeftWrapper) setImmediate(child.onExit);
   }
 
@@ -423,6 +427,8 @@ export class LinuxProcesses implements Processes {
    */
   private cleanUpIfFinished(run: string): void {
     const started = readStarted(run);
+    // Without a start record, pid 0 stands for a command that never started. Its tree has no
+    // process, but finds the cgroups that the wrapper has created.
     const tree = new ProcessTree(
       started ?? parseStarted(run, `0 0 0 ${this.hostContext.bootId}`),
       this.hostContext,

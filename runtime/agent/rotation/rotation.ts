@@ -1,6 +1,7 @@
 /**
  * Implements the OutputRotation port: sends rotator.pl the sandboxes to watch, and the offsets that
- * readers still need.
+ * readers still need. The rotator drops all but the end of a task's stdout and stderr. A *hold*
+ * makes it keep more, from the offset of the slowest reader on.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';

@@ -24,6 +24,7 @@ my $TICK_SECONDS = 0.25;
 my $CHECKS_PER_TICK = 32;
 # Holds expire this long after the agent has gone, since all reads go through the agent.
 my $HOLD_TICKS = 120 / $TICK_SECONDS;
+# For this long after `watch`, output is retained from its start, because its reader may not have arrived yet.
 my $YOUNG_TICKS = 2 / $TICK_SECONDS;
 my $STEP_BYTES = 65536;
 my (%watched, %busy, %holds, @queue, $tick, $buffer, $has_reported);
@@ -35,6 +36,8 @@ while (read_commands()) {
   check($_) for select_due();
   select undef, undef, undef, $TICK_SECONDS;
 }
+# The agent is gone, but its tasks may keep writing. We go on until they have ended, or the next agent's rotator has
+# taken over the claim.
 my $orphaned_at = $tick;
 while (%watched && (readlink($claim) // $$) == $$) {
   %holds = () if $tick == $orphaned_at + $HOLD_TICKS;

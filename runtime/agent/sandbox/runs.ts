@@ -83,7 +83,9 @@ export function hasGrace(run: string): boolean {
  */
 export function parseEnd(record: string, atMs?: number, isRebooted = false): ExitRecord {
   const end = parseProcessEnd(record);
-  // A host without systemd gives no answer.
+  // The wrapper appends systemd's state of the host, `up` or `stopping`. A host without systemd
+  // gives no answer. There we assume a shutdown if the command died of the signals that init sends,
+  // and the host has rebooted since.
   const seemsShutDown =
     isRebooted &&
     !record.endsWith(' up') &&

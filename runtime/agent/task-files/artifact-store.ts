@@ -75,7 +75,9 @@ export class ArtifactStore {
   async store(artifacts: DeclaredArtifacts, origin: ArtifactOrigin): Promise<void> {
     const tryToStore = async () => {
       await this.storeOnce(artifacts, origin).catch((error) => {
-        // If the disk has room again without the draft, the artifacts are too large for it.
+        // A write has hit a full disk, and the draft has been removed since. If the disk has room
+        // now, the artifacts are too large for it, and the task fails. Otherwise something else has
+        // filled it, which is no fault of the task, so we wait and try again.
         if (!isFull(error) || checkDisk(this.root) === undefined) throw error;
         throw new MesozooError('UNAVAILABLE', error.message);
       });
@@ -89,6 +91,8 @@ export class ArtifactStore {
     origin: ArtifactOrigin,
   ): Promise<void> {
     const before = await this.readSet(submission, index);
+    // This attempt has stored its set before the agent restarted, or a later attempt has replaced
+    // it.
     if (before !== undefined && before.stagedAtMs >= stagedAtMs) return;
     const found = await findAll(paths, origin);
     const staging = join(this.root, DRAFTS, randomUUID());

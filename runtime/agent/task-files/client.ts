@@ -45,6 +45,7 @@ export async function withRetries<Reply extends object>(
       throw new MesozooError('CONNECTION_LOST', 'chunks were corrupted in transit');
     } catch (error) {
       if (!(error instanceof MesozooError && isTransient(error))) throw error;
+      // A busy agent is alive, so waiting for our turn does not count toward the timeout.
       if (sinceMs === undefined || error.code === 'TOO_MANY_REQUESTS') sinceMs = performance.now();
       if (performance.now() - sinceMs > timeoutMs) throw error;
     }

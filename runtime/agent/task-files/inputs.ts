@@ -106,6 +106,8 @@ async function findSets(
     for (let first = [...indices.ranges()][0]![0]; ; ) {
       const { sets, more } = await request({ do: 'listArtifacts', first, last });
       for (const set of sets) {
+        // A task that has run more than once may have left a set on several agents. The latest
+        // wins.
         if (!indices.has(set.index) || (found.get(set.index)?.stagedAtMs ?? -1) > set.stagedAtMs)
           continue;
         count(set);

@@ -132,6 +132,9 @@ export class FileServer {
         directory: locateVolume(this.deps.volumes, id),
         path,
       }));
+      // An image's user may have written files that the task's account cannot read. A sandbox or
+      // volume of such a task is *closed*: no other account can enter it. If a read fails there, we
+      // repeat it as root.
       const openClosed = async (path: string, error: unknown) => {
         const isRoot = process.getuid!() === 0 && !(await readers.resolveOtherUser(account));
         const file = !isRoot && runAsRoot && findClosedFile(runAsRoot, roots, path, mounts ?? []);

@@ -188,7 +188,9 @@ export class LocalTaskFiles implements TaskFiles {
             sources: this.fetchSources(attemptId.slice(0, attemptId.indexOf('.')), signal),
             connect: (agent) => this.createRequester(agent, signal),
           });
-        // A rotation invalidates the grants of a running transfer, which resumes with new ones.
+        // A grant is the master's signed permission to read a task's files. If the cluster's secret
+        // is rotated during a transfer, its grants become invalid. We then start once more, which
+        // gets new grants and continues the partial files.
         return fetchAll().catch((error: MesozooError) => {
           if (error.code !== 'AUTH_FAILED') throw error;
           return fetchAll();
@@ -246,6 +248,7 @@ export class LocalTaskFiles implements TaskFiles {
     const work = async (signal: AbortSignal) => {
       const cancelled = once(signal, 'abort');
       await this.reportEnd(exit);
+      // A task that was stopped ends for that reason, whatever has happened to its output files.
       if (exit.causes?.stop === undefined) await Promise.race([this.checkOutput(exit), cancelled]);
       if (artifacts === undefined || exitCode !== 0) return;
       const paths = artifacts.paths.map((path) => this.expandPattern(exit, path));

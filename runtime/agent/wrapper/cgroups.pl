@@ -92,8 +92,9 @@ sub exceeded_limits {
   return unless defined $group;
   my $events = read_counter($parent{cgroup} ? 'memory.events' : 'memory.oom_control');
   if ($events =~ /^oom_kill [1-9]/m) {
-    # A revocable command must not fail for the host's lack of memory. Its peak cannot tell: that includes the page
-    # cache, and is missing before Linux 5.19. `oom` counts only the times when its own limit was the cause.
+    # A revocable command (one with idle priority) is the first to be killed when the host lacks memory, and must not
+    # fail for that. We report it with the limit 0. Its peak cannot tell the two cases apart: that includes the page
+    # cache, and is missing before Linux 5.19. But `oom` counts only the times when its own limit was the cause.
     return 'memory=0,' . (read_counter('memory.peak') + 0) if $events =~ /^oom 0$/m and read_counter('cpu.idle') == 1;
     my @files = $parent{cgroup} ? qw(max peak) : qw(limit_in_bytes max_usage_in_bytes);
     return 'memory=' . join ',', map { read_counter("memory.$_") + 0 } @files;

@@ -47,7 +47,8 @@ sub run_exec {
     # Let the agent close first: writing input to a closed socket would discard the replies that it has not read yet.
     while (my ($kind) = read_message()) { $is_killed = 1 if $kind eq 'kill' }
   } while await_agent();
-  # A client that returns must find the dead socket, or its command would start again.
+  # The agent starts a resumable command if it finds no socket for its ID. So we leave the dead socket for a client that
+  # may return, or its command would run twice. None returns after `kill` or the task's end.
   unlink $socket_path if $socket_path and ($is_killed or -l "${records}exit");
   exit;
 }
@@ -74,6 +75,8 @@ sub await_agent {
     accept $agent, $listener or next;
     my %wanted;
     (@wanted{qw(i o e)} = read_message()) or next;
+    # The client has missed what was on its way when the agent went. We send that output again from `%recent`, and skip
+    # the input that it repeats. If its offsets are ahead of ours or too far behind, the command cannot go on.
     ($input, $replies, $repeated_input_bytes) = ('', '', $offset{i} - $wanted{i});
     my %missing = map { $_, $offset{$_} - $wanted{$_} } qw(o e);
     last if $repeated_input_bytes < 0 or grep { $missing{$_} < 0 or $missing{$_} > length $recent{$_} } qw(o e);

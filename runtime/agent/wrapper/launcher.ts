@@ -50,6 +50,8 @@ export function prepareLauncher(): void {
  * MISSING_PROGRAM, LAUNCH_FAILED or the errors of `spawn`.
  */
 export async function forkAs(role: readonly string[]): Promise<Socket> {
+  // If the launcher was killed, the first call fails and forgets it, and the second starts a new
+  // one.
   const socket = await fork().catch(fork);
   socket.write(encodeMessage(role));
   return socket;

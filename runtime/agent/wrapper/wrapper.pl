@@ -61,7 +61,8 @@ while (my $request = read_request()) {
   close STDOUT;
   close STDERR;
   reply("ended $end");
-  # On a full disk the agent cannot checkpoint the result either, and may be restarted.
+  # The disk is full, so the exit record is missing. The agent has our reply, but cannot checkpoint it either, and would
+  # lose the status if it were restarted. So we keep trying until the record is written.
   pause(1) until $is_recorded or record_exit($request, $end);
   last if $end !~ / clean/;
   $is_busy = select(my $descriptor_3 = "\x08", undef, undef, $IDLE_SECONDS) > 0;
@@ -108,7 +109,9 @@ sub run {
   my $now = syscall $NUMBER{times}, 0;
   my $may_reuse = $is_busy && $now - $started_at < $BRIEF_TICKS && $pid && !$has_leftovers && !@exceeded;
   my $is_clean = $may_reuse && can_reuse_cgroups() || kill_remaining();
-  # The question takes longer than a brief command does, so it is skipped without a sign of a shutdown (decision 83).
+  # We ask systemd whether the host is shutting down, because a command that the shutdown has ended is lost, not failed
+  # (decision 83). The question takes longer than a brief command does. So we skip it if a brief command has succeeded,
+  # and we have not been sent a signal ourselves.
   syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
   my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
   my @host_state = $is_calm ? () : read_host_state();
@@ -196,7 +199,9 @@ sub become_command {
   execute($request->{argv});
 }
 
-# While a launch hangs, the agent may give it up and remove its sandbox, and with it the fence.
+# While a launch hangs, as on a dead file system, the agent may give it up and remove its sandbox. That also removes the
+# fence (the directory `started`), so the link can be created after all. We therefore check that the work directory
+# still exists, or a command that the agent has given up would run.
 sub record_start {
   my ($request, $started) = @_;
   symlink $started, "$request->{records}started" or die "$request->{records}started: $!\n";

@@ -112,6 +112,9 @@ export class Wrapper {
 
   private onClose(reason: string, isUnread = false): void {
     const { current } = this;
+    // A reused wrapper may have died while it was idle. It has then never read the job, which can
+    // safely go to another one. If a new wrapper dies, the job fails, or it could be retried for
+    // ever.
     const unread = isUnread && this.jobs > 1 && !current?.hasStarted ? current?.job : undefined;
     if (unread === undefined) this.finish(reason);
     this.options.gone?.(unread);

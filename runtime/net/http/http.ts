@@ -121,6 +121,8 @@ class ClientManager {
   private admit(socket: Socket): void {
     const { connections, budgets, turns, haveSentRequest } = this;
     connections.admit(socket);
+    // A client that has begun its first request must finish the headers in time. One that has sent
+    // nothing may stay, because frameworks open connections before they need them.
     const timer = setTimeout(() => {
       if (socket.bytesRead > 0 && !haveSentRequest.has(socket)) socket.destroy();
     }, ARRIVAL_TIMEOUT_MS).unref();

@@ -80,11 +80,19 @@ export class Tunnel {
     return this.observer.getActivity();
   }
 
-  /** A pool may keep a connection for hours after the instance has closed it. */
+  /**
+   * Call periodically. After the instance has closed its side, a client's connection pool may keep
+   * the other side open for hours. This finds out whether the instance is gone altogether.
+   */
   check(): void {
     if (this.client.writableFinished) checkHalfClosed(this.upstream);
   }
 
+  /**
+   * Call while the instance is being retired. Asks the client to leave if its protocol has a
+   * message for that. An idle connection then moves to another instance if it has no state, or is
+   * closed.
+   */
   redirect(activity: Activity): void {
     const { client, upstream, observer, options } = this;
     if (upstream.destroyed || client.writableEnded) return;

@@ -1,4 +1,9 @@
-/** The task history as SQLite tables, over one synchronous connection. */
+/**
+ * The task history as SQLite tables, over one synchronous connection. `tasks` has the records of
+ * ended tasks. A record that is pruned before its `keyUntilMs` leaves a row without a body in
+ * `keys`, so that a repeated submission is still recognized. `marks` has the watermarks: for each
+ * leader's epoch, the serial number up to which this replica is complete.
+ */
 
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
 import {

@@ -1,6 +1,8 @@
 /**
  * Tracks one Docker container from the launch of its relay, by this or an earlier agent process,
- * until its removal.
+ * until its removal. The *relay* (relay.pl) is the host process that starts the container, copies
+ * its streams and exits with it. *Init* is the engine's own first process in the container, which
+ * forks the command. The container's *members* are its processes, as the host sees them.
  */
 
 import { join } from 'node:path';
@@ -29,7 +31,10 @@ import { releaseStagedMounts } from './staged-mounts-v1-2.ts';
 const START_POLL_MS = 10;
 const GRACE_POLL_MS = 50;
 const ENGINE_POLL_MS = 250;
-/** The engine may emit the OOM event after the exit event. */
+/**
+ * The engine may emit the OOM event after the exit event, and then reports no OOM kill in the
+ * container's state. So after a SIGKILL that we did not send, we listen this long for the event.
+ */
 const LATE_EVENT_MS = 1000;
 const KILLED = 137;
 const FIRST_REAL_TIME_SIGNAL = 32;
@@ -108,6 +113,9 @@ export class Container {
     await this.started;
     while (!this.hasEnded) {
       const members = this.members();
+      // Only the engine can send the signal if it is a real-time one, or if we cannot see or may
+      // not signal the processes. We retry while the engine is unavailable, and also while init has
+      // not forked the command yet.
       if (signal === undefined || this.listMembers === undefined || !members.every(maySignal)) {
         if (!record.isEmpty) return;
         if (await this.signalByEngine(name)) return record.add(['task']);
@@ -240,6 +248,7 @@ export class Container {
     const end =
       this.checkpoint.read('end') ?? this.readStartFailure() ?? (await this.awaitEnd(relayEnd));
     this.hasEnded = true;
+    // If the agent has stopped meanwhile, this never resolves, and the next one records the end.
     await this.wait(0);
     try {
       this.checkpoint.write('end', end);
@@ -260,7 +269,8 @@ export class Container {
   }
 
   private async awaitEnd(relayEnd: ProcessEnd): Promise<ProcessEnd> {
-    // The engine reports the exit code of a container that it stopped as if it were the task's own.
+    // The host is shutting down, and the engine has stopped the container. It reports that exit
+    // code as if it were the task's own, which would fail the task. We report a lost task instead.
     if (relayEnd.duringShutdown)
       return { kind: 'vanished', duringShutdown: true, atMs: relayEnd.atMs };
     let logged: string | undefined;
@@ -275,6 +285,9 @@ export class Container {
     for (let seenAtMs = performance.now(); ; await this.wait(ENGINE_POLL_MS)) {
       const end = await this.queryEnd(relayEnd).catch(failed);
       if (end !== undefined) return end;
+      // The engine gave no result. We wait for as long as the container has processes. Once they
+      // are gone, our own signal explains the end, if we sent one; otherwise we wait a limited
+      // time.
       if (this.members().length > 0) seenAtMs = performance.now();
       else if (this.endingSignal !== undefined && this.listMembers !== undefined)
         return { kind: 'signalled', signal: this.endingSignal, ...this.used };
@@ -307,6 +320,8 @@ export class Container {
     const isUnknown = state.ExitCode === UNKNOWN_EXIT_CODE;
     if (isUnknown && relayEnd.kind !== 'exited')
       return relayEnd.kind === 'vanished' ? relayEnd : { kind: 'vanished' };
+    // The relay has seen the engine go down while the container ran. Without live-restore, the
+    // engine stops its containers then, so the exit code is not the task's own.
     if (this.checkpoint.has('interrupted')) {
       const info = await engine.request('GET /info', { reply: engineInfo });
       if (isUnknown || !info.LiveRestoreEnabled)

@@ -216,6 +216,7 @@ function buildLimits(
     Memory: memBytes,
     OomScoreAdj: computeOomAdjustment({ cgroupLimits, isRevocable }),
     PidsLimit: ifEnforced('processes', processesMax),
+    // Docker's value is the sum of memory and swap, so the default here allows no swap.
     MemorySwap: memBytes && (parameters.bytes('memory-swap') ?? memBytes),
     // The kernel has a minimum for shares and quota, and a maximum for shares.
     CpuShares: ifEnforced('cpus', cpus && toCpuShares(cpus)),

@@ -131,8 +131,9 @@ export class DockerExec implements ExecProcess {
   }
 
   /**
-   * The engine has no API to kill an exec process, and reports the exit code shortly after the
-   * streams close.
+   * The streams have closed, because the process has exited or `destroy` was called. The engine has
+   * no API to kill an exec process, so we kill its session ourselves. We poll, because the engine
+   * reports the exit code only a little later.
    */
   private async awaitEnd(): Promise<ExecExit> {
     for (let polls = 0; polls < POLLS_MAX; polls++) {

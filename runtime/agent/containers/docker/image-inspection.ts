@@ -70,7 +70,9 @@ export async function fetchImage(
     const found = await engine.find(`GET /images/${name}/json`, { signal, reply });
     if (found === undefined) return {};
     const digest = findDigest(name, found.RepoDigests ?? []);
-    // The containerd image store reports an image's id as its digest, also for a local build.
+    // A digest normally shows that the image came from a registry, where other agents can pull it.
+    // But the containerd image store reports an image's id as its digest, also for a local build.
+    // So unless we have just pulled the image, or its name has the digest, we ask the registry.
     const isContainerdStore = found.RepoDigests?.some((one) => one.endsWith(`@${found.Id}`));
     const isUnproven = isContainerdStore && pull === 'never' && !name.includes('@');
     const isLocal = !digest || (isUnproven && !(await isInRegistry(engine, digest, signal)));

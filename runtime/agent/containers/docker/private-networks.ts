@@ -193,6 +193,7 @@ export class PrivateNetworks {
     this.hasNetworks ||= found.length > 0;
     for (const { Id, Name, Labels } of found) {
       if (this.retained!.has(Labels?.[KEY_LABEL] ?? '')) continue;
+      // A launch may be about to use this network. It schedules another sweep when it has finished.
       if (this.attaching.size > 0) return;
       // The engine would remove the network of a container that has not started yet.
       const route = `GET /containers/json?all=1&${encodeFilters({ network: [Name] })}`;

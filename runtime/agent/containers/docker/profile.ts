@@ -80,7 +80,8 @@ export class EngineProfiler {
   /** Resolves with the reason if the engine does not answer. */
   async probe(idleTimeoutMs: number | undefined): Promise<EngineProfile | string> {
     const silence = await this.engine.ping(idleTimeoutMs);
-    // A socket of systemd outlasts its engine.
+    // We normally notice another engine by its new socket. But a socket that systemd holds outlasts
+    // its engine, so we also forget the profile whenever the engine is silent.
     if (silence !== undefined) this.known = undefined;
     return silence ?? this.identify().catch(({ message }: Error) => message);
   }

@@ -28,6 +28,8 @@ my $stream = attach() or fail_launch($UNAVAILABLE);
 my $pid = start();
 while (1) {
   copy_streams();
+  # The streams have ended, because the container has exited or because the engine has gone. We trust the end only if
+  # the engine that started the container still answers. Otherwise we wait for its successor, and attach again.
   last if is_same_engine() && (request('POST', 'wait'))[0];
   last unless reattach();
 }
@@ -87,7 +89,9 @@ sub copy_streams {
 sub reattach {
   write_checkpoint('interrupted');
   for (my $has_outlived = 0; ; $has_outlived = 1) {
-    # The order matters: a starting engine listens before it kills the containers that its predecessor left.
+    # A starting engine listens before it kills the containers that its predecessor left. So we look at the process
+    # first: if it is gone and no engine answers after that, the new engine has not killed it. If it had also outlived
+    # the old engine, it has exited by itself, and we remove `interrupted`, so that its exit code counts.
     my $was_alive = is_alive();
     $sentinel = open_sentinel();
     my ($status, $inspected) = request('GET', 'json');

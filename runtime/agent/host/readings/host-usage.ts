@@ -28,6 +28,8 @@ export function createHostUsage(
 ): HostUsage {
   const { healthCheck } = options;
   const program = new TimedProgram(options.healthTimeoutSeconds * 1000);
+  // The id `0` instead of a UUID means that nvidia-smi has listed no GPU, and the operator has
+  // declared some with `--gpus`. A reading would not list them either, and so withdraw them all.
   const isDeclared = detection.current.gpus?.own[0]?.id === '0';
   const readsGpus = nvidia.mayFindGpus() && !isDeclared;
   const read = async (): Promise<HostReading> => {

@@ -76,7 +76,9 @@ export class Nvidia {
     const rows = [...output.matchAll(/^ *(\d+), *(GPU-[\w-]+) *(?:, *([^,\r\n]*).*)?$/gm)];
     // Some of these nodes are created only when CUDA is first used.
     const sharedNodes = SHARED_NODES.map((name) => resolve(this.options.gpuDevices, name));
-    // The saved GPUs are withdrawn until a reading lists them.
+    // The driver is slow or not loaded yet, as just after a boot. Without GPUs, the agent would
+    // register as a host that has none. So we assume those that an earlier run has saved. They get
+    // no task until a reading lists them.
     const saved = isUnanswered && count !== 0 ? inventory?.restore() : undefined;
     this.isAssumed = saved !== undefined;
     if (rows.length === 0 && saved === undefined) {
@@ -106,6 +108,8 @@ export class Nvidia {
     const found =
       saved ?? (await expandMigInstances(cards, async (...args) => (await this.run(args)).output));
     if (error === undefined) inventory?.save(found);
+    // nvidia-smi omits a GPU that has failed. We add it from the saved list, so that the GPUs
+    // behind it keep their positions, by which the agents of a host share them out.
     const all = error === undefined ? found : (inventory?.restore(found) ?? found);
     const own = all
       .filter((gpu) => visible?.split(',').some((word) => matchesGpu(gpu, word.trim())) ?? true)
