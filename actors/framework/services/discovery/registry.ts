@@ -19,7 +19,10 @@ export class ServiceRegistry {
   private readonly values = new Map<string, Map<string, string>>();
 
   constructor(deps: MirrorDeps) {
-    this.services = new TreeMirror(deps, createSharedLayout(SERVICES_PATH));
+    this.services = new TreeMirror(deps, {
+      ...createSharedLayout(SERVICES_PATH),
+      takesOver: 'withoutData',
+    });
     this.traefik = new TreeMirror(deps, traefikLayout);
     this.config = new TreeMirror(deps, createSharedLayout(CONFIG_ROOT));
   }
@@ -45,6 +48,14 @@ export class ServiceRegistry {
 
   listErrors(name: string): string[] {
     return [this.services, this.traefik].flatMap((mirror) => mirror.getError(name) ?? []);
+  }
+
+  /** Says which configuration keys are not published, because a client has taken their znodes. */
+  listConfigErrors(): string[] {
+    return [...this.values.keys()].flatMap((group) => {
+      const error = this.config.getError(group);
+      return error === undefined ? [] : `a configuration key is not published: ${error}`;
+    });
   }
 
   /** Whether a client may still find the endpoint in a znode. True while the tree is being read. */
