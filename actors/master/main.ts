@@ -48,7 +48,8 @@ void runProcess({
     const settings = await readHttpSettings(config);
     const httpTls = await openHttpTls(getTlsOptions(config), () => secret().current, log);
     const ip = config.ip ?? (await findLocalIp(config.httpHost, config.hostname));
-    // Clients connect to the hostname that the master advertises.
+    // Clients connect to the hostname that the master advertises. If we listen only on loopback and
+    // the host's name does not resolve to that, nobody would reach us, so we advertise `localhost`.
     const isNameWrong = config.hostname === hostname() && isOnlyAtLocalhost(settings);
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
     const unlock = directory === undefined ? undefined : await lockDirectory(directory);

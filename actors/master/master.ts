@@ -44,6 +44,7 @@ export class MasterActor implements Actor, LeadershipOwner {
   private readonly submissions: SubmissionListener;
   private readonly tickMs: number;
   private readonly shutdownTimeoutMs: number;
+  /** Until this monotonic time, we join the election only if another candidate exists. */
   private readonly electionDelayUntilMs: number;
   private readonly pauseBudget = new PauseBudget();
   private lifecycle: Lifecycle<typeof masterMachine> | undefined;
@@ -338,6 +339,9 @@ export class MasterActor implements Actor, LeadershipOwner {
   /**
    * Withdraws the endpoints while the quorum is unreachable. The NATS API also checks the lease for
    * each request, and holds the requests that arrive during the session's extension.
+   *
+   * The lease is the time for which no other master can have been elected since we last reached a
+   * majority. The extension is the time for which the coords may keep our session beyond that.
    */
   private watchQuorum(leadership: Leadership): void {
     const { clock } = leadership.ports;
@@ -349,6 +353,9 @@ export class MasterActor implements Actor, LeadershipOwner {
     const startMs = clock.monotonicMs();
     clock.after(delayMs, () => {
       this.pauseBudget.record(delayMs, clock.monotonicMs() - startMs);
+      // A leader that keeps pausing, for example on a host that swaps, can renew its session
+      // between the pauses and still serve next to nothing. It resigns, unless it is the only
+      // candidate.
       if (this.pauseBudget.isExhausted) this.resignIfStandbyExists(leadership);
       if (this.mayLead) this.trySend({ type: 'QUORUM_RESTORED' });
       else if (leaseRemainingMs(this.client, clock) + this.client.extensionMs <= 0)

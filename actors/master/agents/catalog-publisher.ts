@@ -52,7 +52,10 @@ interface Progress {
 const RESEND_MS = 500;
 /** For all other agents, in case a report was lost. */
 const REFRESH_MS = 30_000;
-/** One broken proxy must not fail every deployment. */
+/**
+ * A deployment waits until the proxies of all agents have applied its change. After this long the
+ * change counts as applied, because one broken proxy would otherwise fail every deployment.
+ */
 const APPLY_TIMEOUT_MS = 10_000;
 
 export class CatalogPublisher implements ServiceCatalog {
@@ -143,9 +146,11 @@ export class CatalogPublisher implements ServiceCatalog {
   tick(): void {
     const { clock, agents, leader } = this.deps;
     if (this.revision === 0 || !leader.isReachable()) return;
-    // A proxy drops every service that a page does not name.
+    // A new leader may not have published all recovered services yet. A proxy drops every service
+    // that a page does not name, so we send nothing until the catalog is complete.
     if (!this.isComplete) return;
-    // The next leader would not drain an endpoint that it does not know to be published.
+    // If we sent an uncommitted change and then failed, proxies would route to an endpoint that the
+    // next leader does not know to be published. It would stop that instance without draining it.
     if (this.committedRevision < this.revision) return;
     const nowMs = clock.monotonicMs();
     const countsRequests = this.list().some((entry) => entry.countsRequests);

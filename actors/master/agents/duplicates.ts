@@ -1,6 +1,10 @@
 /**
  * Decides which incarnation of an agent may register (decision 137), and turns the refusals of
  * agents, servers and hosts into warnings of the leading master.
+ *
+ * An *incarnation* is an agent's data directory during one boot of one machine. A second one
+ * appears after a reboot, or when a disk was copied. A copy would run every task twice, so we
+ * challenge the registered incarnation, and refuse the newcomer if that answers.
  */
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '#protocol/agents/messages.ts';
@@ -75,7 +79,11 @@ export class DuplicateDetector {
     return Array.from(this.refusals.values(), describeDuplicate);
   }
 
-  /** A new leader does not know which incarnation was registered, so a doubtful one goes last. */
+  /**
+   * A new leader does not know which incarnation was registered, and a copy could win by
+   * registering first. So an incarnation that calls itself a newcomer, or that lacks a started
+   * attempt, must wait until the original has had time to register.
+   */
   private awaitsOriginal(message: AgentMessages['register'], agent: Agent | undefined): boolean {
     const { leader, timing } = this.deps;
     const waitMs = agent?.attempts.size ? timing.pingTimeoutMs : IDLE_ORIGINAL_MS;

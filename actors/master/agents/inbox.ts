@@ -111,8 +111,8 @@ export class AgentInbox {
 
   private register(message: AgentMessages['register']): void {
     const { agentId, epoch } = message;
-    // A leader without a quorum sends no pings, so its agents register again. A reply would make
-    // them report that they are ready.
+    // We have lost the quorum and send no pings, so our agents register again. A reply would make
+    // them report that they are ready, although we can start nothing. So we stay silent.
     if (!this.deps.leader.isReachable() && this.deps.agents.isActive(agentId)) return;
     // A registration for another epoch is ignored; the agent retries.
     if (epoch === this.deps.epoch && this.deps.duplicates.admit(message))
@@ -138,7 +138,9 @@ export class AgentInbox {
       if (message.type !== 'leaving') messenger.send(message.agentId, { type: 'registerAgain' });
       return;
     }
-    // One that was replaced gets no pings, so it will register again, and be refused then.
+    // An incarnation is an agent's data directory during one boot. Another one, such as a copied
+    // disk, has registered under this id since, and we ignore the sender. It gets no pings, so it
+    // will register again, and is refused then.
     if (message.incarnation !== agent.incarnation) return;
     liveness.markAlive(agent);
     const handler = this.handlers[message.type] as (message: AgentMessage, agent: Agent) => void;
@@ -169,6 +171,8 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
     draining: ({ epoch, instances = [] }, agent) => {
       if (epoch !== ours) return;
       liveness.onStopping(agent);
+      // The agent shuts down, and names the instances of services that it runs. We answer with
+      // those that their services will stop in order, so that the agent waits for them.
       const attemptIds = instances.filter(
         (id) => agent.attempts.has(id) && deps.catalog.listener?.onAgentShutdown(id),
       );

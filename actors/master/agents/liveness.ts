@@ -1,7 +1,10 @@
 /**
  * Monitors agents with pings. An agent that stops answering becomes unreachable. After a further
- * timeout it is overdue (removal.ts), and it is removed once no attempt waits for it any more
- * (unreachable-wait.ts). Also triggers the retransmission of unanswered launch and kill messages.
+ * timeout it is *overdue* (removal.ts): only batch tasks may still wait for it. It is removed once
+ * no attempt waits any more (unreachable-wait.ts). An *awaited* agent has launches that a new
+ * leader has recovered, and has not registered with that leader yet.
+ *
+ * Also triggers the retransmission of unanswered launch and kill messages.
  */
 
 import { CUT_SUSPECTED_MS } from '#protocol/agents/attachment.ts';
@@ -97,7 +100,9 @@ export class LivenessMonitor {
     const latenessMs = Math.max(0, sinceMs - IDLE_TICKS * timing.tickMs);
     const pausedMs = isCutOff ? sinceMs : latenessMs;
     this.tickedAtMs = nowMs;
-    // Agents may share a host that pauses the master.
+    // A late tick means that this process was paused, for example on an overloaded host. Agents on
+    // the same host pause too, and would all become unreachable. So recent pauses extend the
+    // timeout by about ten times their length, up to twice the usual timeout.
     this.health.record(latenessMs, nowMs);
     const timeoutMs = timing.pingTimeoutMs + this.health.getAllowanceMs(nowMs);
     for (const agent of [...agents.all()]) {
@@ -129,7 +134,10 @@ export class LivenessMonitor {
     this.withdraw(agent);
   }
 
-  /** Keeps the shutdown notice from counting as stale, while the agent waits for instances. */
+  /**
+   * A stopping agent repeats its notice while it waits for the instances of services to stop. Each
+   * repeat restarts the time after which `checkAgent` takes the notice for stale.
+   */
   extendShutdown(agent: Agent): void {
     agent.stopAnnouncedAtMs = this.deps.clock.monotonicMs();
   }
@@ -190,6 +198,10 @@ export class LivenessMonitor {
     return expired.length;
   }
 
+  /**
+   * When one rank of a gang is on a silent agent, the other ranks may only be cut off from it. The
+   * pings tell their agents which attempts are affected (`partitioned`).
+   */
   private updateCutOffTasks(nowMs: number): void {
     this.cutOffTasks.clear();
     for (const { lastSeenAtMs, attempts } of this.deps.agents.all())
@@ -220,8 +232,10 @@ export class LivenessMonitor {
     else {
       this.ping(agent, nowMs);
       if (agent.chart.state === 'registering') this.requestReregistration(agent, nowMs);
-      // The shutdown notice may be stale, or shutdown is slow. A stopping agent rejects launches,
-      // so ask it to register again.
+      // The agent announced its shutdown long ago, and still answers. Either its shutdown is slow,
+      // or the notice came late, from its previous process, and a healthy agent would never get
+      // tasks again. So we ask it to register again. If it really is stopping, it rejects our
+      // launches.
       else if (
         agent.chart.value === 'stopping' &&
         nowMs - agent.stopAnnouncedAtMs > timing.agentRemoveTimeoutMs
@@ -321,6 +335,8 @@ export class LivenessMonitor {
 
   /** Excludes from offers what has failed, and what programs outside the cluster use. */
   private updateWithdrawal(agent: Agent, { externallyUsed, fault }: Withdrawal): void {
+    // Every pong repeats these values, so we act only on a change. Offers are rescinded only if the
+    // agent has less than before.
     const hasSameScope = fault?.scope === agent.fault?.scope;
     // The decoder admits further fields, which must not reach clients.
     agent.fault = fault && { scope: fault.scope, reason: fault.reason, sinceMs: fault.sinceMs };

@@ -80,7 +80,11 @@ export class RegistrationHandler {
     this.deps = deps;
   }
 
-  /** Every report of an agent that sends no `afterSerial` counts as current. */
+  /**
+   * A registration can arrive late, and then lacks the attempts that were launched since. So each
+   * reply has a serial, and the agent returns the last one that it has seen as `afterSerial`. Every
+   * report of an agent that sends none counts as current.
+   */
   register(message: AgentMessages['register']): void {
     const { agentId, info, attempts, afterSerial = this.serial } = message;
     const { agents, ledger, offers, clock, log } = this.deps;
@@ -95,6 +99,8 @@ export class RegistrationHandler {
         hostname,
         version,
       });
+    // The report may change what is free on the agent, so nothing is placed there until the agent
+    // has confirmed our reply (`onEpochAccepted`).
     offers.rescindOfAgent(agentId);
     ledger.close(agentId);
     agents.send(agent, 'REGISTERED');
@@ -114,7 +120,9 @@ export class RegistrationHandler {
     agents.releaseOrphans(agent);
     this.deps.eventBus.onAgentRegistered(agent);
     const abandon = this.reconcileReported(agent, attempts);
-    // Only a new orphan counts. With slow commits, retries would otherwise outrun every reply.
+    // The agent is activated only when it confirms a reply that names all of its orphans. It
+    // repeats its registration while our reply waits for a slow commit. If each repeat raised the
+    // required serial, every confirmation would be out of date, so only a new orphan raises it.
     if (!knownOrphans.isSupersetOf(agent.orphans)) agent.abandonSerial = this.serial;
     this.reconcileMissing(agent, attempts, afterSerial);
     this.scheduleReportRequest(agent);
@@ -144,7 +152,9 @@ export class RegistrationHandler {
     const { agents, log } = this.deps;
     const agent = agents.get(agentId);
     if (agent?.chart.state !== 'registering' || agent.info === undefined) return;
-    // An agent that has not been told of an orphan would start its replacement beside it.
+    // The agent confirms an older reply, and the later one that names an orphan was lost or is
+    // still on its way. If we activated the agent, it could start the orphan's replacement beside
+    // the orphan, for example on the same volume. So we wait for its next confirmation.
     if (serial < agent.abandonSerial) return;
     agents.send(agent, 'EPOCH_ACCEPTED');
     agents.open(agent);
@@ -177,7 +187,9 @@ export class RegistrationHandler {
       if (launch === undefined) {
         if (!this.deps.skipped.awaitsRepair(report.attemptId)) abandon.push(report.attemptId);
         if (report.state !== 'TASK_STAGING' && isFinal(report.state)) continue;
-        // The place of a lost instance may still keep the very ports that its process has.
+        // The orphan still runs, so its resources count as allocated until it exits. If it is a
+        // lost instance of a service, its place (what the service keeps for its next task) may hold
+        // the very ports that the process has. So the places on this agent give up what they keep.
         this.deps.allocator.instances.places.releaseOn(agent.id);
         // The agent evicts a revocable orphan if it is in the way.
         const resources = report.revocable ? NOTHING : report.resources;
@@ -197,8 +209,8 @@ export class RegistrationHandler {
   }
 
   private markReachable(launch: Launch, report: AttemptReport): void {
-    // An attempt that the agent has rejected never ran, so it does not leave `unreachable` before
-    // its update.
+    // The agent was unreachable, and is back. If it has rejected the launch meanwhile, the attempt
+    // never ran and must not be reported as running. Its pending update will end it.
     if (launch.chart.value !== 'unreachable' || report.unacknowledged.some(isLaunchRejection))
       return;
     const event = eventOnReturn[report.state];
@@ -219,6 +231,9 @@ export class RegistrationHandler {
     for (const [attemptId, launch] of [...agent.attempts]) {
       if (reported.has(attemptId)) continue;
       const sinceSerial = agent.missing.get(attemptId) ?? this.serial;
+      // Without any update, the launch message may never have arrived, and is sent again. A started
+      // attempt may be missing only because this report is old. It is lost once a report lacks it
+      // that the agent made after our reply to the first such report.
       if (launch.updateNumber === 0) {
         if (launch.chart.value === 'unreachable')
           this.deps.launchLifecycle.send(launch, 'ATTEMPT_STAGING', {
@@ -273,6 +288,9 @@ export class RegistrationHandler {
     const incarnation = getIncarnation();
     // The state that makes these attempts orphans must be committed before the agent kills them.
     this.deps.writes.afterCommit(() => {
+      // An incarnation is one data directory during one boot. If another has registered under this
+      // id during the commit, the reply would go to it, although it answers its predecessor's
+      // report.
       if (getIncarnation() !== incarnation) return;
       this.deps.messenger.send(agentId, {
         type: 'registered',

@@ -88,6 +88,8 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
         this.toPlaced(request!, allocation, prefetched),
       ),
     );
+    // The framework has launched nothing on these, for example because the task was killed after
+    // its request was queued.
     for (const allocation of this.unused) this.kernel.ledger.release(allocation as Allocation);
     this.unused.clear();
     return false;
@@ -180,7 +182,8 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   onStatus(launch: Launch, details: TransitionDetails): void {
     const status = buildStatus(launch, launch.chart.state!, details);
     this.listener.onStatus(this.kernel.statuses.record(launch, status), details.revocation);
-    // Rank 0 may have waited for this one.
+    // In a gang whose other ranks only serve steps, as for MPI, the launch of rank 0 is held back
+    // until they all run. This rank may be the last, so we try now and not at the next resend.
     const [first] = status.state === 'TASK_RUNNING' ? this.listRanks(launch) : [];
     if (first?.updateNumber === 0 && first.dispatchedAtMs === undefined)
       this.kernel.dispatcher.resend(this.kernel.agents.get(first.agentId)!);
@@ -262,6 +265,8 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     const { agents, volumes } = this.kernel;
     const { info, agentId, user } = launch;
     const isFull = agents.get(agentId)!.attempts.size >= attemptsPerAgentMax;
+    // A series is several short tasks that run one after another in the allocation of the first. If
+    // that one was not launched or the agent is full, the task goes back to the queue.
     if (info.series !== undefined && (first === undefined || isFull))
       return rejectAsLost(
         'REASON_INSUFFICIENT_RESOURCES',

@@ -57,9 +57,7 @@ export interface MasterOptions {
   /** Process metrics for Prometheus. */
   readonly processMetrics?: () => readonly SingleMetric[];
   readonly offers?: Partial<OfferSettings>;
-  /**
-   * Frameworks that run in the leader's process. The first one runs the tasks submitted over NATS.
-   */
+  /** The framework that runs in the leader's process, and has the submitted tasks and services. */
   readonly bundled: BundledFrameworkFactory;
 }
 

@@ -70,6 +70,10 @@ export interface FrameworkManagerDeps {
 export const TORN_DOWN_MAX = 100;
 /** Slots kept free for new frameworks by evicting disconnected ones that have no tasks. */
 const FREE_SLOTS = 50;
+/**
+ * The frameworks' failover timeouts run on a clock that advances by at most this much per tick, and
+ * not at all while we are cut off. Otherwise our own outage would tear down their tasks.
+ */
 const STEP_MAX_MS = 2_000;
 
 const frameworkLimit = new SharedLimit({

@@ -106,6 +106,8 @@ export class LaunchDispatcher {
     if (launch.chart.value === 'killing' || launch.executor?.type === 'DEFAULT') return;
     const { agentId, attemptId } = launch;
     const { launchOwner } = launch.framework;
+    // Rank 0 of some gangs waits until the other ranks run, so that the user's command has not
+    // started if another host rejects its rank. `resend` sends it later.
     if (!this.canSendTo(agentId) || launchOwner.awaitsOtherRanks?.(launch)) return;
     launch.dispatchedAtMs = this.deps.clock.monotonicMs();
     const { messenger, executor, secrets } = this.deps;
@@ -154,9 +156,13 @@ export class LaunchDispatcher {
     let count = 0;
     const { clock, timing } = this.deps;
     const before = clock.monotonicMs() - timing.resendMs;
-    // A launch could otherwise evict an attempt whose promotion the agent has missed.
+    // A promotion turns an attempt on lent cpus into an ordinary one. An agent that was away may
+    // have missed it, and would evict that attempt to make room for a launch. So promotions go
+    // first.
     if (atOnce) for (const launch of agent.attempts.values()) this.sendPromotion(launch);
     for (const launch of agent.attempts.values()) {
+      // A kill is not resent before it is committed. If we failed in between, the next leader would
+      // see the attempt end without a kill, and retry the task.
       if (!launch.isCommitted || launch.isKillUncommitted) continue;
       if (!atOnce && (launch.dispatchedAtMs ?? before) > before) continue;
       if (launch.chart.value === 'killing') this.sendKill(launch);

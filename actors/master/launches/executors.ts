@@ -91,6 +91,8 @@ export class ExecutorManager {
 
   private onTaskEnded(launch: Launch, { executor, group = [], isCustom }: Membership): void {
     const { launches } = this.deps;
+    // A task group lives and dies together. A custom executor sees to that itself, except for a
+    // task that never reached it. With the default executor, any end but a success kills the group.
     const isBroken = isCustom
       ? undeliveredReasons.includes(launch.pending.at(-1)?.reason)
       : launch.chart.outerState === 'ended' && launch.chart.state !== 'TASK_FINISHED';

@@ -88,8 +88,9 @@ export class LaunchLifecycle {
   }
 
   /**
-   * Lets a revocable launch compete for an allocation on its agent, with the place that its request
-   * had in the queue. Withdraws the promotion of one that is being killed or has ended.
+   * A revocable launch runs on a loan of cpus that other tasks do not use. This queues its
+   * *promotion*: a request for an allocation on its agent, with the position that its own request
+   * had in the queue. Withdraws the promotion of a launch that is being killed or has ended.
    */
   queuePromotion(launch: Launch): void {
     const { allocator } = this.deps;
@@ -160,6 +161,8 @@ export class LaunchLifecycle {
 
   /** Kills an active launch for its framework. A repeated call can only shorten the grace period. */
   kill(launch: Launch, graceMs: number | undefined, isRequeued: boolean | undefined): void {
+    // An evicted task may have got its warning signal, and now has time to save its work. The
+    // framework's kill ends that wait, even if its grace period is not shorter.
     const isWarned = launch.evictionReason !== undefined && getWarningMs(launch, Infinity) > 0;
     // The framework's own kill takes precedence over a drain or preemption as the reported reason.
     launch.evictionReason = undefined;
@@ -265,7 +268,9 @@ export class LaunchLifecycle {
       launch.loan = undefined;
       return;
     }
-    // The allocation of a series has the name of its first task and the run time of them all.
+    // A series is several short tasks that run one after another in one allocation, which passes to
+    // the next when one ends. It has the name of the first task and the run time of them all, so it
+    // must not feed the prediction of run times.
     const isAlone = launch.series === undefined;
     const next = leaveSeries(launch);
     if (next !== undefined) {
@@ -283,6 +288,8 @@ export class LaunchLifecycle {
     if (isTypical) runTimes.record(allocations[0]!, runMs, isComplete);
     launch.allocations = [];
     for (const allocation of allocations) {
+      // The instance of a service keeps its resources for its next task, or batch work would take
+      // them.
       if (allocation.isInstance) instances.onTaskEnded(attemptId, allocation);
       else ledger.release(allocation);
     }

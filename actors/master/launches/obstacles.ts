@@ -1,6 +1,10 @@
 /**
- * What each agent has last answered about a prerequisite, in a probe or by rejecting a launch. Tasks
- * avoid an agent that lacks one of theirs until a probe succeeds there (decision 140).
+ * A *prerequisite* is something that a task needs of a host before it can start, such as its
+ * account or working directory. An *obstacle* is the reason why a host lacks one. This file keeps
+ * what each agent has last answered, in a probe or by rejecting a launch. Tasks avoid an agent that
+ * lacks one of theirs until a probe succeeds there (decision 140).
+ *
+ * A prerequisite is *unproved* if only the user has named it, so that it may be a typing error.
  */
 
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
@@ -114,6 +118,11 @@ export class ObstacleTracker implements LaunchObstacles {
     return Array.from(reasons, ([hostname, reason]) => ({ hostname, reason }));
   }
 
+  /**
+   * A new leader has lost the answers, but a waiting task's record shows that this agent has
+   * rejected it. We avoid the agent until it answers a probe, so that the task is not sent there
+   * again.
+   */
   suspect(prerequisites: readonly Prerequisite[], agentId: AgentId): void {
     const message = 'it has rejected the task, and has not answered a probe since';
     for (const one of prerequisites) {
@@ -190,7 +199,10 @@ export class ObstacleTracker implements LaunchObstacles {
     }
   }
 
-  /** Tasks that hang on a mount keep their host full, so no launch would meet the fault. */
+  /**
+   * When a mount hangs, the tasks on it hang too and keep their host full, so no new launch would
+   * reveal the fault. We therefore probe the directories of running tasks, a few in each round.
+   */
   private probeDirectoriesInUse(round: number): void {
     if (round === this.inUseRound) return;
     this.inUseRound = round;
@@ -251,7 +263,14 @@ export class ObstacleTracker implements LaunchObstacles {
     else agents.allow(agentId, entry.key);
   }
 
-  /** May visit every agent, so it is not for every answer. A host that is down must answer too. */
+  /**
+   * If every agent misses an unproved prerequisite, the user has probably mistyped it, and the task
+   * would wait forever. We then allow all agents again, and its next launch fails with the reason.
+   * A host that is down must have answered too, because it may be the one that has the
+   * prerequisite.
+   *
+   * This may visit every agent, so it is not called for every answer.
+   */
   private detectMistake(entry: Entry): void {
     const { agents, hosts } = this.deps;
     const { prerequisite, answers } = entry;

@@ -13,7 +13,10 @@ import { selectVictims } from '../scheduling/preemption/victims.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
 import type { LaunchLifecycle } from './lifecycle.ts';
 
-/** Every agent may have promotions, which are demands of their own. */
+/**
+ * A promotion is the request of a task on lent cpus for an allocation on its agent. Each is a
+ * demand of its own, and every agent may have some, so a call examines only this many, in rotation.
+ */
 const PROMOTIONS_PER_CALL = 200;
 
 export interface PreemptorDeps {
@@ -44,7 +47,9 @@ export class Preemptor {
     // Without demands only offers can be victims, so the launches need not be scanned.
     const byAllocation =
       demands.length === 0 ? new Map<Allocation, Launch>() : this.mapLaunchesByAllocation();
-    // The place of an instance that stops for another reason keeps its allocation.
+    // What is already being killed counts as free, or every call would choose further victims. An
+    // instance counts only if it was preempted: otherwise it keeps its allocation for its next
+    // task.
     const ending = [...allocator.instances.places.preempted];
     const isInstanceEnding = ending.some(({ pool }) => pool.agent !== undefined);
     for (const [allocation, launch] of byAllocation)
@@ -65,6 +70,7 @@ export class Preemptor {
     let hasStoppedInstance = false;
     for (const allocation of victims) {
       const launch = byAllocation.get(allocation);
+      // Instances are stopped one at a time. A later call chooses again when this one has ended.
       if (allocation.isInstance && launch !== undefined && hasStoppedInstance) continue;
       allocator.backfiller.onPreempted(allocation);
       if (allocation.isInstance) {

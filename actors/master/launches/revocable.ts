@@ -1,6 +1,7 @@
 /**
- * Runs the revocable launches (decision 108): starts them on loans, promotes them, and evicts them for
- * their role's limits. Their agent evicts them when an ordinary launch needs their memory.
+ * Runs the revocable launches (decision 108). Such a launch starts on a *loan* of cpus that other
+ * tasks hold but do not use, and is *promoted* when it gets an allocation on the same agent. We
+ * evict one for its role's limits. Its agent evicts it when an ordinary launch needs its memory.
  */
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import { createTimeLimit } from '../../core/time-slicer.ts';
@@ -88,7 +89,9 @@ export class RevocableLaunches {
       ...allocations,
       ...withheld,
     ]);
-    // A fraction of the cluster is too small until the agents are back.
+    // Some limits are fractions of the cluster's total, which is too small after a failover or
+    // while an agent restarts. We would evict tasks for no reason, so those roles wait for the
+    // agents.
     const { relative } = ledger.roles;
     const isTotalLow = relative.size > 0 && (!leader.isSettled() || agents.isAnyReturning());
     const isSpared = (role: Role) => isTotalLow && relative.has(role);

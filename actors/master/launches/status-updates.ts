@@ -118,6 +118,9 @@ export class StatusUpdateHandler {
     if (launch === undefined) {
       this.deps.eventBus.counts.add('updates of unknown tasks');
       if (isFinal(update.state)) this.deps.agents.releaseOrphan(agentId, update.attemptId);
+      // We do not know the attempt because the record of its task is damaged. A later leader
+      // continues it once the record is repaired, so the agent must keep the process and its
+      // updates.
       if (this.deps.skipped.awaitsRepair(update.attemptId)) return;
       this.acknowledge(agentId, update);
       if (!isFinal(update.state)) this.abandon(agentId, update);
@@ -134,6 +137,9 @@ export class StatusUpdateHandler {
     launch.agentIp ??= this.deps.agents.get(launch.agentId)?.info?.ip;
     launch.pid ??= update.pid;
     this.deps.volumes.onStatus(launch, update);
+    // The attempt runs on cpus that the agent had reported as unused, and it got too little cpu
+    // time or was rejected. That report was wrong, so we lend nothing more there until the next
+    // one.
     if (launch.loan !== undefined && (update.revocation === 'starved' || isLaunchRejection(update)))
       this.deps.lending.pause(launch.agentId);
     this.synthesizeStarting(launch, update);

@@ -2,6 +2,9 @@
  * One leadership of a master, from election to loss: recovers the state, then runs the scheduling
  * loop (`endTurn`). When it ends, all of its state is discarded, and its scope disconnects the
  * components from the ports and the session.
+ *
+ * The *kernel* is the set of those components. A *turn* is one pass of the actor over the inputs
+ * that have arrived. The *bundled* framework runs in this process, and has the tasks and services.
  */
 
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
@@ -202,16 +205,21 @@ export class Leadership implements ServingLeadership {
     kernel.executors.settle();
     kernel.frameworks.settle();
     this.bundled.beforeWrites();
+    // After a failover the bundled framework needs several turns to queue its requests again. We
+    // allocate nothing until it has, because the allocator would order only a part of the queue.
     let more = this.bundled.isCatchingUp();
     if (!more) {
       more = allocate(kernel, this.areOffersDue);
+      // Offers are made once per tick. If this turn ran out of time, the next one continues.
       this.areOffersDue &&= more;
     }
+    // The placements have changed tasks, and the framework's reactions belong in the same commit.
     this.bundled.beforeWrites();
     kernel.updates.acknowledgeReceived();
     closeUnbalancedAgents(kernel);
     const changes = kernel.skipped.adaptWrites(this.takeChanges());
     kernel.writes.send(this.submissions.addReceipts(changes, this.aclMigration.acl));
+    // Work has arrived while the next tick is scheduled at the slow rate, so we bring it forward.
     if (this.idleTick !== undefined && !this.isIdle()) this.scheduleTick();
     // Triggers another turn to continue the allocation or a sliced job.
     if (more || !kernel.slicer.isIdle) kernel.clock.after(0, () => undefined);
@@ -348,7 +356,8 @@ export class Leadership implements ServingLeadership {
       const { chart, role, resources, stagedAtMs: fromMs } = launch;
       if (chart.outerState === 'ended') launch.framework.endedLaunches += 1;
       if (chart.isFinal) kernel.launches.remove(launch);
-      // The time of a promotion is not known here, and a loan must not count as allocated.
+      // A revocable launch starts on a loan of unused cpus, and may be promoted to an allocation
+      // later. We do not know here when that was, so the metrics leave out its past.
       else if (launch.allocations.length > 0 && launch.revocable === undefined)
         held.push({ role, resources, fromMs, toMs });
     });

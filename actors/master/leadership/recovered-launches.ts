@@ -107,6 +107,9 @@ export class RecoveredLaunches {
   /** Loads after the new leader's own scan, during which there is no other writer. */
   *loadAll(skip: SkipRecord): Steps<void> {
     yield* this.load(this.confirmed.splice(0).concat(this.fresh.splice(0)), skip);
+    // The tasks of a series run one after another in one allocation, and `info.series` names the
+    // first. That one may have ended, in which case the oldest remaining launch gets the
+    // allocation.
     const holders = new Map<string, Launch>();
     yield* forEachInSteps([...this.prefetched], (launch) => {
       const series = launch.info.series as AttemptId;
@@ -143,7 +146,8 @@ export class RecoveredLaunches {
     const ids = executor === undefined ? framework.launches : framework.executors.get(agentId);
     const other = this.launches.get(attemptId) ?? ids?.get(info.task_id.value);
     if (other !== undefined) return `it has the id of the launch ${other.attemptId}`;
-    // An ordinary launch may be waiting for the port of a revocable one.
+    // Two launches with one port contradict each other, unless one runs on a loan: the allocator
+    // does not see loans, and may have given the port to an ordinary launch that waits for it.
     if (!chart.isActive || resources.ports.length === 0 || launch.revocable === 'lent')
       return undefined;
     const { ports } = this.ledger.sumAllocatedOn(agentId);

@@ -138,7 +138,11 @@ function createServiceVolumes({
   };
 }
 
-/** The agent's next ping asks the question, and its pong has the answer. */
+/**
+ * Returns whether the process of a lost attempt is known to have ended. A singleton service asks
+ * until it is, because the agent may only have been cut off, and a replacement would run beside the
+ * old process. Our next ping asks the agent, and its pong has the answer.
+ */
 function confirmEnded(kernel: Kernel, agentId: AgentId, attemptId: AttemptId): boolean {
   if (kernel.maintenance.isGone(agentId)) return true;
   const agent = kernel.agents.get(agentId);

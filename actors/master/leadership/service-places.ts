@@ -1,4 +1,8 @@
-/** Turns the places that services declare into requests to the allocator (decision 90). */
+/**
+ * Turns the places that services declare into requests to the allocator (decision 90). A *place* is
+ * the resources that one instance keeps between its tasks, so that batch work cannot take them. Its
+ * *predecessor* is the running task that the next one will replace.
+ */
 import type { AgentId, AttemptId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import { reservationKey } from '#protocol/resources/mesos-resources.ts';
 import {
@@ -62,7 +66,8 @@ function allocateStored(
   const reserved = key === undefined ? undefined : ledger.reservations.on(agentId).get(key);
   if (maintenance.isGone(agentId) || (key !== undefined && !reserved)) return undefined;
   if (agents.get(agentId) === undefined) liveness.awaitAgents(new Map([[agentId, new Map()]]));
-  // The record may be older than a launch that has one of the ports.
+  // The stored place may be older than a launch that has taken one of its ports. A port must not be
+  // allocated twice, so the place does without it.
   const taken = { ...NOTHING, ports: ledger.sumAllocatedOn(agentId).ports };
   const unused = subtractResources(resources, taken);
   const consumer = { ...stored, frameworkId };

@@ -85,6 +85,9 @@ export class WarmStandby {
       );
     };
     const onLoaded = () => {
+      // A scan is no snapshot: it can see a launch, and then the later one that took over its port.
+      // So we load only launches that two scans have seen. After our start all are new: we scan
+      // again now, or the ledger would stay empty for another period.
       if (recoveredLaunches.isMostlyFresh && !isRepeated) return this.scan(true);
       this.records = [...cache.values()].reduce((sum, { entries }) => sum + entries.length, 0);
       this.scheduleScan();

@@ -95,7 +95,10 @@ interface StoredLaunchFields {
   evictionReason?: EvictionReason | undefined;
   /** Set for a rank that is evicted together with the rank on this agent. */
   evictedWith?: AgentId | undefined;
-  /** Set if the task has started on lent cpus. A promoted one is ordinary again. */
+  /**
+   * Set if the task has started on a loan: cpus that other tasks hold but do not use. It is
+   * promoted when it gets an allocation of its own, and is an ordinary task from then on.
+   */
   revocable?: 'lent' | 'promoted' | undefined;
   /** The order of a revocable task's request, which its promotion has too. Without it there is none. */
   readonly requestOrder?: number | undefined;
@@ -138,7 +141,10 @@ export interface Launch extends StoredLaunchFields {
   isRequeued?: boolean | undefined;
   /** It was killed or requeued on request while it was unreachable, which ends a batch task's wait. */
   isGivenUp?: true | undefined;
-  /** A successor would not know of the kill yet, and would take the attempt's end for a failure. */
+  /**
+   * The kill is not committed yet, so it must not be sent. If this leader failed, its successor
+   * would see the attempt end without a kill, take that for a failure, and retry the task.
+   */
   isKillUncommitted?: true | undefined;
   /** Monotonic time of the last launch, kill or amend message. */
   dispatchedAtMs?: number;
@@ -326,8 +332,9 @@ export function getTimeLimitMs({ max_completion_time }: TaskInfo): number | unde
 }
 
 /**
- * Returns the limit with which backfill plans. A task that saves for an eviction may end at any
- * moment, so nothing must start in what the other victims have freed.
+ * Returns the limit with which backfill plans. An evicted task that has a warning signal saves its
+ * work first, and may end at any moment. With its real limit, backfill would start short tasks in
+ * what the other victims have freed, and delay the request that they were evicted for. So it is 0.
  */
 export function getPlannedLimitMs({ info, evictionReason }: Launch): number | undefined {
   return evictionReason && info.completion_warning ? 0 : getTimeLimitMs(info);

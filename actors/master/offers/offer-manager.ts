@@ -107,7 +107,11 @@ export class OfferManager {
     return { offer, message };
   }
 
-  /** Splits off the part of the placement's allocation that revocable tasks use. */
+  /**
+   * Revocable tasks run on loans, which the allocator counts as free. An offer of revocable cpus
+   * must not list memory that is lent already, because a further revocable task could not get it.
+   * So we split that part off, and hold it until the offer is closed.
+   */
   private withhold({ allocation, revocable }: Placement): readonly Allocation[] {
     if (revocable === undefined || isNothing(revocable.withheld)) return [];
     const { ledger } = this.deps;
@@ -275,8 +279,8 @@ export class OfferManager {
 }
 
 /**
- * Whether the framework gets no further offers: it has reached the limit, or would be offered the
- * resources of its optimistic offers twice.
+ * Whether the framework gets no further offers. An optimistic offer is an unanswered one whose
+ * resources we have released for others, so its framework would be offered them twice.
  */
 export function isAtOfferLimit(framework: Framework): boolean {
   return framework.offers.size >= limits.offersPerFramework || framework.optimisticOffers.size > 0;

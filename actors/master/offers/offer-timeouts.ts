@@ -3,8 +3,9 @@
  *
  * An offer made over NATS is rescinded early while a request is pending. Mesos frameworks rely on
  * the full timeout, so their offers stay valid, and even longer while there is no other demand. But
- * until a framework has answered an offer, any offer of it that blocks others becomes an optimistic
- * offer (optimistic-offers.ts, docs/decisions/0042).
+ * until a framework has answered an offer, any offer of it that blocks others becomes *optimistic*:
+ * it stays valid, while its resources are released for others to take first (optimistic-offers.ts,
+ * docs/decisions/0042).
  */
 
 import type { Clock } from '../../ports/actor.ts';

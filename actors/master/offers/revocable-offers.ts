@@ -211,6 +211,7 @@ function findLent(
   const lent = { ...ledger.loans.sumOn(pool.agentId), cpus: 0 };
   const unallocated = isAllocated ? NOTHING : resources;
   const rest = subtractResources(pool.free, unallocated);
+  // Loans are taken to lie in what stays free outside the offer. Only their excess is in the offer.
   const held = subtractResources(lent, intersectResources(lent, rest));
   const getLent = (name: 'mem' | 'disk' | 'gpus') =>
     Math.max(

@@ -235,7 +235,7 @@ export class AgentController {
       const agent = agents.get(agentId);
       if (record.thenGone && !agent?.attempts.size) this.markGone({ agentId });
       else if (agent !== undefined) this.enforceDrainDeadline(agent, nowMs);
-      // Each kill counts, as an effect.
+      // The slicer already counts each kill as a waiting effect, so this step adds no weight.
       yield 0;
     }
   }
@@ -251,6 +251,9 @@ export class AgentController {
       const graceMs = getKillGraceMs(launch);
       const warningMs = getWarningMs(launch, this.deps.timing.warningMsMax);
       const isCapped = graceMsMax < warningMs + graceMs;
+      // A task with a warning signal is evicted that much before the deadline, so that it can save
+      // its work. It is left until the deadline if its own time limit ends by then, or if the
+      // operator's longest grace period leaves no room for the warning.
       const endsInTime =
         launch.stagedAtMs + (getTimeLimitMs(launch.info) ?? Infinity) <= drain.untilMs;
       if (nowMs < drain.untilMs - (isCapped || endsInTime ? 0 : warningMs)) continue;

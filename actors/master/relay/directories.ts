@@ -39,7 +39,10 @@ interface Probe {
   readonly pending: Set<AgentId>;
   readonly fingerprints: Map<AgentId, string>;
   error?: string | undefined;
-  /** An agent could not tell whether it has the directory. */
+  /**
+   * An agent could not tell whether it has the directory, for example because it lacks the account
+   * or its mount hangs. The result is then incomplete, so the submission is not refused.
+   */
   isInDoubt?: boolean;
   /** Whether to query every active agent, including those that register during the probe. */
   readonly queriesAll: boolean;
@@ -89,6 +92,8 @@ export class DirectoryProber implements DirectorySearch {
     const { agents } = this.deps;
     const cached = this.cache.get(getCacheKey(directory));
     const activeCount = [...agents.all()].filter(({ chart }) => chart.state === 'active').length;
+    // If all agents were asked about this path recently, and their number is the same, we ask only
+    // one of those that had it. If it sees the new marker, the others share the directory too.
     const first =
       cached?.queried === activeCount && cached.agents.find((id) => agents.isActive(id));
     if (!first) {

@@ -1,7 +1,8 @@
 /**
- * Acts on behalf of the agents of joined hosts, which are trusted only with their own tasks
- * (decision 50): announces the leader to them, maintains their znodes, and republishes the output
- * that was requested from them. It does the first two for all other agents too (decision 97).
+ * Acts on behalf of the agents of *joined* hosts, which were added with `mesozoo join` and are
+ * trusted only with their own tasks (decision 50): announces the leader to them, maintains their
+ * znodes, and republishes the output that was requested from them. It does the first two for all
+ * other agents too (decision 97).
  */
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '#protocol/agents/messages.ts';

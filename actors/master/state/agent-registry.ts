@@ -28,7 +28,8 @@ const LAUNCH_PROBLEMS_LISTED = 5;
 
 export class AgentRegistry {
   /**
-   * The keys of the prerequisites that each agent lacks, with the problem if its host is at fault.
+   * A prerequisite is something that a task needs of a host, such as its account or directory.
+   * These are the keys of those that each agent lacks, with the problem if its host is at fault.
    * They outlast the agent's record.
    */
   readonly avoided = new Map<AgentId, Map<string, string | undefined>>();
@@ -58,7 +59,10 @@ export class AgentRegistry {
     return this.agents.get(id);
   }
 
-  /** The view of services and external frameworks, to which an overdue agent is removed. */
+  /**
+   * The view of services and external frameworks. An overdue agent has been unreachable for longer
+   * than the removal timeout, and we keep it only for batch tasks, which wait longer.
+   */
   getUnlessOverdue(id: AgentId): Agent | undefined {
     const agent = this.agents.get(id);
     return agent && isOverdue(agent) ? undefined : agent;
@@ -128,7 +132,7 @@ export class AgentRegistry {
       } else this.maintenance.setRestarting(agent.id, action === 'saveRestart');
   }
 
-  /** Shows the agents' charts in the inspector, until `end` is called. */
+  /** Shows the agents' charts in the inspector. */
   startInspection(inspection: Inspection): void {
     this.inspected = new InspectedCollection<Agent>(inspection, {
       kind: 'agent-status',
@@ -162,6 +166,8 @@ export class AgentRegistry {
       avoided: this.avoided.has(id) ? new Map(this.avoided.get(id)) : undefined,
     };
     const isHealthy = fault?.scope !== 'host';
+    // An agent that takes no new tasks still has running ones. `locate` records its attributes
+    // without opening it, because spread constraints must know where those tasks are.
     if (chart.value === 'active' && isHealthy) this.ledger.open(agent);
     else this.ledger.locate(agent);
     if (chart.value === 'draining' && isHealthy)
@@ -234,7 +240,10 @@ export class AgentRegistry {
     this.usage.add(agent.recordUsage);
   }
 
-  /** Without a report, the agent lends nothing until its next one. */
+  /**
+   * Records how many cpus the agent's tasks leave unused, which revocable tasks may borrow. A
+   * registration passes no `usage`: the agent then lends nothing until its next report.
+   */
   recordLendable({ id, info }: Agent, usage?: AgentMessages['usage']): void {
     const { loans } = this.ledger;
     const cpus = usage?.lendableCpus ?? 0;

@@ -58,6 +58,7 @@ export class EventBus {
       if (!snapshot.has(launch))
         snapshot.set(
           launch,
+          // The chart has already moved. A launch without any status so far was staging.
           launch.history ? snapshotTask(launch) : { launch, state: 'TASK_STAGING', history: [] },
         );
     const history = launch.history?.filter(({ state }) => state !== onStatus.state) ?? [];

@@ -190,7 +190,10 @@ export class HostList {
     if (JSON.stringify(current) !== JSON.stringify(record)) this.store(name, current);
   }
 
-  /** A repair may replace the agent's data, and only the operator knows when it is over. */
+  /**
+   * The host was drained for a repair, which has replaced the agent's data, so it returns with a
+   * new id. Only the operator knows when the repair is over, so the new agent inherits the drain.
+   */
   private moveDrain(agentId: AgentId, successor: Agent): void {
     const { agents, maintenance } = this.deps;
     const drain = maintenance.getDrain(agentId);

@@ -24,8 +24,12 @@ const record = z.discriminatedUnion('state', [
     sinceMs: z.number(),
     untilMs: z.number().optional(),
     graceSecondsMax: z.number().optional(),
-    /** Unset for a drain without time. */
+    /**
+     * Whether the agent still starts tasks whose time limit ends before `untilMs`. Unset for a
+     * drain that has no deadline, or an immediate one.
+     */
     backfills: z.boolean().optional(),
+    /** The agent is marked as gone as soon as it has no attempts left. */
     thenGone: z.boolean().optional(),
     reason: z.string().optional(),
   }),

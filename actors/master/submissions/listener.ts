@@ -3,6 +3,10 @@
  * each request until a leader has committed a receipt for it (decision 95). A new leader serves
  * what remains. machines/scheduling/retention.ts owns the state.
  *
+ * A *receipt* has the digest of a handled request. Receipts are numbered, stored in the tree and
+ * announced to the standbys, and a master's *position* is the number of the next one that it
+ * expects. Leaders write none until the cluster has had a standby.
+ *
  * Plain messages have no sequence number, so equal requests are counted: each receipt cancels one.
  * A master that has missed requests thus retains too few equal ones, but never too many.
  */
@@ -193,14 +197,20 @@ export class SubmissionListener {
     else this.retain(delivery, digest);
   }
 
-  /** A leader serves a request with a key all the same: its sender may be waiting for an answer. */
+  /**
+   * A receipt can arrive before its request, which NATS may delay. Retaining the request then could
+   * run its task twice, so the unmatched receipt cancels it. A leader serves a request with an
+   * idempotency key all the same: that is safe, and its sender may be waiting for an answer.
+   */
   private mayBeHandled(delivery: Delivery, digest: string): boolean {
     return this.unmatched.has(digest) && (this.sink === undefined || !hasKey(delivery));
   }
 
   private retain(delivery: Delivery, digest: string, wasTruncated = false): void {
     const { subject, reply, messageId, trace } = delivery;
-    // A serving leader refuses what is too much, and its sender learns of that.
+    // Too many requests are waiting for a leader. We keep only the first byte of this one, which
+    // tells its format, so that a leader can at least refuse it. Without room even for that, we
+    // only count it. A serving leader does neither: it refuses what is too much at once.
     const overflows = this.sink?.mayServe !== true && this.requests.isFull;
     if (overflows && !this.requests.hasRoomForTruncated) {
       this.countDropped(subject);
@@ -234,7 +244,11 @@ export class SubmissionListener {
     else this.onForwarded(message);
   }
 
-  /** Takes a request that only a standby has heard, unless its count may be out of date. */
+  /**
+   * A standby has retained a request for long without a receipt, and forwards it: we may have
+   * missed it while we reconnected to NATS. We take it unless we have an equal one, or have handled
+   * one since the standby's position. In that case the standby may only lack the receipt.
+   */
   private onForwarded(missed: Messages['missed']): void {
     const { digest, position, count, isTruncated } = missed;
     if (this.sink?.mayServe !== true || this.requests.findOldest(digest) !== undefined) return;
@@ -297,7 +311,11 @@ export class SubmissionListener {
     this.follower.applyStored(first, latest);
   }
 
-  /** Follows the receipts from `position` on. Any retained request may have had an earlier one. */
+  /**
+   * Follows the receipts from `position` on. If we followed them before, some that we have not seen
+   * are gone, and any retained request may have been handled. Serving it could run its task twice,
+   * so we keep only the requests with an idempotency key.
+   */
   private restart(position: number | undefined): void {
     if (this.hasReceipts) {
       this.ports.log.warn('receipts are gone; dropping the retained task requests without a key');
@@ -354,7 +372,11 @@ export class SubmissionListener {
     this.scheduleTick();
   }
 
-  /** Only a leader reports them, because a standby's doubt loses no request while the leader lives. */
+  /**
+   * Reports the requests that an unmatched receipt has cancelled, although they may have been new,
+   * equal ones. Only a leader does, because a standby's doubt loses no request while the leader
+   * lives.
+   */
   private reportDoubted(): void {
     const count = this.unmatched.takeDoubtedCount();
     if (count === 0) return;

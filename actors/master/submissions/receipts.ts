@@ -168,7 +168,9 @@ export class ReceiptWriter {
     if (nowMs - this.prunedAtMs < PRUNE_INTERVAL_MS) return [];
     this.prunedAtMs = nowMs;
     const keptAt = this.pages.findIndex(({ first, atMs }) => {
-      // A master that starts needs the receipt of each request that may still reach it.
+      // A page is kept for as long as a standby retains requests. Beyond `RECEIPTS_KEPT` it goes
+      // sooner, but not while NATS may still deliver one of its requests to a master that has just
+      // started. Without the receipt, that master could serve the request again.
       const keptMs = this.next - first < RECEIPTS_KEPT ? limits.retainedMs : limits.requestDelayMs;
       return nowMs - atMs < keptMs;
     });

@@ -1,6 +1,9 @@
 /**
  * The leader's side of `mz.task.submit`: passes the retained requests to the dispatcher in the
  * order of their arrival, commits a receipt with each outcome, and then sends the answer.
+ *
+ * Every master retains the requests that it hears, so that a failover loses none. A *receipt* tells
+ * the standbys that a request was handled. None are written until the cluster has had a standby.
  */
 
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
@@ -177,6 +180,9 @@ export class SubmissionServer implements SubmissionSink {
     const { kernel, dispatcher } = this.deps;
     const { digest } = request;
     if ('error' in outcome) {
+      // The refusal of a request without an inbox is published as an event, whose task id follows
+      // from the seed. The receipt has the seed, so that a successor repeats the event with the
+      // same id.
       const seed = kernel.random.next();
       const receipt: Receipt = this.writer ? [digest, this.seal(outcome.error, seed)] : [digest];
       this.handled.push({ request, receipt });

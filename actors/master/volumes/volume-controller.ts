@@ -233,7 +233,8 @@ export class VolumeController {
         'VOLUME_IN_USE',
         `the service ${claims[0]!.service} waits for the lost volume "${name}": use "mesozoo volume accept", or remove the service`,
       );
-    // Between two of its tasks, only this protects the data of a service.
+    // Between two tasks of a service, no task names its volume, and the check below would let the
+    // data be deleted. A volume that is lost, or whose agent is away, may be removed all the same.
     const running = claims.find(({ isActive }) => isActive);
     if (running !== undefined && !isLost && agents.isActive(volume.agentId))
       throw new MesozooError(

@@ -213,6 +213,9 @@ export class VolumeManager {
         const volume = this.find(launch.agentId, role, storedName);
         if (volume === undefined) return [];
         const { id, sizeMiB, wasUsed } = volume;
+        // An agent creates a missing directory. For a service's volume that has been used, that
+        // would silently start the service without its data, so the agent must refuse the launch
+        // instead.
         const mustExist = this.listClaims(volume).some(({ hasRun }) => wasUsed ?? hasRun);
         return {
           id,

@@ -159,6 +159,10 @@ export class MasterHttpServer {
     });
   }
 
+  /**
+   * We have won the election, but cannot serve yet, for example during recovery. Requests then wait
+   * for a while, because a redirect would lead back to us.
+   */
   private get isAboutToServe(): boolean {
     return this.isNamedLeader && !this.isLeaving && this.context.servingLeadership() === undefined;
   }

@@ -234,7 +234,9 @@ export class NatsDispatcher {
   }
 
   private receive(route: Route | undefined, owner: string, delivery: Delivery): void {
-    // The endpoint is registered only for service discovery and its statistics.
+    // Every master hears task requests through submissions/listener.ts, and they reach us through
+    // `submit`. Serving this copy too would create the task twice. The endpoint is registered only
+    // for service discovery and its statistics.
     if (route?.name === 'task.submit') return;
     const { reply, payload } = delivery;
     const sendError = (error: ErrorBody) => void this.replyWithError(delivery, error);

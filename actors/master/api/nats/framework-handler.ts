@@ -68,6 +68,9 @@ function subscribe(
   const answer = (framework: Framework, stream: EventStream) =>
     respond({ framework_id: { value: framework.id }, stream_id: stream.id });
   const { subscriptions } = kernel.frameworks;
+  // Each subscription has its own inbox, so a known inbox means a repeated SUBSCRIBE, for example
+  // after a lost reply. Subscribing again would fail over the framework, so we only repeat the
+  // reply.
   const earlier = subscriptions.find(call.events);
   if (earlier !== undefined) {
     if (earlier.framework.stream !== earlier.stream)

@@ -48,6 +48,8 @@ export class HeldRequests {
   add(request: HeldRequest): void {
     const mayServe = this.mayServe();
     if (mayServe && this.isEmpty && !this.budget.isSpent) this.budget.spend(request.serve);
+    // When we hold too much and cannot serve, a new request fails at once. Otherwise the oldest
+    // ones make room for it.
     else if (!mayServe && this.isFull && request.fail !== undefined) request.fail();
     else {
       for (const [oldest] of this.requests) {

@@ -217,6 +217,10 @@ export class SecretManager implements SecretStorage {
     this.deps.copy.compare();
   }
 
+  /**
+   * Records that the set is still in use. Each update is a write on every master, so it is made at
+   * most once in `SWEEP_MS`, and the sweep allows for that lag.
+   */
   private touch(set: SecretSet): void {
     const usedAtMs = this.deps.clock.wallMs();
     if (usedAtMs - set.usedAtMs >= SWEEP_MS)

@@ -130,7 +130,8 @@ export class AcceptHandler {
   private releaseOffer(offer: Offer, seconds = -1): void {
     const { framework, agentId, role } = offer;
     const resources = getFilterResources(offer);
-    // The next offer lists what was withheld, so that ordinary tasks can have it.
+    // The offer has left out resources that are lent to revocable tasks, which an ordinary task
+    // could have. We filter it for at least a second, so that the next offer lists those resources.
     const secondsMin = offer.withheld.length > 0 && resources.cpus > 0 ? 1 : 0;
     this.deps.offers.close(offer);
     // An offer for a request may be in any role. Filters matter only in the framework's own roles,

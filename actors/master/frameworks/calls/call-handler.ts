@@ -391,6 +391,8 @@ function resolveAccount(
 ): AccountId | undefined {
   const requested = parseRequestedAccount(text, owner, users.getAccount(owner));
   if (text === undefined || requested === undefined) return requested;
+  // No registered agent may support the account only because the right one is yet to register with
+  // a new leader, or its host is down. The task then waits for that agent, and does not fail.
   if (!leader.isSettled() || !agents.noneRunsAs(requested)) return requested;
   const mayWait = hosts.listAbsentAgents().some(({ account }) => canRunAs(account, requested));
   return mayWait ? requested : undefined;

@@ -186,6 +186,8 @@ export class Explainer {
       explainAbsentAgents(request, absent, () => queries.countPossible(id)) ??
       this.explainCapacity(id, request, ahead);
     const entry = pending.get(id)!;
+    // A draining agent still starts tasks that end before its deadline. If the request fits on no
+    // open agent, we say what the draining ones could do for it.
     const prospect = assessDrainingAgents(this.deps, entry);
     if (prospect === undefined || queries.findPlacement(id) !== undefined) return cause;
     const violationThere = prospect.fit && quotas.explain(entry, prospect.fit.size);
@@ -200,6 +202,8 @@ export class Explainer {
     return Array.from(ledger.openAgents(), (pool) => {
       const lacks = findShortfalls(pool);
       const [blocking] = lacks.length === 0 ? reservations.listBlocking(pool, request) : [];
+      // A backfill reservation keeps free resources for an earlier request that does not fit yet.
+      // We name it only if this request fits on the agent, but not in what the reservation leaves.
       if (blocking === undefined) return { pool, lacks };
       const free = reservations.getAvailable(pool, request);
       if (!request.exclusive && findShortfalls({ ...pool, free }).length === 0)
@@ -251,6 +255,8 @@ export class Explainer {
       };
     const { ranks } = request.gang ?? SINGLE_RANK;
     const possible = request.gang === undefined ? ranks : allocator.queries.countPossible(id);
+    // "Never" makes the submission of a gang fail. So we do not say it while agents may still be
+    // registering with a new leader, or while one is only away or faulty.
     const never =
       possible < ranks &&
       faults.length === 0 &&

@@ -286,6 +286,8 @@ export class LaunchHandler {
 }
 
 function rejectAsTooLarge(offer: Offer, plans: readonly Plan[]): Rejection {
+  // The framework did not answer in time, so the offer's resources were offered to others too. The
+  // task may have fitted the offer as it was made, so it is reported as lost and not as invalid.
   if (offer.wasOptimistic) {
     const message = 'the offer was also made to another framework, which used some of it first';
     return rejectAsLost('REASON_INVALID_OFFERS', message, { kind: 'offerVoid', offerId: offer.id });

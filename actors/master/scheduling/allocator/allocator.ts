@@ -61,7 +61,11 @@ export class Allocator implements LedgerListener {
   readonly rounds: Rounds;
   readonly quotas: QuotaEnforcer;
   private readonly headroom: Headroom;
-  /** The free resources beyond the quota headroom may have grown since the last allocation. */
+  /**
+   * The headroom is what some policies keep free for the unused guarantees of roles. This is set
+   * when the free resources beyond it may have grown, so that `allocate` looks again at the
+   * requests that the headroom has blocked.
+   */
   private hasSurplusGrown = false;
 
   constructor(ledger: Ledger, policy: Policy, options: AllocatorOptions = {}) {
@@ -262,12 +266,17 @@ export class Allocator implements LedgerListener {
     else this.reserved.add(pool);
     this.reservations.onOpened();
     this.onCapacityIncreased(pool);
+    // The limits of these roles are fractions of the cluster, which has just grown.
     for (const role of this.ledger.roles.relative) {
       this.unblockRole(role);
       this.resetOfferQueues(role);
     }
   }
 
+  /**
+   * An agent with recovered tasks has registered. Until now its attributes were unknown, and spread
+   * constraints had to assume that its tasks were in every rack or zone. Those searches start over.
+   */
   onLocated(pool: ResourcePool): void {
     for (const requestClass of this.pending.classes.values())
       if (
@@ -299,7 +308,9 @@ export class Allocator implements LedgerListener {
     for (const requestClass of this.pending.classes.values()) {
       if (!requestClass.search.onCapacityIncreased(pool)) continue;
       if (requestClass.isExhausted) this.reactivateClass(requestClass);
-      // Only a gang can backfill because of an agent that has no reservation.
+      // To backfill is to start on resources that are reserved for a waiting request, and to end
+      // before it needs them. New room on an unreserved agent allows that only for a gang, whose
+      // other ranks may fit on reserved agents.
       if (requestClass.gang !== SINGLE_RANK) this.backfiller.requestPass();
     }
     this.offerQueues.agents.onCapacityIncreased(pool);
@@ -317,6 +328,10 @@ export class Allocator implements LedgerListener {
     if (kind !== undefined) this.onKindEnded(kind);
   }
 
+  /**
+   * A kind is the tasks of one name, which a spread constraint keeps apart. When one ends, agents
+   * that have gained no resources may be allowed again, so the searches of that kind start over.
+   */
   onKindEnded(kind: string): void {
     for (const requestClass of this.pending.classes.values())
       if (requestClass.kind && omitGroup(requestClass.kind) === omitGroup(kind))

@@ -1,5 +1,9 @@
 /**
  * An equivalence class, as in Borg: requests with identical demands share one search for agents.
+ *
+ * A *pool* is the unreserved resources of an agent, or one reservation on it. A *gang* needs room
+ * for several ranks at once, and any other request has one rank. `unnamed` amounts are those that
+ * the user left out, whose defaults depend on the agent's size.
  */
 
 import { canRunAs } from '#protocol/auth/accounts.ts';
@@ -268,7 +272,10 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     return undefined;
   }
 
-  /** Whether the request owns room that the quotas have allowed only in place of a running task. */
+  /**
+   * True only for the instance of a service during an update: the quotas have allowed its new room
+   * in place of its old task, which still runs. The role may then be above its limits.
+   */
   get mayOwnExcess(): boolean {
     return false;
   }

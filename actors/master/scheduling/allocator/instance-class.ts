@@ -1,6 +1,7 @@
 /**
- * The equivalence class of requests for service instances. Such a request lacks only what its place
- * (placement/places.ts) does not own yet, and never waits for another instance to end.
+ * The equivalence class of requests for service instances. An instance keeps resources between its
+ * tasks, in its *place* (placement/places.ts). Its request lacks only what the place does not own
+ * yet, and never waits for another instance to end.
  */
 import type { AgentId } from '#protocol/core/ids.ts';
 import {
@@ -214,6 +215,10 @@ export class InstanceClass extends EquivalenceClass {
     return fits(room, this.getFullResources(pool).resources);
   }
 
+  /**
+   * Whether an instance was preempted in this pool for another role, which still needs the room. If
+   * we took it back, we would be preempted again for each of that role's tasks.
+   */
   private isReclaimed(pool: ResourcePool): boolean {
     return (this.reclaimed.get(pool) ?? this.role) !== this.role;
   }

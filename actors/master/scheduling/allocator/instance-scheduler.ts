@@ -1,6 +1,9 @@
 /**
- * Serves the requests of service instances, before the policy serves any other (decision 90). A
- * request is either for a task, or for the room that a place keeps for its next task.
+ * Serves the requests of service instances, before the policy serves any other (decision 90).
+ *
+ * A *place* is the resources that one instance keeps between its tasks, so that batch work cannot
+ * take them during a restart or an update. A request is either for a task, or for the room that a
+ * place keeps for its next task. A place that has this room is *secured*.
  */
 
 import type { Obstacle, PlaceListener, Room } from '#actors/client/system/service-host.ts';
@@ -74,10 +77,14 @@ export class InstanceScheduler {
       if (!this.placeAll(isSelected, placements, mustStop)) return false;
     if (pending.instanceGroups.size === 0 && !quotas.isAwaited) return true;
     const heads = this.listHeads();
+    // These instances would fit once batch work has ended. Small tasks would take each cpu that
+    // becomes free, so we keep quota and agents for the instances.
     const waiting = heads
       .filter(({ group }) => group.requestClass.isPossible)
       .slice(0, EXAMINED_MAX)
       .filter((entry) => entry.group.requestClass.lacksOnlyCapacity && this.fitsQuotas(entry));
+    // These need one agent, for example for a volume, and it is not open yet. After a start of the
+    // cluster, batch work would use up their role's quota before that agent has registered.
     const withoutAgent = heads
       .values()
       .filter((entry) => getClass(entry).isBoundToClosedAgent)

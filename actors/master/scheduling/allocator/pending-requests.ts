@@ -1,6 +1,9 @@
 /**
- * The allocator's pending requests, indexed by queue (framework and role), by group and by
- * equivalence class.
+ * The allocator's pending requests, indexed by queue (framework and role), by equivalence class
+ * (equal demands) and by group (one user's requests of one class in one queue).
+ *
+ * The master makes two kinds of requests itself. A *promotion* asks for an allocation for a task
+ * that runs on lent cpus. A *place* keeps the resources of a service's instance between its tasks.
  */
 import { assert } from '#protocol/core/errors.ts';
 import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
@@ -114,7 +117,10 @@ export class PendingRequests {
     this.deps.ledger.releaseAccount(queue.account);
   }
 
-  /** Moves the group's first requests to the head of its queue. */
+  /**
+   * Moves the group's first requests to the head of its queue. Tasks are being preempted for them,
+   * and another request of the role must not take the room that this frees.
+   */
   nominate(group: RequestGroup, count: number): void {
     const requests: PendingRequest[] = [];
     for (let entry = group.first; entry && requests.length < count; entry = group.first) {

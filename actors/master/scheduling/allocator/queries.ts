@@ -52,7 +52,10 @@ export class AllocatorQueries {
     return false;
   }
 
-  /** A place gets its room without an offer, so also while its framework suppresses offers. */
+  /**
+   * The instance of a service gets its resources without an offer, so its request counts even while
+   * its framework suppresses offers.
+   */
   private isActive({ isForInstances, queue }: RequestGroup): boolean {
     return isForInstances || this.deps.isActive(queue);
   }

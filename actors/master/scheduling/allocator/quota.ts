@@ -1,5 +1,7 @@
 /**
  * Enforces the quotas of roles and of the users in them, and explains which quota blocks a request.
+ * The *headroom* is what some policies keep free for the unused guarantees of roles. An *instance*
+ * is one replica of a service, and goes before all batch work.
  */
 
 import {
@@ -192,7 +194,11 @@ export class QuotaEnforcer {
     return (role.settings.maximumPerUser && this.ledger.getTotalsByUser(role).get(user)) ?? {};
   }
 
-  /** What adds nothing exceeds no limit, so an instance restarts even if its quota was lowered. */
+  /**
+   * What adds nothing exceeds no limit, so an instance restarts in the room that it has kept, even
+   * if its quota was lowered. `mayOwnExcess` is the exception: that room was allowed only in place
+   * of a task that still runs, so the role must be within its limits before a second task starts.
+   */
   private findExceededLimit(
     role: Role,
     { requestClass: { mayOwnExcess } }: RequestGroup,

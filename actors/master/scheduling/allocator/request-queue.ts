@@ -39,6 +39,10 @@ export class QueueEntry implements Queued {
     return queue.roleUsers.isShared ? userQueue.usage.load : 0;
   }
 
+  /**
+   * Fair share reorders the users within a role. Towards other roles, the queue's first entry takes
+   * the position of the request that would be next without fair share, which this returns.
+   */
   get turn(): QueueEntry | undefined {
     const { queue } = this.group;
     return queue.roleUsers.isShared && queue.first === this ? queue.roleUsers.turn : undefined;

@@ -117,7 +117,11 @@ export class Rounds {
     return { placements, more };
   }
 
-  /** Under a strict policy a series overtakes nothing, and no other user or queue may be waiting. */
+  /**
+   * A series is several short tasks that are launched together, and run one after another in one
+   * allocation. Under a strict policy, which allows no overtaking, a task may join one only if it
+   * is next anyway, and no other user or queue is waiting.
+   */
   private isStrictlyNext(entry: QueueEntry): boolean {
     const { pending, policy } = this.deps;
     const { users, groups } = entry.group.queue;
@@ -214,6 +218,8 @@ export class Rounds {
         this.deps.backfiller.reserveForHead(entry);
       return this.deps.reservations.all.length === 0;
     }
+    // The request fits, but would overtake an earlier one that does not. That one first gets a
+    // reservation, so that it cannot starve. This request is then tried again on what is left.
     if (
       this.deps.backfiller.reserveForEarlier((first) =>
         isServedBefore(this.deps.policy(), first, entry),

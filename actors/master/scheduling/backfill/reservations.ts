@@ -304,11 +304,15 @@ export class BackfillReservations {
       const open = pools.filter(({ agent }) => agent !== undefined);
       const hasPartlyLeft = awaited === undefined && open.length > 0 && open.length < pools.length;
       if (moved !== undefined || !hasPartlyLeft) return moved;
-      // The agent may only be restarting, and the gang would have to drain the others again.
+      // One of a gang's agents has left, and the gang fits nowhere else. The agent may only be
+      // restarting. If we dropped the reservation, the others would fill up, and the gang would
+      // have to wait for them again. So we hold them for up to `AGENTS_AWAITED_MS`.
       const agentIds = pools.map(({ agentId }) => agentId);
       reservation.awaited = { agentIds, sinceMs: this.deps.nowMs() };
       return holdWholeAgents(open);
     }
+    // The reservation waits for tasks without a time limit, and many requests have overtaken it
+    // since one of those ended. They may never end, so we move to agents that we have not tried.
     if (isStalled && current.startMs === UNKNOWN_TIME) {
       reservation.overtakesMax += this.countAllowedOvertakes();
       reservation.movedAtOrder = this.deps.ledger.lastOrder;

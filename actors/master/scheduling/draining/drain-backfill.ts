@@ -73,7 +73,10 @@ export function assessDrainingAgents(
   });
 }
 
-/** Returns the pools in which an instance waits for room, which no task may take. */
+/**
+ * A per-agent service has one instance on every agent, also on a draining one, so we restart it
+ * there. Returns the pools in which such an instance waits for room, which no task may take.
+ */
 function placeInstances(
   { allocator: { pending, instances, quotas } }: DrainBackfillDeps,
   pools: readonly ResourcePool[],

@@ -91,6 +91,8 @@ export class StartForecast {
     const ageMs = Math.abs(nowMs - this.cachedAtMs);
     const reuseMs = work * REUSE_MS_PER_WORK;
     if (this.cachedVersion === this.deps.allocator.version) return ageMs < Math.max(1_000, reuseMs);
+    // The queue has changed. A cheap forecast is made again at once, and an expensive one is reused
+    // for a time that grows with its cost.
     return ageMs < reuseMs && work >= (starts.has(requestId) ? CHEAP_WORK : MODERATE_WORK);
   }
 }

@@ -71,7 +71,10 @@ export interface Allocation {
   readonly timeLimitMs: number | undefined;
   /** It belongs to a service's instance, whether a task uses it or not. */
   readonly isInstance?: true;
-  /** For a place's room: the running task's allocation in whose stead the quotas have allowed it. */
+  /**
+   * During an update, a service secures room for an instance's next task while the old one runs.
+   * The quotas count only one of the two, and this is the old task's allocation.
+   */
   readonly replaces?: Allocation | undefined;
 }
 

@@ -174,6 +174,7 @@ export class Ledger extends ResourcePools {
     this.totals.count(allocation, -1);
     if (allocation.isInstance) this.instances.delete(allocation);
     this.updateFree(pool);
+    // A draining agent's pool is opened briefly for short tasks. It must not enter the searches.
     if (pool.agent !== undefined && !this.draining.has(pool.agentId))
       this.listener?.onCapacityIncreased(pool);
     this.listener?.onReleased(allocation);
@@ -183,8 +184,9 @@ export class Ledger extends ResourcePools {
   }
 
   /**
-   * Records a loan without checking that it fits. Of the allocator's rules only spread constraints see
-   * it: a singleton must not start beside a revocable task of its name.
+   * Records a loan without checking that it fits. A loan is what a revocable task holds in place of
+   * an allocation: cpus that others do not use, and free memory. Of the allocator's rules only
+   * spread constraints see it: a singleton must not start beside a revocable task of its name.
    */
   lend(agentId: AgentId, consumer: ResourceConsumer, resources: Resources): Loan {
     const loan: Loan = {

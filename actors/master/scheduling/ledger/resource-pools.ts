@@ -168,6 +168,8 @@ export abstract class ResourcePools {
     for (const [pool, attempts] of attemptsBefore) {
       pool.agent = undefined;
       this.updateFree(pool);
+      // `use` has placed a task here. The allocator may have noted the pool as open, and must
+      // forget it.
       if (pool.attempts !== attempts) this.listener?.onClosed(pool);
       this.dropEmpty(pool);
     }

@@ -99,6 +99,7 @@ export class AllocationTotals {
 
   countTasks(allocation: Allocation, change: number): void {
     const { account, user } = allocation;
+    // Tasks on unsolicited offers have no user, and the limits on tasks do not apply to them.
     if (change === 0 || user === '') return;
     for (const role of account.role.path) role.countTasks(change, user);
     this.countKind(allocation, change);

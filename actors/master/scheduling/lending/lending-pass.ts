@@ -1,6 +1,8 @@
 /**
- * The lending pass (decision 108). After the allocator has placed all that fits, it gives loans to the
- * waiting requests that have opted in.
+ * The lending pass (decision 108). After the allocator has placed all that fits, it gives loans to
+ * the waiting requests that have opted in. A *loan* consists of cpus that other tasks hold but do
+ * not use, and of free memory. Its task is *revocable*: it runs at idle priority, and may be
+ * evicted.
  */
 
 import { Heap } from '#actors/shared/heap.ts';
@@ -189,7 +191,11 @@ export class LendingPass {
     return allocator.queries.listPendingGroups().filter(({ first }) => this.isOptedIn(first!));
   }
 
-  /** A loan would bind to one agent a request for which preemption may free resources on any. */
+  /**
+   * Whether preemption may free resources for the group, whose role is below its guarantee. A loan
+   * would bind its request to one agent, while preemption can choose any. So the group borrows only
+   * after a tick in which preemption has found nothing for its role.
+   */
   private mayReclaim(group: RequestGroup): boolean {
     const { ledger, allocator } = this.deps;
     const { role } = group.queue.account;

@@ -1,4 +1,7 @@
-/** The maxima and task limits of roles, which bound allocations and loans together. */
+/**
+ * The maxima and task limits of roles, which bound allocations and loans together. A *loan* is what
+ * a revocable task holds in place of an allocation: cpus that others do not use, and free memory.
+ */
 import {
   add,
   findExceeded,

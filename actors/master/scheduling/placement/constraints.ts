@@ -95,6 +95,7 @@ export function countNear(
   near: ReadonlyMap<ResourcePool, number> & Pick<Spread, 'groups'>,
   { attribute, group }: SpreadRule,
 ): number {
+  // A group is the elements of one singleton array. Once one of them runs, the others may too.
   if (group !== undefined && near.groups?.has(group)) return 0;
   const value = getAttribute(agent, attribute);
   let count = 0;
@@ -112,6 +113,10 @@ export function getAttribute(agent: OpenAgent, name: string): string | undefined
 
 function compileConstraint(constraint: Constraint): Rule['holds'] {
   const { equals, not, in: among, like, exists, unique, atMost } = constraint;
+  // The master adds these two kinds itself, and neither compares an attribute. With `permission`,
+  // the owner may not use Docker and `equals` is the owner's account, which decides on which agents
+  // an image may run all the same. With `prerequisite`, `equals` is the key of something that the
+  // task needs and that some hosts lack, such as a mounted directory.
   if (constraint.requirement === 'permission')
     return (agent) => mayRunImage({ mayUseDocker: false, account: equals }, agent.account);
   if (constraint.requirement === 'prerequisite') return (agent) => !agent.avoided?.has(equals!);

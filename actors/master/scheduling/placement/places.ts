@@ -84,6 +84,8 @@ export class Places {
   /** Keeps the allocation of an instance's ended task, unless the next task has room elsewhere. */
   onTaskEnded(id: string, allocation: Allocation): void {
     const place = this.getOrCreate(id);
+    // After a failover the place may keep room on another agent, which has not registered yet, so
+    // `securedIn` is unset. Keeping the ended task's allocation would give that room up.
     const recovered = place.kept.find((one) => this.recovered.has(one));
     const pool = place.securedIn ?? (recovered ?? allocation).pool;
     if (place.predecessor === allocation) this.setPredecessor(place, undefined);

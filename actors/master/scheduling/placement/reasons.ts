@@ -44,6 +44,8 @@ export function createShortfallFinder(
   places?: Places,
 ): (pool: ResourcePool) => readonly Shortfall[] {
   const constraints = new Constraints(demands.constraints, demands.kind);
+  // The instance of a service keeps resources between its tasks, in its place. They are allocated
+  // in the ledger, but count as free for that instance's own request.
   const owned = (demands.instance && places?.listOwned(demands.instance)) ?? [];
   const all = demands.kind === undefined ? undefined : ledger.getSpread(demands.kind);
   const near = all && omitFromSpread(all, owned);

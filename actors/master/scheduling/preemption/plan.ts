@@ -125,7 +125,9 @@ export class PreemptionPlan {
    */
   serve(demand: BlockedDemand): readonly Allocation[] | undefined {
     if (demand.request?.promotes === undefined) return this.serveDemand(demand);
-    // Promotions have a budget of their own, since every agent may have some that cannot be served.
+    // A promotion is the request of a task on lent cpus for an allocation on its agent. Every agent
+    // may have some that cannot be served, and they would use up the budget of the other requests.
+    // So they have a budget of their own.
     if (this.examinedForPromotions >= EXAMINED_MAX) return undefined;
     const before = this.examined;
     const victims = this.serveDemand(demand);

@@ -90,7 +90,8 @@ export function selectVictims({
       if (victims.some(({ isInstance }) => isInstance)) onInstancesTaken?.(next.demand);
     }
   }
-  // Another request of the same role could otherwise take or reserve the room.
+  // The victims need time to end, and another request of the same role could take or reserve the
+  // room meanwhile. So the requests that we have planned for move to the head of their queue.
   if (found.length > 0 && !guarantees.onlyOffers)
     for (const { demand, served } of waiting) if (served > 0) demand.nominate?.(served);
   ledger.roles.reclaiming = plan.reclaiming;

@@ -111,6 +111,7 @@ export class SchedulerStream implements EventStream {
   end(): void {
     this.acknowledgements.flush();
     this.kernel.writes.afterCommit(() => {
+      // The subscription has ended before its first event, and its request still needs a response.
       if (this.records === undefined)
         this.send({ type: 'ERROR', error: { message: 'Framework has been removed' } });
       this.records!.end();

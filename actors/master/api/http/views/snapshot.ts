@@ -76,6 +76,8 @@ export class Snapshot {
   /** Captures the state at the first step, redacted for `caller`. */
   static *take(kernel: Kernel, caller: Caller): Steps<Snapshot> {
     const [snapshot, changed] = [new Snapshot(kernel, caller), new Map<Launch, TaskSnapshot>()];
+    // Tasks go on changing between our steps. Before a task's first change, the event bus saves its
+    // state in `changed`, so that the snapshot shows one moment.
     kernel.eventBus.openSnapshots.add(changed);
     for (const entry of snapshot.frameworks) {
       yield;
