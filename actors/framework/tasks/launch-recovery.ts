@@ -9,7 +9,11 @@ import { toTaskInfo } from './lifecycle/translation.ts';
 import type { Task } from './model/task.ts';
 import type { TaskStore } from './store/task-store.ts';
 
-/** Without a store, the task must have started: it then needs no inputs any more. */
+/**
+ * Lists the launches in a task's record, one for each live rank. A new leader passes its store, to
+ * look up the inputs of a task that has not started. A standby has no store yet, and so calls this
+ * only for started tasks.
+ */
 export function* listStoredLaunches(task: Task, taskStore?: TaskStore): Generator<StoredLaunch> {
   const { attempt, storedLaunches = [], owner: user } = task;
   if (!task.chart.isActive || attempt === undefined) return;

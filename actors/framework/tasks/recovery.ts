@@ -88,7 +88,9 @@ export class TaskRecovery {
         this.skip(id, error, state !== undefined);
       }
     });
-    // An array takes an element that is not in the tree for one that has finished and was archived.
+    // We have skipped the damaged records of these tasks. An array takes an element that is missing
+    // for one that has finished and was archived, and would end as a success. So we count such an
+    // element as unsuccessful.
     for (const id of this.unreadable) {
       const [, arrayId, index] = /^(.+)_(\d+)$/.exec(id) ?? [];
       const progress = arrays.get(arrayId as TaskId)?.array;

@@ -124,9 +124,10 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       onMoreAgents: (task) => {
         const submitted = task.element?.array ?? task;
         if (submitted.directoryMarker && !task.chart.isFinal) taskStore.markDirty(submitted);
-        // The task may have been launched or held in the meantime.
+        // The task may have been launched or held in the meantime. Otherwise we replace its request
+        // with one that also allows the new agents.
         if (hasRequest(task)) this.requests.enqueue(task);
-        // Or it is an array, and was released.
+        // An array has no request of its own, so we replace those of its queued elements.
         for (const other of task.array ? this.requests.tasksWithDirectory : [])
           if (other.element?.array === task) this.requests.enqueue(other);
       },
@@ -190,7 +191,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   }
 
   recover(launches: LaunchRecovery, ready: () => void): void {
-    // No task should start whose session has ended while there was no leader.
+    // A task can have a lease: it is killed when a certain session or another task ends. Such a
+    // session may have ended while there was no leader, so we check before any task starts.
     const checkLeases = () =>
       this.lifecycle.leases.poll(() => {
         this.lifecycle.leases.start();
@@ -215,6 +217,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const active: Task[] = [];
     const withEnds: Task[] = [];
     taskStore.skipNumbers(this.archiver.accounting.numbersUpTo);
+    // An orphan is an element whose array the previous leader never committed.
     for (const orphan of orphans) taskStore.removeOrphan(orphan);
     yield* forEachInSteps(tasks, (task) => {
       taskStore.addRecovered(task);
@@ -229,7 +232,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       for (const launch of listStoredLaunches(task, taskStore)) launches.add(launch);
       task.storedLaunches = undefined;
     });
-    // A service replaces a task that it cannot find, so the old process must end.
+    // The record of a task is damaged, but its process may still run. We let it run, so that a
+    // later leader can continue it once the record is repaired. The task of a service's instance is
+    // an exception: the service replaces a task that it cannot find, so the old process must end.
     for (const id of this.recovery.unreadable)
       if (this.services.findPlaceId(id) === undefined) launches.keepRunning(id);
     yield* launches.load();
@@ -284,6 +289,11 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.requests.flush();
   }
 
+  /**
+   * Whether the master must not allocate yet. After a failover the requests of queued tasks reach
+   * the allocator over several turns, and it would serve whichever came first, or start a task that
+   * is about to be killed because its lease has ended.
+   */
   isCatchingUp(): boolean {
     return (
       this.requests.hasUnsent || this.lifecycle.leases.isCatchingUp || this.services.isCatchingUp
@@ -299,7 +309,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     };
     const tasks = this.taskStore.takeChanges(acl, encodeState);
     this.endRequests.answerDue();
-    // Write a scheduled run's task before the schedule that records it.
+    // A failover can cut these writes anywhere. A scheduled run's task is written before the
+    // schedule that records it, or a new leader would take the run for submitted and lose it.
     return concatWriteGroups([
       services.puts,
       this.ends.positions.takeChanges(),

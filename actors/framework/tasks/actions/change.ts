@@ -74,7 +74,9 @@ export function changeTask(deps: ChangeDeps, task: Task, requested: TaskChanges)
       });
       return;
     }
-    // What it keeps is recorded, because a new leader derives the request from the array's.
+    // A running element stays in its role and keeps its memory, and only a manager may raise its
+    // time limit. A new leader derives an element's request from the array's, and would apply these
+    // changes after all. So we record the old values as the element's own changes.
     const { queue, timeoutSeconds } = request;
     const staysBehind = (changes.queue ?? queue) !== queue;
     const keepsLimit =
@@ -115,7 +117,8 @@ function validate(
         'BAD_REQUEST',
         `${field}: task ${id} is already running: only its ${RUNNING_FIELDS.join(', ')} can be changed`,
       );
-    // Backfill has started the task on the strength of its limit.
+    // The scheduler may have started the task only because its limit ends before another task needs
+    // the resources. A longer limit would delay that task, so only a manager may set one.
     if (raisesLimit(request, changes)) requirePermission(caller, 'manage', request.queue);
   }
   // A task stays in a role that has been closed to the caller, but it must not grow there.

@@ -238,6 +238,8 @@ function resubmit(
   validateChanges(id, request, changes);
   leases.requireLive(getSubmittedTask(task));
   const array = selectRetryElements(task, elements);
+  // Only a retry of everything that did not finish becomes the successor. A retry of some elements
+  // must not, because dependents would wait for it in place of the whole array.
   const isWhole =
     chart.isFinal &&
     (elements === undefined || array!.indices === listUnsuccessful(task).toString());
@@ -367,6 +369,8 @@ function remapDependencies(
     if (needed === '') return [];
     const condition = new Condition(on, { ...dependency, elements: needed });
     if (dependency.when !== 'finished' || condition.evaluate() !== 'never') return dependency;
+    // The dependency has failed, so the new task would fail at once. If the dependency was retried
+    // too, the new task waits for its latest retry instead.
     let last = on;
     for (let next = findSuccessor(taskStore, on); next; next = findSuccessor(taskStore, next))
       last = next;

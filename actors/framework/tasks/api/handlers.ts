@@ -144,6 +144,10 @@ export function createTaskHandlers(
           requireDirectoryFound(request.cwd, found);
           const directory = {
             directoryAgents: found?.agents,
+            // The submitter has left a marker file in its working directory, by which agents
+            // recognize that directory. If the task fits on no agent that has seen the file, and
+            // some host could not look yet, we store the file's name and the submitter leaves it in
+            // place.
             directoryMarker: needsMarker(launches, { request, owner }, found)
               ? request.cwdMarker
               : undefined,
@@ -317,6 +321,9 @@ export function createTaskHandlers(
         const submission = { request: applyChanges(written, defaults ?? {}), owner };
         const plan = (found?: DirectoryResult) => {
           const reply = planTask({ taskStore, launches, clock }, submission, found?.agents);
+          // The plan counts only the agents known to have the working directory. If it says
+          // "never", but the task could run without that restriction, it would merely wait for
+          // another agent.
           if (!reply.never || launches.dryRun(toResourceRequest(submission)).never)
             return respond(reply);
           const summary = `it would wait for an agent that has not yet confirmed its directory; without that agent, ${reply.summary}`;

@@ -64,7 +64,8 @@ export function acceptOwnJobRequests<
       if ((elements === undefined ? taskId : `${taskId}_${elements}`) !== own.id)
         throw new MesozooError('NOT_ALLOWED', OWN_JOB_ONLY);
       const handler = handlers[`task.${relayed.name}`] as Handler<unknown, object>;
-      // A job does not know whether its unreachable ranks have ended.
+      // A user's requeue gives up unreachable ranks at once. A job that requeues itself does not
+      // know whether they have ended, and could run twice, so the wait for their agents continues.
       const wait = relayed.name === 'requeue' && { waitsForAgents: true };
       toDeferred(handler).handle({ ...fields, ...wait, taskId: own.id }, context);
     },

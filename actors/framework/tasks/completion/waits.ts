@@ -164,6 +164,7 @@ export class WaitRegistry {
     const array = this.taskStore.findIfReadable(arrayId as TaskId);
     const position = array?.array?.elements.positionOf(Number(index));
     if (array?.array === undefined || position === undefined) return undefined;
+    // The element is not created yet, was cancelled before that, or has ended and left the history.
     let state: TaskState = 'TASK_QUEUED';
     if (array.array.unsuccessful.has(position)) state = 'TASK_KILLED';
     else if (!array.array.isUncreated(position)) state = 'TASK_FINISHED';

@@ -78,7 +78,8 @@ export class CronScheduler {
   onRecovered(): void {
     for (const schedule of this.store.byName.values()) {
       const [unrecorded] = this.findTasks(listNextTaskIds(schedule));
-      // Only some tasks of a job may have been written, so the run is completed here.
+      // A run can be a job of several tasks, and the previous leader may have written only some of
+      // them. `startRun` submits the others.
       if (unrecorded !== undefined)
         this.startRun(schedule, getDueAtMs(schedule, unrecorded), unrecorded.submittedAtMs);
       this.recordEndedTasks(schedule);
@@ -216,7 +217,10 @@ export class CronScheduler {
       this.store.update(schedule, { lastRun: { ...lastRun, taskId: id, state } });
   }
 
-  /** Computes the next due times again after the clock has been set back. */
+  /**
+   * If the clock was ahead and has been set back, the stored due times lie far in the future, and
+   * nothing would run until then. We compute them again, for some schedules in each tick.
+   */
   private followClock(nowMs: number): void {
     if (nowMs < this.latestMs - LATE_MS) {
       this.unchecked = [...this.store.byName.keys()];
@@ -304,8 +308,9 @@ export class CronScheduler {
   }
 
   /**
-   * The last run may lie in the future. It is not repeated if the leaders' clocks merely differ, nor
-   * if it was at a fixed time and the clock was set back only a little.
+   * The last run may lie in the future, because the clock was set back or the previous leader's was
+   * ahead. Counting from now would repeat that run, so we count from it. Only a larger difference
+   * is taken for a correction of the clock: `CORRECTION_MS` for fixed times, `LATE_MS` otherwise.
    */
   private nextFromNow({ calendar, progress }: Schedule): number | undefined {
     const nowMs = this.deps.clock.wallMs();

@@ -121,7 +121,11 @@ export class EndReader {
     };
   }
 
-  /** After a restore, the history can have ends that the tree has lost, with reused numbers. */
+  /**
+   * After a restore from a backup, the history can have ends that the tree has lost, and their
+   * numbers are used again. Each end has the term in which it was numbered, and we keep only those
+   * whose term is the one that the tree records for their number.
+   */
   private listArchived(after: number, upTo: number): ArchivedEnd[] {
     const { archived, sequence } = this.deps;
     return archived.history

@@ -1,4 +1,8 @@
-/** Serves `mz.task.ends`. Long polls are not persisted: after a failover, clients repeat them. */
+/**
+ * Serves `mz.task.ends`, from which a client reads the ends of tasks in order. The ends are
+ * numbered, and a *position* names the last one that the client has read. Long polls are not
+ * persisted: after a failover, clients repeat them.
+ */
 
 import type { z } from 'zod';
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
@@ -84,6 +88,8 @@ export class EndRequests {
     const nowMs = clock.monotonicMs();
     const due: Poll[] = [];
     for (const poll of this.polls) {
+      // A poll for one owner skips the ends of others while it waits. Otherwise its position could
+      // fall behind the oldest end that is retained.
       if (ends.getLast(poll.owner) > poll.after || poll.untilMs <= nowMs) due.push(poll);
       else poll.after = ends.getLast();
     }

@@ -225,6 +225,7 @@ function findArtifactAgents(
       (producer.array === undefined
         ? producer
         : taskStore.get(`${producer.id}_${index}` as TaskId)) ?? {};
+    // The element is no longer in memory, so we name every agent on which an element has finished.
     if (attempt === undefined) return Object.entries(producer.array?.artifacts?.agents ?? {});
     agents.set(attempt.agentId, attempt.hostname);
   }

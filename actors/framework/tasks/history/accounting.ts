@@ -113,7 +113,11 @@ function addUsage(days: Days, tasks: Iterable<Task>): ReadonlySet<number> {
   return changed;
 }
 
-/** Returns what the last attempts of ended tasks have held. */
+/**
+ * Returns what the last attempts of ended tasks have held. An attempt on lent cpus counts only from
+ * its promotion to an allocation. One that waited in a series, behind other short tasks in the same
+ * allocation, counts only from its start.
+ */
 export function* listPastAllocations(ended: Iterable<Task>): Generator<PastAllocation> {
   for (const { request, attempt, endedAtMs } of ended) {
     if (attempt === undefined || attempt.revocable) continue;

@@ -157,6 +157,12 @@ export class Archiver {
     });
   }
 
+  /**
+   * Whether every live peer has the batch, so that it survives the loss of our disk. A peer that
+   * lacks even the previous batch is not awaited, and no peer is awaited beyond the timeout,
+   * because one slow master would let the tree fill up. A watermark is the serial up to which a
+   * replica has the records of one leadership.
+   */
   private isReplicated({ watermark, atMs }: NonNullable<Batch['saved']>): boolean {
     const { replica } = this.deps;
     if (this.nowMs - atMs > REPLICATION_TIMEOUT_MS) return true;

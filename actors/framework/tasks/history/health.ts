@@ -1,6 +1,10 @@
 /**
  * Checks whether the leader's history is complete. Produces warnings for operators, and guards
  * idempotency keys against gaps.
+ *
+ * Each master has its own copy of the history, and one that was down lacks the tasks that were
+ * archived meanwhile. The tree has a *watermark* for each leadership: the serial of its last
+ * archived record (`upTo`), and of the last one with a user's idempotency key (`keysUpTo`).
  */
 
 import type { KeyRecord } from '#actors/ports/history-store.ts';
@@ -55,6 +59,9 @@ export class HistoryHealth {
             'NO_HISTORY',
             `the idempotency key may have been used, in a part of the history that the leading master lacks; ${REMEDY}`,
           );
+    // While the history cannot be written, ended tasks with a user's key stay in the tree, because
+    // dropping one would let its key run a second task. We refuse new keys before the tree
+    // overflows.
     if (replica.writeError !== undefined && taskStore.endedCount >= 2 * retention.countMax)
       throw new MesozooError(
         'NO_HISTORY',

@@ -114,6 +114,7 @@ export class MemoryHistory implements HistoryStore {
     for (const task of [...this.tasks.values()].sort((a, b) => a.endedAtMs - b.endedAtMs)) {
       if (task.endedAtMs >= oldestMs && this.bytes <= bytesMax) break;
       this.remove(task);
+      // The idempotency key may outlast the task, so that a repeated submission does not run again.
       const { epoch, serial, id, state, digest, keyUntilMs } = task;
       this.keys.set(id, { epoch, serial, id, state, digest, keyUntilMs });
     }

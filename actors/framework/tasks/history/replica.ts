@@ -313,7 +313,8 @@ export class HistoryReplica {
     const records: HistoryRecord[] = [];
     let bytes = 0;
     for (const id of ids) {
-      // A damaged record that no peer has must not keep the others from being replicated.
+      // We have announced this record as damaged for long, and no peer has sent its copy. Reading
+      // it would fail the whole page and stop the replication, so we leave it out.
       if (this.nowMs - (this.damagedSinceMs.get(id) ?? this.nowMs) > PEER_EXPIRY_MS) continue;
       const record = this.store.get(id);
       // A concurrent write has removed or replaced the record.
@@ -326,6 +327,8 @@ export class HistoryReplica {
   }
 
   private onRecords({ after, watermark, records }: Message<'records'>): void {
+    // The page answers an older fetch, and does not begin at our watermark. Storing it could leave
+    // a gap below the new watermark. While a page is written, we fetch no other.
     if (after !== getWatermark(this.store.summary(), watermark.epoch)) return;
     this.fetchAtMs = Number.POSITIVE_INFINITY;
     this.write(records, watermark, (failure) => {

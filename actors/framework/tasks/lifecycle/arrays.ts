@@ -25,7 +25,11 @@ import type { ResourceRequests } from './resource-requests.ts';
  * The maximum number of queued elements per array: enough to use the resources that one turn frees.
  */
 const QUEUED_ELEMENTS_MAX = 256;
-/** Each `advance` visits the parked elements. */
+/**
+ * A *parked* element exists as a task, but requests no resources and does not count toward
+ * `atOnce`: it is held, or waits for its turn after a hold or an early creation. Their number is
+ * limited because each `advance` visits them.
+ */
 const PARKED_ELEMENTS_MAX = 10_000;
 
 export interface ArrayControllerDeps {
@@ -100,8 +104,8 @@ export class ArrayController {
   }
 
   /**
-   * Called when a prefetched element waits again. It counted as running, so it has missed a hold or
-   * a change of its array.
+   * Called when a prefetched element, which waited on an agent behind other short tasks, is queued
+   * again. It counted as running, so it has missed any hold or change of its array.
    */
   onReturned(task: Task): void {
     const { lifecycle, clock } = this.deps;
@@ -168,7 +172,8 @@ export class ArrayController {
     const elements = [...array.array!.live.values()].sort(
       (a, b) => +a.chart.isActive - +b.chart.isActive,
     );
-    // A new leader would not continue for an array that has ended. Such an array has few elements.
+    // Many kills are spread over several turns, and a new leader resumes them for an array that is
+    // being killed. It would not for one that has ended, so we kill its few elements at once.
     if (array.chart.isFinal) for (const element of elements) kill(element);
     else this.deps.slicer.run(array, visitLive(elements, kill));
     this.advance(array);
@@ -318,10 +323,13 @@ export class ArrayController {
         canRun ??= createRunnableFilter(taskStore, array.request);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
+        // A new leader has not yet fetched the archived dependency from another master. Treating it
+        // as gone would fail all remaining elements, so `tick` tries again.
         this.awaitingHistory.add(array);
         break;
       }
       const position = progress.next++;
+      // The element was created early, and its turn has come.
       if (live.has(position)) this.unparkElements(array);
       if (progress.unsuccessful.has(position) || progress.early.has(position)) continue;
       const index = elements.at(position);

@@ -1,6 +1,11 @@
 /**
  * Starts an attempt when the master has placed a task, and turns the statuses of its launches into
  * events of the task's statechart.
+ *
+ * A *gang* is a task with several ranks, each of which is a launch. Short tasks can be
+ * *prefetched*: launched together as a *series*, which runs one task after another in the first
+ * one's allocation. A *revocable* attempt runs on cpus that others do not use, until it is
+ * *promoted* to its own.
  */
 
 import type {
@@ -70,11 +75,13 @@ export class AttemptController implements LaunchListener {
       for (const taskId of [id, ...ranks[0]!.prefetched]) {
         const task = taskStore.get(taskId);
         if (task === undefined || !requests.fulfill(task)) continue;
-        // The request may be older than a revocation.
+        // The owner may have lost the permission to run images since the request was queued. We
+        // then queue a new request, which has the current restrictions.
         const isDenied =
           task.request.image !== undefined &&
           ranks.some(({ agentId }) => !serviceHost.isImageAllowed(task.owner, agentId));
-        // The allocation belongs to the first task, which has been withdrawn.
+        // This task was prefetched to run in the allocation of the first one, but that was
+        // withdrawn or queued again. There is no series to join, so this task is queued again too.
         const lacksAllocation = taskId !== id && series === undefined;
         if (isDenied || lacksAllocation || this.isAvoided(task, ranks)) {
           requests.enqueue(task);
@@ -89,6 +96,8 @@ export class AttemptController implements LaunchListener {
       observer.onTaskLaunched(task);
       lifecycle.arrays.onLaunched(task);
     }
+    // The master has refused these launches at once. We apply that only now, because a task and its
+    // array must have seen the launch before they see its end.
     for (const status of rejections) this.onStatus(status);
   }
 
@@ -163,18 +172,22 @@ export class AttemptController implements LaunchListener {
       return;
     }
     const attempt = task.attempt!;
-    // A task that itself exhausts the host's memory would otherwise be requeued forever.
+    // The agent has evicted a revocable attempt because the host ran out of memory. An eviction
+    // uses no retry, so a task that caused the shortage itself would be requeued forever. It
+    // therefore borrows no cpus again.
     if (revocation === 'outOfMemory') task.needsOwnCpus = true;
     const rank = launched === attempt ? undefined : (launched as Rank);
     if (recordChecks(task, launched, status))
       this.deps.lifecycle.onAttemptChanged(task, status.state, toDetails(status));
-    // The task's own kill is reported while the transition that causes it is still in progress.
+    // We have just asked the master to kill the launch, and it reports TASK_KILLING from within
+    // that call. The task's chart is still in the transition that caused the kill, so it gets no
+    // event.
     if (status.state === 'TASK_KILLING' && status.reason === 'REASON_TASK_KILLED') {
       if (rank !== undefined) rank.state = status.state;
       return;
     }
-    // The agent's clock was adjusted during the run, so derive the start time from the end time and
-    // the duration.
+    // The agent sends `wallSeconds` if its clock was adjusted during the run. The recorded start
+    // would then give a wrong duration, so we derive it from the end time.
     const wallSeconds = status.used?.wallSeconds;
     if (wallSeconds !== undefined)
       attempt.startedAtMs &&= Math.round((status.timestamp - wallSeconds) * 1000);
@@ -182,7 +195,11 @@ export class AttemptController implements LaunchListener {
     else this.gangs.applyStatus(task, attempt as Gang, rank, status);
   }
 
-  /** A request that is older than an obstacle has no constraint for it yet. */
+  /**
+   * Whether one of the agents is known to lack something that the task needs, such as its account
+   * or directory. If that was found after the request was queued, the request did not exclude the
+   * agent.
+   */
   private isAvoided(task: Task, ranks: readonly TaskPlacement[]): boolean {
     const { launches } = this.deps;
     if (launches.obstacles.isEmpty) return false;

@@ -93,6 +93,7 @@ export function buildEndEvent(task: Task, { outcome }: StoredEnd): TaskEvent {
     const { message, memoryKill, attempt } = task;
     return buildTaskEvent(task, { ...getOutcome(task), message, memoryKill }, attempt?.attemptId);
   }
+  // The task was requeued after this end, so its own fields describe a later run.
   const { state, atMs, attemptId } = outcome;
   const entry = task.history.find((one) => one.state === state && one.atMs === atMs);
   const attempts = [task.attempt, ...(task.earlier?.attempts ?? [])] as (Attempt | undefined)[];

@@ -41,7 +41,8 @@ export class GangController {
     if (!isLive(rank) && endsAll) {
       if (isCause) this.recordFirstFailure(task, gang, rank, status);
       else if (status.failed_with_host) this.recordHostFault(task, gang, rank, status);
-      // A kill would take from an evicted rank the time that it has after its warning.
+      // A rank that is being evicted has got its warning signal, and is saving its work. Our kill
+      // would end that time, so we spare it, unless the end of rank 0 ends the whole gang.
       const isDue = (other: Rank) => isLive(other) && (isMain || other.state !== 'TASK_KILLING');
       if (isCause || isMain) killLaunches(this.deps.launches, task, gang.ranks.filter(isDue));
     }
@@ -76,7 +77,11 @@ export class GangController {
     gang.signal = rank.signal;
   }
 
-  /** A failed command is not counted if a rank that was killed for it has found its host at fault. */
+  /**
+   * One rank's command has failed, we have killed the others, and one of those now reports a fault
+   * of its host. That fault probably caused the first failure, so the attempt counts as lost with
+   * its agent, which uses no retry.
+   */
   private recordHostFault(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
     const { event: before, details } = gang.firstFailure!;
     if (!before.startsWith('ATTEMPT_FAILED') || !details.reason?.startsWith('REASON_COMMAND_'))
@@ -111,8 +116,10 @@ export class GangController {
   }
 
   /**
-   * A bad host refuses its rank only after a reading or a probe, during which the other ranks run.
-   * The user's command must not run twice without `requeue`.
+   * A refused launch normally does not count, and the task is queued again. But a faulty host
+   * refuses its rank only after a check or a probe, during which the other ranks already run. With
+   * `requeue: false` the user's command must not run twice, so the attempt counts as lost if the
+   * command has started. If the other ranks only serve steps, as for MPI, rank 0 alone runs it.
    */
   private mustCountRefusal(task: Task, { firstFailure, ranks }: Gang): boolean {
     const { launches } = this.deps;

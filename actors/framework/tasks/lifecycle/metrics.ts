@@ -99,7 +99,10 @@ export class MetricsCollector {
     this.count(task.chart.state);
   }
 
-  /** A series counts once, for its first attempt. A revocable attempt counts from its promotion. */
+  /**
+   * A series of short tasks shares one allocation, which counts once, for its first attempt. A
+   * revocable attempt runs on lent cpus, and counts only from its promotion to an allocation.
+   */
   onAllocated(task: Task, resources: Resources): void {
     if (task.attempt?.series !== undefined || task.attempt?.revocable) return;
     const queue = this.getQueue(task);

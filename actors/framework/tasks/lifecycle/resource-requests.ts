@@ -10,7 +10,10 @@ import { mayPrefetch } from './prefetcher.ts';
 import { listPrerequisites } from './prerequisites.ts';
 import { toResourceRequest } from './translation.ts';
 
-/** A new leader has a request for every queued task. Each `flush` sends at most this much. */
+/**
+ * A new leader must send a request for every queued task, and doing that in one turn would block
+ * the master. So each `flush` sends at most this much, and the rest follows in later turns.
+ */
 const FLUSH_MAX = { requests: 5000, ms: 30 } as const;
 const REQUESTS_PER_CALL = 250;
 

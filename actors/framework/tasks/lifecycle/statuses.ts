@@ -39,7 +39,9 @@ export function toTaskEvent(
   { state, reason, exit_code: exitCode, failed_with_host: failedWithHost }: TaskStatus,
 ): TaskEventType {
   const mayRequeue = request.requeue !== false;
-  // Its host has failed the task, so its exit code says nothing about it.
+  // The agent has found a fault of its host when the task failed, so the exit code says nothing
+  // about the task, and it runs again without using a retry. The task may cause such faults itself,
+  // so after `lossesPerTask` losses the failure counts as its own.
   const isVictim = failedWithHost && state !== 'TASK_KILLED' && losses < limits.lossesPerTask;
   if (isVictim && mayRequeue && !chart.context.killRequested) return 'AGENT_LOST';
   if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))

@@ -41,7 +41,7 @@ import { TimerQueue } from './timer-queue.ts';
 
 /** The delay before a rejected attempt is retried, so that an agent that rejects every launch causes no busy loop. */
 const REJECTION_BACKOFF_MS = 500;
-/** The first delay of `countLoss`. Five of them add up to 20 minutes. */
+/** The delays of `countLoss` are 10, 30, 90, 270 and 810 s, which add up to 20 minutes. */
 const LOSS_BACKOFF_MS = 10_000;
 const LOSS_BACKOFF_FACTOR = 3;
 
@@ -113,7 +113,9 @@ export class TaskLifecycle implements TaskTransitions {
     const before = task.chart;
     const { next, actions } = taskChart.advance(before, event);
     task.chart = next;
-    // Neither a rejected launch nor a prefetched attempt that was taken back has run.
+    // A restart ends the leases of the tasks that are bound to this one's attempt, so it counts
+    // only if an attempt has run. A rejected launch has not. Nor has a prefetched attempt, which
+    // waited on its agent behind other short tasks, and was taken back.
     const hasRun = before.isActive && event !== 'ATTEMPT_REFUSED' && task.attempt !== undefined;
     const isRestart = hasRun && !next.isActive && !next.isFinal;
     if (isRestart) task.restarts = (task.restarts ?? 0) + 1;
@@ -126,6 +128,7 @@ export class TaskLifecycle implements TaskTransitions {
     if (next.value !== 'blocked') this.dependencies.unpin(task);
     if (event === 'LAUNCHED') this.dependencies.markEnded(task);
     for (const action of actions) this.runAction(action, task, event);
+    // A held element would occupy one of its array's `atOnce` slots. Parking frees the slot.
     if (task.element !== undefined && next.context.held && !next.isActive && !next.isFinal) {
       this.arrays.park(task);
       this.arrays.advance(task.element.array);
@@ -247,7 +250,9 @@ export class TaskLifecycle implements TaskTransitions {
         atMs: this.deps.clock.wallMs(),
         reason: 'REASON_TASK_KILLED',
       });
-    // The same network failure may have ended the lease, so that is no decision of a user.
+    // A user who kills an unreachable task does not want to wait for its agent, so we give the
+    // attempt up at once. But this kill may come from the end of the task's lease, which the same
+    // network failure can cause. That is no decision of a user, and the wait continues.
     if (getSubmittedTask(task).leaseEnd === undefined) this.endUnreachableWait(task);
   }
 
@@ -276,8 +281,13 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   /**
-   * Delays a task whose loss may repeat at once: what exhausted its host may still run,
-   * and a task that keeps losing its wrapper may be killing it.
+   * An attempt that is lost with its agent uses no retry, so a loss that repeats would loop
+   * forever. Two kinds can repeat, and we count those and delay the task's next start.
+   *
+   * If the attempt failed together with its host, what exhausted that host may still run, so every
+   * loss delays. If only its exit is unknown, because its wrapper (the command's parent process)
+   * died, the task may be killing the wrapper itself. That delays after `limits.lossesPerTask`
+   * losses.
    */
   private countLoss(task: Task, details: TransitionDetails): void {
     const hasFailed = !agentLossReasons.includes(details.reason!);

@@ -109,7 +109,8 @@ function buildChangeVariables(task: Task): Readonly<Record<string, string>> | un
     NAME: name,
     QUEUE: queue,
     CPUS: cpus,
-    // Slurm's steps would take a default for the job's --mem, and each claim all of it.
+    // Memory that comes from a role's default per cpu is left out. Slurm's steps would take it for
+    // the job's --mem, and each would claim all of it.
     MEM: memMiBPerCpu === undefined ? mem : undefined,
   });
   const before: Readonly<Record<string, unknown>> = select(from);
@@ -158,6 +159,8 @@ export function toResourceRequest(
       constraints.length === request.constraints.length ? request.constraints : constraints,
     user: owner,
     account: request.user,
+    // A singleton runs only while no other task of its name does. The elements of one array form a
+    // group, so that they do not keep each other from running.
     kind: singleton && element ? toGroupKind(name, element.array.order) : name,
     volumes: request.volumes?.map((one) => one.name),
     placement,

@@ -51,7 +51,11 @@ export interface TaskStateNode extends Readonly<StoredTaskFields> {
     readonly held?: boolean | undefined;
   };
   readonly changes?: TaskChanges;
-  /** With `directoryMarker`: all agents found so far, because the marker does not stay. */
+  /**
+   * Set if the task has a `directoryMarker`, the file by which agents recognize its working
+   * directory: all agents that have seen it so far. The file does not stay, so a new leader could
+   * not find them again.
+   */
   readonly directoryAgents?: readonly AgentId[] | undefined;
   /** While the attempt is active: the master's state of each rank; null for one that has ended. */
   readonly launches?: readonly (LaunchRecord | null)[] | undefined;

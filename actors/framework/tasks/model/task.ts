@@ -48,9 +48,16 @@ export interface StoredTaskFields {
   losses?: number;
   /** An attempt on lent cpus has run out of time or memory, so the task borrows none again. */
   needsOwnCpus?: true | undefined;
-  /** How often the task has waited again after an attempt or after its end. Each time ends the lease that it held. */
+  /**
+   * How often the task has waited again after an attempt or after its end. Other tasks may have a
+   * lease on this one, which means that they are killed when its attempt ends. Each restart ends
+   * those leases.
+   */
   restarts?: number;
-  /** With a task lease: the holder's `restarts` at submission. */
+  /**
+   * If this task has a lease on another, the holder: that task's `restarts` at our submission. A
+   * different value means that the attempt to which the lease belonged has ended.
+   */
   holderRestarts?: number;
   /** The message for the final state, once the task is being killed because its lease has ended. */
   leaseEnd?: string;
@@ -89,7 +96,10 @@ export interface Task extends StoredTaskFields {
   readonly trace?: TraceContext | undefined;
   /** The agents known to have the working directory; undefined if the task can run on any agent. */
   directoryAgents?: readonly AgentId[];
-  /** The marker that the submitter has left in that directory, for a host that could not look yet. */
+  /**
+   * The marker that the submitter has left in that directory, for a host that could not look yet.
+   * It is the name of a file, which an agent must see to prove that it has the same directory.
+   */
   readonly directoryMarker?: string | undefined;
   chart: TaskChart;
   /** Set if this task is an array. */

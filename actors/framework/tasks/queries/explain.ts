@@ -67,7 +67,10 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
   };
 }
 
-/** Names the hosts that cannot prepare the launch. The reasons have no path of a user. */
+/**
+ * Names the hosts that lack a prerequisite of the task, such as its account or a mounted directory.
+ * Every user may see the reasons, because they contain no path of a user.
+ */
 function explainObstacles(
   { launches }: ExplainDeps,
   task: Task,
@@ -125,7 +128,10 @@ function explainArray(deps: ExplainDeps, array: Task): ExplainReply {
   return { ...reply, ...common, summary: `${counts}; next element: ${summary}` };
 }
 
-/** A parked element speaks for the array only if no other element waits. */
+/**
+ * Returns the element whose wait explains the array's. A parked element is held, or was created
+ * ahead of its turn, and requests no resources. It is chosen only if no other element waits.
+ */
 export function findNextElement({ array }: Task): Task | undefined {
   const { live, parked } = array!;
   const areAllParked = toArrayView(array!).waiting <= parked.size;

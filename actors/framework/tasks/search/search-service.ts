@@ -127,7 +127,9 @@ export class SearchService {
     for (;;) {
       const historyIndex = yield* this.historyIndex.read();
       const liveIndex = yield* this.liveIndex.read();
-      // Newly archived tasks are added only to the current history snapshot.
+      // The history's index may have been rebuilt while we read the live one. Tasks that are
+      // archived from then on are added only to the new index, and we would miss them. So we start
+      // again.
       if (this.historyIndex.isNewest(historyIndex))
         return yield* scan(liveIndex, historyIndex, query);
     }

@@ -43,6 +43,10 @@ export function requireKnownDependencies(taskStore: TaskStore, task: Task): void
   if (task.element && task.attempts === 0) requireKnownDependencies(taskStore, task.element.array);
 }
 
+/**
+ * A task that got past the blocked state had its dependencies met. One that ended while it was
+ * blocked proves nothing about them, and its retry must not run as if they had been.
+ */
 function hasEndedWhileBlocked({ chart, history, reason }: Task): boolean {
   if (!chart.isFinal) return false;
   const last = history.findLast(({ state }) => !isFinal(state) && state !== 'TASK_KILLING');

@@ -94,7 +94,9 @@ export class TaskStore {
   findStrictly(id: string): Task | undefined {
     const task = this.find(id as TaskId);
     if (task !== undefined) return task;
-    // Commands also ask for names, and for elements that are not created yet.
+    // A new leader may still be fetching the history from other masters, so the task may exist
+    // although we did not find it. That is ruled out for a text that is no id (commands also try
+    // names), and for an element that its array has not created or that has not ended.
     const [, submittedId, index] = TASK_REFERENCE.exec(id) ?? [];
     if (submittedId === undefined) return undefined;
     const submitted = this.tasks.get(submittedId as TaskId);
@@ -201,8 +203,10 @@ export class TaskStore {
   }
 
   /**
-   * Call before a launch. If the end of the previous attempt may be unwritten, it gets a write of its
-   * own, because `writeLast` would put it behind launches that use its resources.
+   * Call before a launch. The task may have been requeued since the last batch, so that the end of
+   * its previous attempt is unwritten. `writeLast` would put that end behind the launches that
+   * reuse its resources, and a failover between the writes would find them allocated twice. So a
+   * copy of the task as it is now gets a write of its own, before all others.
    */
   writeReleaseFirst(task: Task): void {
     if (this.dirty.get(task.id)?.kind !== 'updated' || !task.hasStateZnode) return;
@@ -239,7 +243,8 @@ export class TaskStore {
     for (const { task } of puts) for (const listener of this.writeListeners) listener(task);
     const encode = (task: Task, kind: Change) =>
       buildWrites(task, operationsByChange[kind], acl, encodeState);
-    // Encoded later, an array could count elements that only the next batch creates or ends.
+    // Tasks are encoded only when their write is sent, which may be some turns later. An array
+    // would then count elements that only the next batch creates or ends, so we encode arrays now.
     const arrays = new Map<Task, WriteGroup>();
     for (const { task, kind } of puts)
       if (task.array !== undefined) arrays.set(task, encode(task, kind));

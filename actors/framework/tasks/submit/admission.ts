@@ -33,7 +33,10 @@ type Applies = (check: Check) => boolean;
 export class Admission {
   private readonly deps: BundledDeps;
   private readonly taskStore: TaskStore;
-  /** The senders of notifications that have not ended, by owner. */
+  /**
+   * A sender is the small task that calls a task's completion webhook. These are the ones that have
+   * not ended, by owner.
+   */
   private readonly senders = new Map<string, Set<Task>>();
 
   constructor(deps: BundledDeps, taskStore: TaskStore) {

@@ -45,7 +45,11 @@ export class TaskDirectories {
   private readonly deps: DirectoriesDeps;
   private readonly known = new Map<string, CachedProbe>();
   private readonly probes = new Map<string, DirectoryFound[]>();
-  /** The tasks whose marker file no agent has seen. It may be gone before they are queued. */
+  /**
+   * The tasks whose marker file no agent has seen, for example because their host was down. We
+   * probe for them even while they are blocked or held, because the file may be gone by the time
+   * they are queued.
+   */
   private readonly unproved = new Set<Task>();
   private probedAtMs = 0;
   /** The position of the directory with which the next interval begins. */
