@@ -40,8 +40,6 @@ export function listPermissionConstraints(users: UserStore, name: string): Const
   const owner = toImageOwner(users, name);
   if (mayRunImage(owner)) return [];
   const because = formatImageDenial(name);
-  // No attribute is compared. For the requirement `permission`, placement/constraints.ts takes
-  // `equals` as the owner's account, and allows the agents that run as that account.
   return [{ attribute: 'docker', equals: owner.account, requirement: 'permission', because }];
 }
 

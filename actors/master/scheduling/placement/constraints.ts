@@ -113,12 +113,10 @@ export function getAttribute(agent: OpenAgent, name: string): string | undefined
 
 function compileConstraint(constraint: Constraint): Rule['holds'] {
   const { equals, not, in: among, like, exists, unique, atMost } = constraint;
-  // The master adds these two kinds itself, and neither compares an attribute. With `permission`,
-  // the owner may not use Docker and `equals` is the owner's account, which decides on which agents
-  // an image may run all the same. With `prerequisite`, `equals` is the key of something that the
-  // task needs and that some hosts lack, such as a mounted directory.
   if (constraint.requirement === 'permission')
     return (agent) => mayRunImage({ mayUseDocker: false, account: equals }, agent.account);
+  // The master adds this kind itself. `equals` is the key of something that the task needs and that
+  // some hosts lack, such as a mounted directory.
   if (constraint.requirement === 'prerequisite') return (agent) => !agent.avoided?.has(equals!);
   const isLike = like === undefined ? undefined : compileMatcher(like);
   const values = among && new Set(among);
