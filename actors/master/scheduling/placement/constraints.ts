@@ -1,4 +1,10 @@
-/** Evaluates a request's placement constraints against an agent, regardless of free resources. */
+/**
+ * Evaluates a request's placement constraints against an agent, regardless of free resources.
+ *
+ * The master adds two kinds itself. `permission` keeps the image of an owner who may not use Docker
+ * to the agents that run as that owner's account. `prerequisite` avoids the agents that lack
+ * something that the task needs, such as a mounted directory; `equals` is its key.
+ */
 
 import { mayRunImage } from '#protocol/auth/image-permission.ts';
 import { type Constraint, compileMatcher, EVERYWHERE } from '#protocol/resources/constraints.ts';
@@ -115,8 +121,6 @@ function compileConstraint(constraint: Constraint): Rule['holds'] {
   const { equals, not, in: among, like, exists, unique, atMost } = constraint;
   if (constraint.requirement === 'permission')
     return (agent) => mayRunImage({ mayUseDocker: false, account: equals }, agent.account);
-  // The master adds this kind itself. `equals` is the key of something that the task needs and that
-  // some hosts lack, such as a mounted directory.
   if (constraint.requirement === 'prerequisite') return (agent) => !agent.avoided?.has(equals!);
   const isLike = like === undefined ? undefined : compileMatcher(like);
   const values = among && new Set(among);
