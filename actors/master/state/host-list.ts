@@ -190,7 +190,10 @@ export class HostList {
     if (JSON.stringify(current) !== JSON.stringify(record)) this.store(name, current);
   }
 
-  /** A repair may replace the agent's data, and only the operator knows when it is over. */
+  /**
+   * The host was drained for a repair, which has replaced the agent's data, so it returns with a
+   * new id. Only the operator knows when the repair is over, so the new agent inherits the drain.
+   */
   private moveDrain(agentId: AgentId, successor: Agent): void {
     const { agents, maintenance } = this.deps;
     const drain = maintenance.getDrain(agentId);
@@ -227,7 +230,7 @@ export class HostList {
   private isOutOfService(name: string): boolean {
     const { maintenance, schedule } = this.deps;
     const record = this.records.get(name);
-    // Release 1.2 has stored nothing else about an agent.
+    // An agent that has been away since release 1.2 has no record, but its drain is still stored.
     if (record === undefined)
       return [...maintenance.all()].some(([agentId]) => getAgentName(agentId) === name);
     return maintenance.get(record.agentId) !== undefined || schedule.isMachineDown(record);

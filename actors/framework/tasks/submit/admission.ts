@@ -18,7 +18,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { isSender } from '#protocol/tasks/notification-senders.ts';
-import { refuseNewParameters } from '#protocol/tasks/spec/docker-parameters.ts';
 import { normalizeDependencies, type TaskRequest } from '#protocol/tasks/task-request.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import { type RecordedChanges, toMemoryChange } from '../model/default-memory.ts';
@@ -33,7 +32,10 @@ type Applies = (check: Check) => boolean;
 export class Admission {
   private readonly deps: BundledDeps;
   private readonly taskStore: TaskStore;
-  /** The senders of notifications that have not ended, by owner. */
+  /**
+   * A sender is the small task that calls a task's completion webhook. These are the ones that have
+   * not ended, by owner.
+   */
   private readonly senders = new Map<string, Set<Task>>();
 
   constructor(deps: BundledDeps, taskStore: TaskStore) {
@@ -47,7 +49,7 @@ export class Admission {
    * handler may also call it early, before it stores secrets or probes agents for the request.
    *
    * The owner's current permissions count, even if a schedule or a manager's retry triggers the
-   * task. `caller` is whoever asks, by default the owner. Throws NOT_ALLOWED, NOT_FINALIZED,
+   * task. `caller` is whoever asks, by default the owner. Throws NOT_ALLOWED,
    * BAD_REQUEST, NO_VOLUME, GANG_TOO_LARGE or TOO_MANY_REQUESTS.
    */
   admit(entrance: Entrance, candidate: Candidate, caller?: Caller): RecordedChanges | undefined {
@@ -57,11 +59,6 @@ export class Admission {
     if (isSender(request)) {
       if (applies('noSender')) throw createFixedSenderError(request);
       this.requireRoomForSender(owner);
-    }
-    if (applies('image') && request.container !== undefined) {
-      const version = deps.serviceHost.getClusterVersion();
-      const refusal = refuseNewParameters(request.container.parameters, version);
-      if (refusal) throw refusal;
     }
     if (owner !== LOCAL_USER) this.authorizeOwner(candidate, applies);
     this.authorizeCaller(caller ?? deps.getCaller(owner), request.queue, applies);
