@@ -259,7 +259,6 @@ export interface ServiceHost {
   claimPorts(service: string, claims: readonly PortClaim[] | undefined): void;
   /** Whether one of the cluster's own servers is known to listen on the port. */
   isClusterPort(port: number): boolean;
-  getClusterVersion(): string;
   /** Whether the user may submit tasks in at least one role. */
   maySubmit(user: string): boolean;
   /** Whether the owner's images may run on this agent, or without `agentId` on at least one. */

@@ -100,7 +100,6 @@ export function createServiceHost(
       port === ownPort ||
       reservedPorts.includes(port) ||
       [...agents.all()].some(({ info }) => info?.port === port),
-    getClusterVersion: () => kernel.clusterVersion.current,
     maySubmit: (user) => users.maySubmitSomewhere(user),
     isImageAllowed: (owner, agentId) => isImageAllowed(kernel, owner, agentId),
     listPermissionConstraints: (owner) => listPermissionConstraints(users, owner),
