@@ -194,7 +194,8 @@ class TaskClient implements Client {
   }
 
   private iterateEnds({ after, signal }: EndsOptions): AsyncIterable<TaskEnd> {
-    // Starting at "now" in place of a position that was never stored would lose ends.
+    // A consumer that has not stored a position yet may pass undefined. Treating that as "now"
+    // would silently skip the ends before this call, so it is refused.
     if (typeof after !== 'string')
       throw new MesozooError(
         'BAD_ARGUMENT',
@@ -249,7 +250,8 @@ class TaskClient implements Client {
     const call = new AbortController();
     const { signal } = call;
     const send: Connection['call'] = async (name, request, options = {}) => {
-      // Not the signal's reason, which a loop could take for a transient error.
+      // The call has ended, but one of its polling loops is still sending requests. The abort's
+      // reason may be a transient error, which that loop would retry forever, so we throw another.
       if (signal.aborted) throw new DOMException('the call has ended', 'AbortError');
       // A long poll repeats itself, and watches its own time limit.
       const retryTimeoutMs = options.isLongRunning ? 0 : this.retryTimeoutMs;

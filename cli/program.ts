@@ -134,7 +134,8 @@ async function selectRelease(command: Command, args: readonly string[]): Promise
   const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
   const { switchToCurrentRelease } = await import('#supervisor/upgrade/handover.ts');
   const data = resolveDataDirectory(command.opts());
-  // The other release may have another default.
+  // The other release may have another default data directory, so we name ours. After a `--`, an
+  // appended option would be taken for an argument.
   const location = command.opts().data || args.includes('--') ? [] : ['--data', data.path];
   switchToCurrentRelease(data, [...args, ...location]);
 }

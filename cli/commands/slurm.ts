@@ -72,6 +72,7 @@ async function runSlurmCommand(
     clusterVariables: getClusterVariables(command, platform.env),
     connect: (options) =>
       (connecting ??= connectCommand(platform, command, name, options).catch((error) => {
+        // srun repeats `connect` during an outage, and must not get this failure again.
         connecting = undefined;
         throw error;
       })),

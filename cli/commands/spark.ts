@@ -117,7 +117,8 @@ function describeCluster(address: ClusterAddress, login?: Login) {
     );
   const servers = url.split(',').map((server) => {
     const { hostname, port } = new URL(server.includes('://') ? server : `nats://${server}`);
-    // On ::1, any local user could be listening for the password of local authentication.
+    // `localhost` may resolve to ::1, where our NATS server does not listen. Any local user could
+    // listen there and collect the password, so without TLS we name 127.0.0.1.
     return `${hostname === 'localhost' && !tls ? '127.0.0.1' : hostname}:${port || 4222}`;
   });
   const parts =

@@ -67,7 +67,8 @@ export async function readHealth(
     queryCoords(connection, timeoutMs),
     orUndefined(connection.call('service.list', {}, options)),
   ]);
-  // A frozen coord still receives its share of the reads, so a read can fail despite a quorum.
+  // NATS spreads reads over all connected coords, including one that is frozen and never answers.
+  // So our read can time out although there is a quorum, and a serving leader counts as proof too.
   const hasQuorum =
     status.coordsRespond || coords.some(({ role, isServing }) => role === 'leading' && isServing);
   const electedHost = status.masters.find(({ isLeader }) => isLeader)?.hostname;

@@ -1,4 +1,10 @@
-/** Runs a command with a cluster connection, which is always closed afterwards. */
+/**
+ * Runs a command with a cluster connection, which is always closed afterwards.
+ *
+ * A command may run inside a task on an agent-only host: a joined host without a coord or master,
+ * which has no passwords and issues logins only if an operator trusts it with its accounts. Without
+ * a login, the command can still ask the task's agent about its own job.
+ */
 
 import type { Command } from 'commander';
 import {
@@ -16,10 +22,14 @@ import { abbreviateTaskIds } from './abbreviate.ts';
 import { type Context, createContext, type Platform } from './context.ts';
 import { addClusterOptions, getOption, resolveClusterOptions } from './options.ts';
 
+/** The commands that can work through the task's agent, for the calling job only. */
 const OWN_JOB_COMMANDS = ['ps', 'explain', 'kill', 'scontrol', 'squeue', 'sacct', 'scancel'];
-/** For a login that will hardly succeed. A job that requeues itself has only the time of its warning. */
+/**
+ * The time for a connection that will hardly succeed, before the command asks its agent. It is
+ * short because a job that requeues itself has only the time between its warning and its kill.
+ */
 const BRIEF_LOGIN_MS = 200;
-/** How long such a job waits for a supervisor, before it asks its agent. */
+/** How long a job that requeues itself waits for a supervisor's login, before it asks its agent. */
 const URGENT_LOGIN_MS = 3_000;
 /** The same for other commands on an agent-only host, which may issue no logins anyway. */
 const JOINED_LOGIN_MS = 30_000;
@@ -107,7 +117,9 @@ export async function connectCommand(
     for (const warning of warnings) report?.(warning);
     const mayUseAgent = hasAgent && OWN_JOB_COMMANDS.includes(name);
     const isJoined = env[AGENT_ONLY_VARIABLE] && !address.credentials;
-    // The submitter's address on loopback leads nowhere on this host.
+    // The task has inherited its submitter's loopback address, but runs on an agent-only host,
+    // where that address does not lead to its cluster. We try it only briefly, and then the `catch`
+    // below turns to the agent.
     if (
       mayUseAgent &&
       isJoined &&
@@ -130,7 +142,10 @@ export async function connectCommand(
   }
 }
 
-/** A request that is meant to be sent once stays so. */
+/**
+ * Lets requests be retried for `OUTAGE_TIMEOUT_MS`. A caller that passes a timeout of 0 wants a
+ * single try, and keeps it.
+ */
 function extendRetries(connection: Connection): Connection {
   return {
     ...connection,

@@ -54,7 +54,8 @@ export async function ensureInstalled({ dev = false } = {}) {
     // An explicit flag overrides NODE_ENV.
     const scope = withDev ? '--include=dev' : '--omit=dev';
     if (!isInstalled(lock, false)) await runNpmInClone('ci', scope);
-    // `npm ci` would first delete the files that a running cluster uses.
+    // Only development dependencies are missing. We add them with `npm install`, because `npm ci`
+    // would first delete node_modules, from which a cluster may be running.
     else if (!isInstalled(lock, withDev)) await runNpmInClone('install', '--no-save', scope);
     if (readMajorVersion(node) !== NODE_MAJOR) await runNpmInClone('rebuild', 'node');
     if (readMajorVersion(node) !== NODE_MAJOR)

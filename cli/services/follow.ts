@@ -77,7 +77,10 @@ export async function followChange(
   });
 }
 
-/** Waits until the tag is resolved. If that has caused a deployment, the result has that one. */
+/**
+ * After an apply, the cluster looks up which image the service's tag names now. This waits for that
+ * check. If the tag has moved and that has started a deployment, the result has that one.
+ */
 async function awaitImageCheck(
   context: Context,
   reply: ServiceChangeReply,
@@ -92,6 +95,8 @@ async function awaitImageCheck(
     signal,
   )) {
     if (imageCheck?.state !== 'pending') {
+      // If the apply itself has started a deployment, that is the one to follow. Otherwise a new
+      // deployment number comes from the check, and the service has changed after all.
       const hasOwn = reply.changed && own.cause === 'apply';
       if (hasOwn || deployment.number === own.number) return { ...reply, imageCheck };
       return { ...reply, imageCheck, deployment, changed: true };

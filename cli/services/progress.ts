@@ -113,6 +113,7 @@ export class ProgressReporter {
 
   private reportForcedKills({ name, lastEnds = [] }: ServiceStatus): void {
     for (const { index, taskId, killedAfterSeconds } of lastEnds)
+      // `endedTasks` is undefined at the first poll, whose ends are older than this command.
       if (this.endedTasks?.has(taskId) === false)
         this.reportForcedKill(name, index, killedAfterSeconds);
     this.endedTasks = new Set(lastEnds.map(({ taskId }) => taskId));
@@ -140,6 +141,7 @@ export class ProgressReporter {
       const { message = state === 'ready' ? ON_TRIAL : undefined } = instance;
       const now = { instance, sinceMs, message: isExplained ? message : undefined };
       current.set(id, now);
+      // At the first poll, an instance that is already available is no news.
       if (previous === undefined && state === 'available') continue;
       if (isNewState || omitNumbers(now.message) !== omitNumbers(before?.message))
         changed.push(now);

@@ -45,6 +45,7 @@ export async function stopServices(
 ): Promise<number> {
   const single = getSingleName(selection);
   if (single !== undefined) {
+    // This throws NO_SERVICE for a mistyped name, which `requestStop` would take for a success.
     if (state === 'removing') await send(context, 'service.status', { name: single });
     await requestStop(context, single, state);
     return followShutdown(context, single, state, options);
@@ -132,7 +133,10 @@ async function stopInOrder(
   return followAll(context, names, (own, name) => followShutdown(own, name, state, options));
 }
 
-/** A removal that is repeated after a lost reply finds no service, so check the name first. */
+/**
+ * If the reply to a removal is lost, the repeated request finds no service, so NO_SERVICE counts as
+ * success here. A caller must therefore check first that the name exists.
+ */
 async function requestStop(context: Context, name: string, state: ShutdownState) {
   if (state === 'stopping') await send(context, 'service.stop', { name });
   else

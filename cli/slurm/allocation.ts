@@ -44,7 +44,8 @@ export function computeAllocation(
   for (const [nodes, candidates] of listChoices(eligible, min, max)) {
     const allocation = allocateOn(nodes);
     const fitting = candidates.filter(({ total }) => fits(total as Amounts, allocation.resources));
-    // The master cannot require equal features, so one of `[a|b]` is chosen here.
+    // `--constraint=[a|b]` asks that all nodes have a, or that all have b. The master has no such
+    // constraint, so we choose the first feature that enough nodes have, and require that one.
     for (const feature of nodes > 1 && matching.length > 0 ? matching : [undefined]) {
       const chosen = fitting.filter(
         ({ attributes }) => !feature || hasFeature(attributes, feature),
@@ -63,6 +64,8 @@ export function computeAllocation(
       );
     }
   }
+  // No choice fits. If there are fewer candidates than nodes, --nodelist may name only some of the
+  // nodes, as in `-N 3 -w a`. We then complete the list and start over.
   const extended =
     min > totals.length && extendNodeList(options, agents, eligible, allocateOn(min));
   if (extended) return computeAllocation(extended, agents, () => undefined);

@@ -69,10 +69,13 @@ const jobStates: Readonly<Record<TaskState, JobState>> = {
 
 export function toJobState({ state, reason, attempt, killRequested }: JobTask): JobState {
   if (state === 'TASK_RUNNING' && attempt?.suspendedAtMs !== undefined) return 'SUSPENDED';
-  // A prefetched job may still wait on its agent, and may return to the queue (decision 66).
+  // The master sends short jobs to an agent ahead of their turn, and marks such a prefetched
+  // attempt with a final `p`. It may still wait there, and may return to the queue, so it must not
+  // appear as RUNNING (decision 66).
   if (state === 'TASK_STAGING' && attempt?.attemptId.endsWith('p')) return 'CONFIGURING';
   if (!isFinal(state)) return jobStates[state];
-  // Workflow engines submit a job again after NODE_FAIL.
+  // A job that was cancelled while its agent was unreachable may end as lost. It must not appear as
+  // NODE_FAIL, after which workflow engines submit a job again.
   if (killRequested) return 'CANCELLED';
   if (reason === 'REASON_MAX_COMPLETION_TIME_REACHED') return 'TIMEOUT';
   if (reason === 'REASON_CONTAINER_LIMITATION_MEMORY') return 'OUT_OF_MEMORY';
@@ -180,7 +183,10 @@ export class Job<Task extends JobTask = TaskView> {
     return `${task.number}_[${elements}${atOnce === undefined ? '' : `%${atOnce}`}]`;
   }
 
-  /** SLURM_JOB_ID. A row of several elements has the number of their array. */
+  /**
+   * SLURM_JOB_ID. An array from sbatch is `numbered`: its elements have the numbers that follow its
+   * own. A row of several elements has the number of their array.
+   */
   get rawId(): number | string {
     const { task, elements = '', array = task } = this;
     if (!/^\d+$/.test(elements)) return task.number;
@@ -279,6 +285,7 @@ export class Job<Task extends JobTask = TaskView> {
 
   /** Formatted as `CODE:SIGNAL`, such as `3:0`. */
   get exitCode(): string {
+    // Slurm reports this fixed value for such a job, although 125 is no signal.
     if (this.state === 'OUT_OF_MEMORY') return '0:125';
     const { exitCode, signal } = this.attempt ?? {};
     if (signal !== undefined) return `0:${constants.signals[signal as NodeJS.Signals] ?? 0}`;

@@ -75,7 +75,9 @@ export async function resolveJobIds(
   const unknown = given.filter(({ number, elements }) => !tasks.has(number) && !elements);
   const resolved = new Map<JobId, JobId>();
   let below: TaskView | undefined;
-  // In descending order, so that one request serves all elements of an array.
+  // The elements of an array from sbatch have the numbers that follow the array's own, and no task
+  // is listed under those. So an unknown number may belong to the nearest task below it. We go in
+  // descending order, so that one request serves all elements of an array.
   for (const id of unknown.sort((a, b) => b.number - a.number)) {
     if (below === undefined || below.number > id.number)
       [below] = (
@@ -159,8 +161,10 @@ async function collectJobs<Task extends JobTask>(
 }
 
 /**
- * `created` has the elements that exist as tasks. The others are not created yet, were cancelled
- * before creation, or were filtered out.
+ * Returns the rows of an array. The master creates elements as tasks in the order of their indices,
+ * shortly before they run; only those at `earlyPositions` were created ahead of their turn.
+ * `created` has the elements that exist as tasks. Any other one was cancelled before its creation,
+ * is not created yet, or was filtered out of `created` and gets no row.
  */
 function expandArray(
   array: TaskView,

@@ -107,6 +107,8 @@ function toNodeState(agent: AgentEntry): keyof typeof shortNodeStates {
   const { state, attempts, available, drain, host, downSinceMs } = agent;
   if (state === 'draining' || state === 'drained') return state;
   if (state === 'unhealthy' || drain) return attempts > 0 ? 'draining' : 'drained';
+  // The agent is not registered. If it belongs to a known host that does not count as down yet, it
+  // may only be restarting.
   if (state !== 'active') return host && downSinceMs === undefined ? 'unknown' : 'down';
   if (attempts === 0) return 'idle';
   return (available?.cpus ?? 0) < 1 ? 'allocated' : 'mixed';

@@ -133,6 +133,8 @@ async function runOnEach(
         );
       const parts =
         action === 'retry' ? await splitByRun(connection, word, selection, 'skip') : [selection];
+      // A part may be the earlier retry of a single element. That is a plain task whose
+      // MESOZOO_INDEX is the element, so the request names no `elements` for it.
       for (const { task, elements } of parts) {
         const reply = await connection.call(`task.${action}`, {
           taskId: task.taskId,
@@ -219,6 +221,9 @@ async function buildFilters(
   const filters: BulkFields[] = words.length === 0 ? [common] : [];
   for (const word of words) {
     const task = isPattern(word) ? undefined : await findTask(connection, word);
+    // With --state or --agent, an array stands for its elements: `kill sweep --state queued` kills
+    // those that still wait. Otherwise a name selects all tasks of that name, and a number or id
+    // selects one.
     if (task?.array !== undefined && all !== true && (state ?? agent) !== undefined) {
       const { taskId } = action === 'retry' ? task : await findLiveTask(connection, word);
       filters.push({ ...common, array: taskId });

@@ -45,6 +45,7 @@ export async function findTask(connection: Connection, word: string): Promise<Ta
       );
     if (tasks[0] !== undefined) return tasks[0];
   }
+  // `sweep_3` is element 3 of the array that is named `sweep`.
   const [, array, index] = /^(.+)_(\d+)$/.exec(word) ?? [];
   if (array !== undefined) {
     const task = await findTask(connection, array);
@@ -84,6 +85,7 @@ export async function resolveElements(
     const earlier = await getTask(connection, labels.retryOf.replace(/_\d+$/, ''));
     run = earlier !== undefined && earlier.number < run.number ? earlier : undefined;
   }
+  // The retry of a single element is a plain task, which has its index only in its environment.
   const isElement = (run: TaskView, index: number) =>
     !run.request.array && run.request.env.MESOZOO_INDEX === String(index);
   const findRun = (index: number) =>
@@ -112,7 +114,9 @@ export async function findLiveTask(connection: Connection, word: string): Promis
     ? await listTasks(connection, { name: word, states: live })
     : [];
   const isOwn = ({ owner }: TaskView) => owner === connection.owner;
-  // An operator whose own task has just ended must not hit another user's task of the same name.
+  // An operator runs `kill build` just after their own "build" has ended, and another user's
+  // "build" is still running. That one must not be hit. So if the caller has any task of the name,
+  // even an ended one, only the caller's tasks count.
   const prefersOwn =
     named.every(isOwn) || isOwn((await findNewestByName(connection, word)) ?? named[0]!);
   const [task, ...others] = prefersOwn ? named.filter(isOwn) : named;
@@ -172,7 +176,10 @@ export async function* listProjectedPages<Field extends TaskField>(
   }
 }
 
-/** Drops an array that no longer matches the filter. */
+/**
+ * Reads the arrays among `tasks` again, with all their fields. An array whose state has changed
+ * between the two requests may no longer match the filter, and is dropped.
+ */
 async function completeArrays(
   connection: Connection,
   filter: TaskFilter,
@@ -230,7 +237,8 @@ async function getTask(connection: Connection, taskId: string): Promise<TaskView
   const [, number, element] = /^([1-9]\d{0,14})(_\d+)?$/.exec(taskId) ?? [];
   if (number !== undefined) {
     const [task] = await listTasks(connection, { numbers: [Number(number)] });
-    // A list does not fail for a number in a missing part of the history, but `task.get` does.
+    // If the list finds nothing, we go on to `task.get`. The number may lie in a part of the
+    // history that is missing, and only `task.get` tells that (NO_HISTORY) from "no such task".
     if (task) return element === undefined ? task : getTask(connection, task.taskId + element);
   }
   try {
@@ -238,7 +246,8 @@ async function getTask(connection: Connection, taskId: string): Promise<TaskView
   } catch (error) {
     const code = error instanceof MesozooError && error.code;
     if (code === 'NO_TASK' || code === 'BAD_REQUEST') return undefined;
-    // A name such as `backup-1767225600` has the form of an id.
+    // A name such as `backup-1767225600` has the form of an id, which the master may look for in a
+    // missing part of the history. If a task has that name, the caller meant the name.
     if (code === 'NO_HISTORY' && (await findNewestByName(connection, taskId))) return undefined;
     throw error;
   }

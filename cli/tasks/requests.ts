@@ -34,7 +34,8 @@ export async function submitTask(
       options,
     )
     .catch((error: unknown) => {
-      // A master may still accept the request, and no host could then prove the task's directory.
+      // The outcome is unknown, so the task may exist. If we removed its marker file, no agent
+      // could prove that it sees the task's directory, so the file stays.
       if (error instanceof MesozooError && !error.definite) keptMarkers.add(request.cwdMarker);
       throw error;
     });
@@ -56,7 +57,11 @@ export async function submitUnlessInterrupted(
   }
 }
 
-/** The marker files that a host still has to see. Its agent removes them. */
+/**
+ * The marker files that this process must not remove. `submit` puts a marker file into the working
+ * directory, by which an agent proves that it sees the same directory. If a host has yet to look
+ * for it when the command ends, the file stays, and the agent removes it.
+ */
 export const keptMarkers = new Set<string | undefined>();
 
 /** Returns a random idempotency key. For a job it is the common prefix of the tasks' keys. */

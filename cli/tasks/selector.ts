@@ -33,6 +33,8 @@ export async function selectTasks(
       'BAD_REQUEST',
       `"${range}" is not a valid range: write ${name}_[1-5] or ${name}_[1,3,7-9]`,
     );
+  // After `retry sweep_3`, the newest task named `sweep` is that element's retry, which is no
+  // array. The name still stands for the array, so `sweep_[1-5]` is accepted.
   const isRetriedElement = name === task.name && task.request.env.MESOZOO_INDEX !== undefined;
   if (task.array === undefined && !isRetriedElement)
     throw new MesozooError('BAD_REQUEST', `${name} is not an array: remove _[${range}]`);

@@ -55,7 +55,11 @@ export interface TaskStreamOptions {
 const POLL_INTERVAL_MS = 1_000;
 /** Long enough for a cluster restart. A master failover takes only seconds. */
 const STATE_TIMEOUT_MS = 60_000;
-/** A client that follows a task waits through a network partition as long as a batch task. */
+/**
+ * Replaces `STATE_TIMEOUT_MS` once the task has an attempt. By default an attempt waits 300 s for
+ * an unreachable agent, so it can survive a network partition of that length. Its client waits a
+ * little longer, so that it does not give up on a task that still runs.
+ */
 const FOLLOW_TIMEOUT_MS = 310_000;
 /** Long enough for an agent to restart. */
 const OUTPUT_TIMEOUT_MS = 30_000;
@@ -173,6 +177,7 @@ class TaskStream {
         { retryTimeoutMs },
       );
       this.trackAttempt(task);
+      // The task has not started, so it has no old output to skip: all that it writes is new.
       if (task.attempt === undefined) this.skipped.clear();
       const ended = isFinal(task.state);
       // Skip before reporting the state: otherwise the response to newly typed input could be
@@ -180,6 +185,8 @@ class TaskStream {
       for (const stream of [...this.skipped]) await this.skipToTail(stream).catch(ignoreNoOutput);
       if (!ended) this.reportState(task);
       if (this.options.untilEnd && !ended) await this.holdLease();
+      // Output is expected if the caller names an attempt, or if the task has started and this is
+      // our last read. A failure to read it is then reported. Otherwise the next poll tries again.
       const isExpected =
         this.options.attempt !== undefined ||
         (task.attempt?.startedAtMs !== undefined && (ended || !this.options.untilEnd));
@@ -194,6 +201,7 @@ class TaskStream {
     }
   }
 
+  /** When the task is retried, the new attempt's output begins at offset 0 again. */
   private trackAttempt(task: TaskView): void {
     const attemptId = (task.attempt?.ranks?.[this.rank] ?? task.attempt)?.attemptId;
     if (attemptId === undefined || attemptId === this.attemptId) return;
@@ -209,6 +217,10 @@ class TaskStream {
     this.handlers.changed?.(task);
   }
 
+  /**
+   * The agent publishes chunks only while a client holds a follow lease. We renew ours after a
+   * third of its time, and try again at the next poll if that fails.
+   */
   private async holdLease(): Promise<void> {
     const { clock } = this.connection.ports;
     if (this.options.streams.length === 0 || clock.monotonicMs() < this.leaseUntilMs) return;
@@ -218,6 +230,8 @@ class TaskStream {
   }
 
   private receiveChunk(stream: Stream, chunk: OutputChunk): void {
+    // The chunk belongs to another attempt than the one we know, or an earlier chunk was lost.
+    // Delivering it would break the order, so we drop it and poll now, which reads what is missing.
     if (chunk.attemptId !== this.attemptId || chunk.offset > this.offsets[stream]) {
       this.wakeUp();
       return;
@@ -289,6 +303,8 @@ class TaskStream {
         reply = await this.read(stream, this.offsets[stream]);
       } catch (error) {
         if (!hasNoOutput(error)) throw error;
+        // The task has finished, but its agent or the master is away, for example in a restart. The
+        // output is the caller's result, so we keep trying for `OUTPUT_TIMEOUT_MS`.
         if (waitsForOutput) this.unavailableSinceMs ??= clock.monotonicMs();
         if (waitsForOutput && clock.monotonicMs() - this.unavailableSinceMs! < OUTPUT_TIMEOUT_MS) {
           this.isWakePending = false;
@@ -300,6 +316,7 @@ class TaskStream {
       }
       if (attemptId !== this.attemptId) return;
       this.unavailableSinceMs = undefined;
+      // The agent keeps only the end of large output, and has discarded the bytes we asked for.
       if (reply.offset > this.offsets[stream]) {
         this.handlers.dropped?.(stream, reply.offset - this.offsets[stream]);
         this.offsets[stream] = reply.offset;

@@ -72,7 +72,8 @@ async function runCluster(data: DataDirectory, options: Options, stopRequested: 
   });
   await Promise.race([stopRequested, exited]);
   if (!isReady) {
-    // `stopCluster` does not find a supervisor that has yet to lock the directory.
+    // The supervisor is still starting, and `stopCluster` would not find it before it has locked
+    // the directory. So we stop it ourselves, and leave only its children to `stopCluster`.
     supervisor.kill();
     await exited;
   }

@@ -123,7 +123,8 @@ function addPassword(user: Command, deps: CommandDeps): void {
       name: string | undefined,
       { renew, next }: { renew?: boolean; next?: boolean },
     ) => {
-      // NATS would refuse the request, without this remedy.
+      // An agent-only host has vouched for this login, which may not ask for passwords. NATS would
+      // refuse the request too, but without saying where to run the command.
       if (isVouched(context.connection.login))
         throw new MesozooError(
           'NOT_ALLOWED',

@@ -63,7 +63,8 @@ Examples:
   const runChange: typeof run = (command, act) =>
     run(command, async (context, local) => {
       const { ports, subjects } = context.connection;
-      // A supervisor's own NATS server has no second cluster.
+      // On an external NATS server, two clusters may share an account by mistake, and either could
+      // receive this change. A supervisor's own NATS server has no second cluster.
       if (local === undefined || readExternalNats(local.data, local.natsUrl) !== undefined)
         await assertOneCluster(ports.transport, subjects, local?.data.readCluster()?.clusterId);
       return act(context, local);
@@ -176,6 +177,8 @@ async function listCoords(context: Context): Promise<number> {
   ).catch(async (error: unknown) => {
     if (!(error instanceof MesozooError && ['UNAVAILABLE', 'TIMEOUT'].includes(error.code)))
       throw error;
+    // The list of members is in the tree, which cannot be read without a quorum. The coords still
+    // answer a direct query, so we report what they say instead of a bare timeout.
     const [problem] = findQuorumProblems(await queryCoords(context.connection, 0), false);
     throw new MesozooError('UNAVAILABLE', problem!.message, { cause: error });
   });

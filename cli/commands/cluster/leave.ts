@@ -83,10 +83,12 @@ async function decommissionThisHost(
       `${data.path} does not belong to a host of a multi-host cluster: use --data DIR, or specify the name of another host`,
     );
   const joinClient = new JoinApiClient(data, () => enrollment);
-  // A copy of a disk has the same certificate, and would remove its original.
+  // This machine may have been cloned from a member's disk. It then has that host's certificate,
+  // and its request would remove the original. So we first ask whether the host runs elsewhere.
   await assertNoOriginal({ data, enrollment, reporter: terminal }, joinClient);
   const reportProgress = onlyChanges(terminal.progress);
   let status = await joinClient.call('leave', { now });
+  // Only a host with a coord or master has the cluster's secrets, and it has no `hostSecret`.
   if (enrollment.hostSecret === undefined) terminal.progress(ROTATION_NOTICE);
   while (status.state !== 'left') {
     await pause(POLL_INTERVAL_MS);
@@ -97,6 +99,9 @@ async function decommissionThisHost(
       reportProgress(formatProgress({ problem: status.blockedReason, tasks }));
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
+      // NO_HOST means that the host was removed between the two requests, and the next status will
+      // say `left`. Other errors are shown but do not end the wait: the cluster goes on removing
+      // it.
       if (error.code !== 'NO_HOST') reportProgress(error.message);
     }
   }

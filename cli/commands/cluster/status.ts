@@ -59,8 +59,9 @@ Examples:
   defineHistory(command.command('history'), deps);
   setAction(deps, command, async (context) => {
     const reading = readHealth(context.connection, TIMEOUT_MS);
-    // Usually no process replies, so this must not add a wait of its own. NATS would log
-    // an error for a user who may not send the query.
+    // Only a process that cannot write its log answers this query. Usually none does, so the query
+    // ends with `reading` and adds no wait of its own. Only the user `local` sends it, because NATS
+    // would log an error for a user who may not.
     const failingLogs =
       context.connection.owner !== LOCAL_USER
         ? []
@@ -89,7 +90,10 @@ Examples:
   });
 }
 
-/** A server whose disk is full cannot say so itself. */
+/**
+ * The cluster is unavailable. The cause may be a full disk, which a server that it has stopped
+ * cannot report, so we look at this host's data directory ourselves.
+ */
 async function listFullDisks(): Promise<string[]> {
   const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
   const { checkDisks } = await import('#supervisor/diagnostics/host-checks.ts');

@@ -63,7 +63,9 @@ export async function diagnose(
   const portOffset = given === undefined ? given : parseUpOptions({ portOffset: given }).portOffset;
   const { address, source } = await resolveClusterOptions(command, platform.env);
   const named = isImplicitSource(source) ? undefined : address;
+  // This checks a server that the user has named, or that of `up --nats`, but not our own.
   const nats = await collectFindings({ nats: checkExternalNats(data, named) });
+  // A membership exists on an agent-only host: one that has joined without a coord or master.
   const membership =
     named === undefined && data.exists()
       ? readMembership(data.resolve(MEMBERSHIP_FILE))
@@ -72,12 +74,15 @@ export async function diagnose(
   async function* connectAndCheck(): Verdicts {
     if (membership !== undefined) {
       yield* checkAgent(data, membership);
-      // The other checks need an operator, for whom no agent-only host may vouch.
+      // The other checks need an operator's login, which an agent-only host never issues. They run
+      // only if the user has brought credentials.
       if (address.credentials === undefined) return;
     }
     let target = address;
     if (isImplicitSource(source) && data.exists()) {
-      // Another cluster may have the default address.
+      // The user has named no cluster, so we check the one in the data directory, at the address
+      // that it has recorded. If it is stopped, we check none: another cluster may have the default
+      // address, and its health would pass for ours.
       const { natsUrl } = data.readProcesses();
       if (natsUrl === undefined || findChildren(data).length === 0) return;
       target = { ...readClientAddress(data, natsUrl), cluster: address.cluster };
@@ -90,6 +95,8 @@ export async function diagnose(
         readHealth(connection, TIMEOUT_MS),
         orUndefined(queryProcesses(connection, {})),
       ]);
+      // `doctor` may run before the first `up`, to test an external NATS server. If that server
+      // admits our servers and there is no data yet, silence is no failure.
       const isSilent = status.coords.length === 0 && !status.state && !processes?.length;
       if (isSilent && !data.exists() && admitsServers(nats))
         return yield warning('no cluster answers on this NATS: start one with "mesozoo up"');
@@ -102,7 +109,8 @@ export async function diagnose(
   }
   const hasExternalNats = nats.some(({ level }) => level === 'ok');
   const findings = [
-    // A colleague cannot read the host's data, and would find the ports taken.
+    // On an agent-only host, another account than the supervisor's sees no data directory. The
+    // host's checks would then report the running supervisor's ports as taken, so we skip them.
     ...(membership && !data.exists() ? [] : await checkHost(data, portOffset, hasExternalNats)),
     ...nats,
     ...(await collectFindings({ cluster: connectAndCheck() })),

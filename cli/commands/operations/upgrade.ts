@@ -126,6 +126,8 @@ async function formatStatus(upgrader: ClusterUpgrader, { json }: Options): Promi
     ],
     hosts,
   );
+  // No upgrade is recorded, but this command is newer than the cluster version. The operator is
+  // then upgrading by hand, by restarting the processes with the new release.
   const isByHand = state === 'idle' && isOlderMinorRelease(stored, LATEST_CLUSTER_VERSION);
   const next = isByHand
     ? `once every process runs ${LATEST_CLUSTER_VERSION}, run "mesozoo upgrade finalize"`

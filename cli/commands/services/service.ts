@@ -305,7 +305,8 @@ async function scaleService(
   const reply = await send(context, 'service.scale', { name, count });
   const { number, cause, endedAtMs } = reply.deployment;
   if (cause === 'scale' || endedAtMs !== undefined) return followChange(context, reply, options);
-  // The outcome of another change, which may wait for promotion for days, is not that of this one.
+  // Another deployment is in progress, and has taken over the new count. We do not follow it: it
+  // may wait for promotion for days, and its outcome is not that of this command.
   const text = `${name}: the count of ${count} is accepted; deployment ${number} is in progress and applies it\n`;
   return printResult(context, reply, text);
 }

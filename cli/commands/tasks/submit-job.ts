@@ -94,6 +94,7 @@ async function submitAndFollowJob(
   const submitted = () => {
     onSubmitted();
     isSubmitted = true;
+    // Ctrl-C came after the last task was sent, too late for a rollback, so it detaches instead.
     if (sending.signal.aborted) leave();
   };
   const run = async () => {

@@ -315,6 +315,8 @@ async function submitAndFollow(
   if (context.json) context.printJson(task);
   else if (task.state !== 'TASK_FINISHED') reportTaskEnd(context, task);
   else if (task.message !== undefined) reportTaskEnd(context, task, task.message);
+  // A gang without --mpi gets variables that make MPI_Init fail, so that its ranks do not each run
+  // alone. Open MPI 5 then exits with this code, and prints nothing that would explain it.
   if (task.exitCode === OPEN_MPI_GUARD_EXIT_CODE && needsMpiGuard(described))
     context.report(`mesozoo: if MPI_Init has failed, ${MPI_ADVICE}`);
   return taskToExitCode(task);

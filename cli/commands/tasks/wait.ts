@@ -98,7 +98,8 @@ async function resolveTaskIds(connection: Connection, word: string): Promise<rea
     try {
       return [(await findLiveTask(connection, word)).taskId];
     } catch (error) {
-      // An element becomes a task only shortly before it is scheduled.
+      // `sweep_7` may not be found, because an element becomes a task only shortly before it is
+      // scheduled. We then derive its id from the array below.
       if (one === undefined || (error as MesozooError).code !== 'NO_TASK') throw error;
     }
   const indices = parseIndices(range ?? one!);

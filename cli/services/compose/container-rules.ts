@@ -177,7 +177,11 @@ function toArguments(argv: string[]): Fragment {
   return argv.length === 0 ? {} : { argv };
 }
 
-/** Any value may be a password, so all are sealed, except the few that an agent would then drop. */
+/**
+ * Any value may be a password, so variables go into `sealedEnv`, which is stored encrypted. An
+ * agent drops the names in NOT_INHERITABLE from `sealedEnv`, because they normally describe the
+ * submitter's process. Those few go into the plain `env`.
+ */
 function translateEnvironment(
   variables: Record<string, string | null>,
   { note }: RuleContext,

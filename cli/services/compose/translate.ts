@@ -206,6 +206,7 @@ function translateService(
   const written = mergeFragments(fragments);
   // The first entry only puts the written fields first.
   const result = { ...written, ...mergeFragments([buildDefaults(written), written]) };
+  // To Compose, `${{` is plain text. A service file would take it for a reference.
   return JSON.stringify(result).includes(OPENING) ? { ...result, interpolate: false } : result;
 }
 

@@ -70,7 +70,9 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
       if (!variables || !file.template || file.data === undefined) return file;
       return { ...file, data: variables.fill(file.data, 'text', ['files', index, 'data']) };
     });
-  // Without a reference, the service is the same version as in a file of its own.
+  // `interpolate` tells the agent to fill in references such as `${{ port.0 }}`. It is part of the
+  // version, so we set it only if one is left. A service without any is then the same version,
+  // whether it comes from an application's file or from a file of its own.
   if (variables && needsAgent(request)) request.interpolate = true;
   const scoped = application ? scopeService(request, application, createError) : request;
   validate(serviceSpec, scoped);

@@ -119,6 +119,7 @@ async function findSteps(call: SlurmContext, jobs: readonly Job[]): Promise<JobS
   const reports = await readReports(call, jobs);
   return jobs.map((job, at) => {
     const { count, steps } = reports[at]!;
+    // The command of a plain `srun` job is counted as step 0, but has no record of its own.
     const missing = count - steps.length - Number(count > 0 && job.label('kind') === 'command');
     if (missing > 0)
       call.report(`warning: ${missing} of the ${count} steps of job ${job.id} are not kept`);

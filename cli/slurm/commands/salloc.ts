@@ -39,9 +39,14 @@ import { signalName } from '../values.ts';
 
 /** Either side may come first, so both create the pipe. */
 const OPEN_PIPE = `pipe="$${JOB_DIRECTORY_VARIABLE}/end"; mkfifo "$pipe" 2>/dev/null`;
-/** The job's end kills its steps, so it stays for their grace period. */
+/**
+ * When the job is cancelled, its own process gets SIGTERM. Its exit would end the job and kill the
+ * steps at once, so it first waits for them, and they get their grace period.
+ */
 const ON_TERM = `${AWAIT_ENTERED_STEPS}; trap - TERM; kill $$`;
+/** The job's own process: it waits until `release` writes an exit code to the pipe. */
 const HOLD = `trap '' HUP INT USR1 USR2; trap '${ON_TERM}' TERM; ${OPEN_PIPE}; read -r code <"$pipe"; exit "$code"`;
+/** How long the job has to end after it was sent its exit code, before it is cancelled. */
 const RELEASE_SECONDS = 30;
 /** Variables of the job that describe a process on one of its nodes. */
 const PROCESS_VARIABLES =
@@ -103,6 +108,8 @@ async function runCommand(
   killSignal: NodeJS.Signals | undefined,
 ) {
   const connection = await call.connect();
+  // The command starts only after we have read the job's variables. A signal that arrives meanwhile
+  // is kept, and is sent to the command then.
   const pending: NodeJS.Signals[] = [];
   let send = (signal: NodeJS.Signals): unknown => pending.push(signal);
   for (const signal of ['SIGHUP', 'SIGTERM', 'SIGUSR1', 'SIGUSR2'] as const)

@@ -29,6 +29,7 @@ export const scancel: SlurmCommand = {
     if (all.length === 0 && !options.last(...FILTERS)) failUsage('No job identification provided');
     const signal = options.read('signal', signalName);
     const to = options.has('full') ? 'all' : options.has('batch') ? 'command' : 'steps';
+    // SIGKILL cancels the job, without a grace period, unless --batch aims it at the script alone.
     const cancels = signal === undefined || (signal === 'SIGKILL' && to !== 'command');
     let exitCode = 0;
     const fail = (id: string | number, reason: string) => {

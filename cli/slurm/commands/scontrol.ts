@@ -67,6 +67,8 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
   const ids = parseJobIds(words);
   const { env } = call.platform;
   const ownIds = [env.SLURM_JOB_ID, `${env.SLURM_ARRAY_JOB_ID}_${env.SLURM_ARRAY_TASK_ID}`];
+  // A job that requeues itself does so after its warning, and is about to be killed. It cannot wait
+  // long for a login.
   await call.connect({ isUrgent: ownIds.includes(words.join()) });
   const jobs = await findJobs(call, { ids, sinceMs: 0 });
   if (jobs.length === 0) failUsage('Invalid job id specified');
@@ -80,6 +82,8 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
   call.platform.onInterrupt(() => undefined);
   for (const { task, attempt, hasEnded } of jobs) {
     const { taskId } = task;
+    // A requeue normally ends the wait for an unreachable agent. A job that requeues itself does
+    // not know whether its ranks there have ended, and they could run beside its next attempt.
     const waitsForAgents =
       taskId === env.MESOZOO_TASK_ID &&
       [task, ...(attempt?.ranks ?? [])].some(({ state }) => state === 'TASK_UNREACHABLE');
@@ -87,6 +91,7 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
     if (task.array === undefined && (held || hasEnded || attempt !== undefined))
       await requestTask(call, 'task.requeue', request);
   }
+  // Array elements that were cancelled before they became tasks have only their array's task.
   const uncreated = jobs.find(({ task, hasEnded }) => hasEnded && task.array !== undefined);
   if (uncreated !== undefined)
     failUsage(

@@ -73,6 +73,9 @@ export const srun: SlurmCommand = {
   endsAtOperand: true,
   async run(call, options, words) {
     const { env, workingDirectory } = call.platform;
+    // mesozoo starts srun itself for several internal roles, each with an option that Slurm lacks.
+    // For example, --serve-steps starts tasks on a job's other nodes, and --run-request runs a step
+    // for an srun outside the job.
     if (options.has('serve-pmix')) {
       // A signal to the whole job is meant for the ranks, which need their server until they end.
       for (const signal of PASSED_SIGNALS) process.on(signal, () => undefined);

@@ -308,7 +308,9 @@ export function getRestarts({ task, attempt }: Job): number {
   const ended = [...(task.earlierAttempts ?? []), attempt ? undefined : task.attempt];
   const neverStarted = ended.filter((one) => one && one.startedAtMs === undefined);
   const rejections = task.history.filter((one) => one.reason === 'REASON_INSUFFICIENT_RESOURCES');
-  // A rejection in a series leaves no attempt.
+  // An attempt that its agent rejected never started, and is no restart. A rejection of a
+  // prefetched task (one sent ahead of its turn) is in the history but is not counted as an
+  // attempt, so we subtract no more than the attempts that never started.
   const uncounted = Math.min(neverStarted.length, rejections.length);
   return Math.max(0, task.attempts - (attempt ? 1 : 0) - uncounted);
 }

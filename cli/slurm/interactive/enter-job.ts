@@ -39,7 +39,10 @@ export async function runStepInJob(
   caller: Caller,
 ): Promise<number> {
   const find = () => findRunningJob(call, jobId);
+  // Under salloc or in a job, a failed srun would fail the script, so it waits through an outage.
+  // Elsewhere the user gets the error at once.
   const { task } = await (caller.env.SLURM_JOB_ID ? waitOutOutage(call, find) : find());
+  // With --jobid from inside another job, our SLURM variables describe the wrong job.
   const isOtherJob = (caller.env.SLURM_JOB_ID ?? jobId) !== jobId;
   const env = filterVariables(
     caller.env,

@@ -86,6 +86,8 @@ export class PmiServer {
     const missing = this.initialized.has(rank) ? 'MPI_Finalize' : 'MPI_Init';
     const exit = { rank, status: status || FAILED_STATUS, reason: `ended before ${missing}` };
     this.firstExit ??= exit;
+    // The step fails if the other ranks could wait forever for this one: they are in an MPI program
+    // that it never started, it has left one without MPI_Finalize, or they are in a barrier.
     const isAwaited = this.initialized.size > 0 && this.starts[rank]! < this.startsMax;
     if (isAwaited || this.initialized.has(rank) || this.barrier.size > 0)
       this.fail(this.aborts.get(rank) ?? exit);

@@ -1,6 +1,9 @@
 /**
  * srun's part of PMIx: it starts a node's server when the first task there connects, and carries
  * fences and requests for data between the servers. It does no I/O.
+ *
+ * A node's leader is its lowest rank, whose connection carries the messages of that node's server.
+ * A fence is a barrier at which the participating nodes exchange their data.
  */
 import { FAILED_STATUS, type PmiServer } from '../pmi/server.ts';
 import type { PmixMessage, PmixMessages } from './messages.ts';
@@ -117,6 +120,8 @@ export class PmixRouter {
     const ranks = message.ranks?.toSorted((a, b) => a - b) ?? [...this.leaders.keys()];
     const key = ranks.join();
     const open = this.fences.get(key) ?? [];
+    // A fast node may enter the next fence of the same ranks before the last one is complete. So an
+    // arrival belongs to the oldest fence that lacks this node, or else opens a new one.
     const arrivals = open.find((each) => !each.has(from)) ?? open[open.push(new Map()) - 1]!;
     this.fences.set(key, open);
     arrivals.set(from, message);

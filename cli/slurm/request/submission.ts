@@ -64,8 +64,8 @@ export async function submitJob(
     cwd === directory ? {} : { cwd },
   );
   try {
-    // Applied twice, because a request that includes files would otherwise get no working
-    // directory.
+    // `apply` gives no working directory to a request that includes files, as ours does with its
+    // script. So we first apply it to an empty request, and take the directory from that.
     const complete = submitEnvironment.apply({ ...submitEnvironment.apply({}), ...request });
     if (options.has('test-only')) {
       call.report(formatPlan(await requestTask(call, 'task.plan', complete), request));

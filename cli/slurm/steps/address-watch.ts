@@ -1,6 +1,7 @@
 /**
- * A direct connection hangs for good when a host gets a new address, and its peer cannot tell that
- * from a partition. So the end that has lost its address requeues the job.
+ * Watches the local address of a direct connection between two nodes of a job. When a host gets a
+ * new address, for example from DHCP, such a connection hangs for good. The peer cannot tell that
+ * from a network partition, and would wait. So the end that has lost its address requeues the job.
  */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
@@ -33,7 +34,9 @@ export async function watchLocalAddress(socket: Socket, taskId: string): Promise
       process.stderr.write(`srun: warning: ${error.message}, and ${cause.message}\n`);
       hasWarned = true;
     });
-    // A host that has only lost its link gets the address back before it reaches a master.
+    // A host whose cable was pulled loses its address too, but gets it back, and the connection
+    // then continues. Such a host reaches no master meanwhile. So we act only if a master has
+    // answered, and the address is still missing after that.
     if (task === undefined || socket.destroyed || !(await isRemoved(address))) continue;
     process.stderr.write(`srun: error: ${error.message}\n`);
     if (task.request.requeue === false) process.exit(1);
@@ -50,6 +53,7 @@ export async function watchLocalAddress(socket: Socket, taskId: string): Promise
   }
 }
 
+/** Whether no interface of this host has the address, so that nothing can listen on it. */
 async function isRemoved(address: string): Promise<boolean> {
   const server = createServer();
   try {

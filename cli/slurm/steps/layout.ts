@@ -57,6 +57,7 @@ export function computeLayout(job: CurrentJob, options: Options): Layout {
   const counts = distributeTasks(tasks, Math.min(nodes, tasks));
   if (counts[0]! > TASKS_PER_NODE_MAX)
     refuseStep(job, `at most ${TASKS_PER_NODE_MAX} tasks can run on one node`);
+  // A step inherits the job's --cpus-per-task only if its tasks then still fit on a node.
   const cpusPerTask =
     options.read('cpus-per-task', count) ??
     (counts[0]! * job.cpusPerTask <= job.cpusPerNode ? job.cpusPerTask : 1);

@@ -1,6 +1,9 @@
 /**
  * Runs one task of a step on this node. It stays in the job's session, so the agent accounts for it
  * and kills it with the job.
+ *
+ * The task's parent is the launcher, launch-task.pl, which reports the task's pid and its end.
+ * SIGIO makes the launcher kill whatever is left of the task.
  */
 
 import { execFileSync, spawn } from 'node:child_process';
@@ -158,7 +161,9 @@ export function startLocalTask(
   });
   let hasSkippedTerm = false;
   const forward = (pid: number, signal: NodeJS.Signals) => {
-    // The evidence stays, so it accounts for one signal only.
+    // When the agent sends SIGTERM to the whole job, srun and the task both get it. If srun
+    // forwarded its own, the second signal would interrupt a program that is saving its state. The
+    // evidence of the first stays, so we skip only one SIGTERM, and forward any later one.
     if (signal === 'SIGTERM' && !hasSkippedTerm && hasGroupGotTerm(child.pid!, pid))
       hasSkippedTerm = true;
     else signalTask(pid, signal);
@@ -180,7 +185,10 @@ export function startLocalTask(
   };
 }
 
-/** A SIGTERM for the whole job reaches the task directly, and srun's would be its second. */
+/**
+ * Whether the task has got a SIGTERM for the whole job. The launcher blocks that signal, so it
+ * stays pending there. A task that has left the launcher's process group may have missed it.
+ */
 function hasGroupGotTerm(launcherPid: number, taskPid: number): boolean {
   return (
     isPending(launcherPid, 'SIGTERM') && readStat(launcherPid)?.group === readStat(taskPid)?.group
@@ -245,6 +253,10 @@ function createOutputPipes(directory: string) {
   });
 }
 
+/**
+ * Reads a pipe until it closes or, after the task's exit, has been idle for `LINGER_MS`. A pipe
+ * that is paused because our own output is slow does not count as idle, or its rest would be lost.
+ */
 async function readAll(
   pipe: Socket,
   onData: (bytes: Buffer) => unknown,

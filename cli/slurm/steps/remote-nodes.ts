@@ -45,6 +45,9 @@ export class RemoteNodes {
       reason = text;
     };
     const routes = await this.findRoutes(node, failed);
+    // The node's step server, which starts the tasks there, may not listen yet, and takes only one
+    // of the node's ports. Another program may have any of the others. So we try all of them in
+    // turn, until a peer sends the token that only this job knows.
     const open = async () => {
       for (
         const startedMs = performance.now();
@@ -76,7 +79,9 @@ export class RemoteNodes {
     const { job } = this;
     const host = job.hostnames[node]!;
     if (job.directPorts === undefined) return this.forwardPorts(node, failed);
-    // A gang has a login if it has its submitter's environment, and then needs no name service.
+    // The job's nodes connect directly, by their host names. If this name does not resolve, we go
+    // through the cluster after all, provided that we have a login. An MPI gang has one if it has
+    // its submitter's environment.
     const isResolved = await lookup(host).catch(() => undefined);
     if (!isResolved && (await this.call.connect().catch(() => undefined)))
       return this.forwardPorts(node, failed);

@@ -17,8 +17,15 @@ export const OUTAGE_TIMEOUT_MS = 900_000;
 const NOTICE_MS = 10_000;
 const RETRY_MS_MIN = 10;
 const RETRY_MS_MAX = 1_000;
-/** Only a supervisor that runs gives a login. */
+/**
+ * The job's agent is away or does not know the job yet, or (AUTH_FAILED) this host's supervisor is
+ * not running, and only that gives us a login.
+ */
 const OUTAGE_CODES: readonly ErrorCode[] = ['NO_AGENT', 'NO_OUTPUT', 'NOT_RUNNING', 'AUTH_FAILED'];
+/**
+ * The shell reads a line for each command until its stdin closes. After a normal exit, srun has
+ * killed the shell by then. So the last line runs only if srun itself was killed.
+ */
 const AWAIT_SRUN = `trap '' HUP INT QUIT USR1 USR2 ALRM XCPU
 while read -r command; do set -- "$@" "$command"; done; exec "$0" --kill-commands "$@"`;
 

@@ -48,11 +48,13 @@ export async function runTasks(
     for (const task of tasks) task.signal(signal);
   };
   const terminate = () => {
+    // The tasks may be saving their state after an earlier SIGTERM, which a second would interrupt.
     if (!hasSentTerm) signalAll('SIGTERM');
     startTimer(KILL_WAIT_SECONDS, () => signalAll('SIGKILL'));
   };
   for (const signal of PASSED_SIGNALS) process.on(signal, () => signalAll(signal));
-  // The srun outside the job has gone, and this one is about to be killed (exec.pl).
+  // With `srun --jobid` or under salloc, this srun is an exec command of another one outside the
+  // job. SIGIO says that the outer one has gone, and that we are about to be killed (exec.pl).
   process.on('SIGIO', () => signalAll('SIGKILL'));
   process.title = `${SRUN_TITLE}step ${label}`;
   const limit = startTimer(options.read('time', limitSeconds), () => {
@@ -99,6 +101,7 @@ export async function runTasks(
         call.report(`First task exited ${waitSeconds}s ago`);
         signalAll('SIGKILL');
       });
+      // The step has already failed and all tasks were killed for it, so this end is not reported.
       if (pmi.failure) return end;
       if (end.status !== 0)
         call.report(`error: ${planned[rank]!.hostname}: task ${rank}: ${formatEnd(end)}`);

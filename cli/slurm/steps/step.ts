@@ -84,6 +84,7 @@ async function place(
   layout: Layout,
   { env }: Caller,
 ): Promise<Placement[]> {
+  // A terminal is passed to task 0 as a file descriptor, so that task must run on this node.
   if (options.has('pty') && process.stdin.isTTY) {
     if (!layout.candidates.includes(job.node))
       refuseStep(

@@ -38,6 +38,7 @@ export class ArrayOutput {
   private readonly subscription: { unsubscribe(): void };
   private readonly seen = new Set<string>();
   private readonly queue: EndedElement[] = [];
+  /** Set for the final round of reads, which prints whatever it gets instead of trying again. */
   private isLastChance = false;
   private reading = Promise.resolve();
   private timer: Timer | undefined;

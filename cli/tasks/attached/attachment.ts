@@ -26,7 +26,11 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
 import { probeAgent } from './probe-agent.ts';
 
 export interface AttachmentOptions {
-  /** With this, the attachment also waits through a partition, for as long as the attempt does. */
+  /**
+   * Set for an exec command that outlives its session: its id, and the offsets at which its streams
+   * continue. Such an attachment does not end when the agent is silent, as in a network partition,
+   * but waits for as long as the task's attempt does.
+   */
   readonly resumption?: Resumption | undefined;
   readonly replaysInput?: boolean;
   readonly rank?: number | undefined;
@@ -69,6 +73,7 @@ export class Attachment {
    */
   private readonly pendingConnections = new Map<number, number>();
   private size: TerminalSize | undefined;
+  /** The number of Ctrl-Cs so far. Every heartbeat repeats it, so a lost message loses none. */
   private interrupts = 0;
   private connections = INPUT_CHANNEL;
   private lastReceivedAtMs: number;
@@ -177,6 +182,7 @@ export class Attachment {
         return;
       }
       this.sendHeartbeat();
+      // NATS may have lost a `connect`, so it is repeated until the agent answers on that channel.
       for (const [channel, port] of this.pendingConnections)
         this.say({ type: 'connect', channel, port });
       if (!isSilent) for (const channel of this.channels.values()) channel.tick();
@@ -189,7 +195,11 @@ export class Attachment {
     return this.connection.ports.clock.monotonicMs() - this.lastReceivedAtMs > ATTACH_TIMEOUT_MS;
   }
 
-  /** An agent that stays silent although it answers the master has closed the session. */
+  /**
+   * The agent is silent, and we ask the master why. If the agent is unreachable for the master too,
+   * the command may still run, so we keep waiting. If the attempt has ended, or the agent answers
+   * the master but still not us, this session no longer exists.
+   */
   private async probe(): Promise<void> {
     this.isProbing = true;
     const { lastReceivedAtMs } = this;
@@ -213,6 +223,7 @@ export class Attachment {
   }
 
   private handleLoss(reason?: string): void {
+    // A `leave` would make the agent kill a command that the caller is about to resume.
     this.close(this.options.resumption === undefined);
     this.options.lost?.(reason);
   }

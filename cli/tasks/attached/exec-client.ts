@@ -1,4 +1,9 @@
-/** Carries the streams of one exec command, over as many sessions as it takes (decision 37). */
+/**
+ * Carries the streams of one exec command, over as many sessions as it takes (decision 37).
+ *
+ * A session is one attachment to the task's agent. It is lost when the agent restarts, for example.
+ * A resumable command keeps running then, and a new session continues its streams.
+ */
 import { NULL_PIPE } from '#actors/ports/exec.ts';
 import { ByteChannel } from '#actors/shared/byte-channel.ts';
 import {
@@ -54,6 +59,7 @@ export class ExecClient {
   private size: TerminalSize | undefined;
   /** Unknown until an agent answers. One of release 1.2 kills the command with its session. */
   private canResume: boolean | undefined;
+  /** No heartbeat of the agent has followed the last Ctrl-C, so a new session must repeat it. */
   private isInterruptPending = false;
   private isClosed = false;
 

@@ -90,6 +90,7 @@ export class PortForwarder {
       rank: this.rank,
       lost: (reason) => {
         this.attaching = undefined;
+        // A reason means that the agent has expelled this client. Without one it was only silent.
         if (reason !== undefined) this.deny(new MesozooError('NOT_ALLOWED', reason));
       },
     }).catch((error) => {

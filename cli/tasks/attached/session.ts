@@ -137,6 +137,8 @@ class Session {
     const following = Promise.all(options.ranks.map(follow)).then(([task]) => task!);
     following.catch(() => undefined); // reported through the race below, unless the user has detached
     const end = await Promise.race([following, this.detached]);
+    // A script that reads our stdout would take exit code 0 to mean complete output. So missing
+    // output is an error if the task has succeeded and this command has submitted it.
     if (end === 'detached' || end.state !== 'TASK_FINISHED' || options.joins) return end;
     if (missed === undefined) return end;
     throw new MesozooError(
@@ -192,6 +194,10 @@ class Session {
     return state === undefined || state === 'TASK_BLOCKED' || state === 'TASK_QUEUED';
   }
 
+  /**
+   * The first Ctrl-C sends SIGINT to the task, the second kills it, and the third detaches. SIGTERM
+   * kills at once, and so does Ctrl-C while the task waits and has no process to signal.
+   */
   private onInterrupt(signal: Interrupt): void {
     const { context } = this;
     this.interrupts += 1;

@@ -110,6 +110,8 @@ export class TaskInput {
         break;
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
+        // Except for these and NOT_ALLOWED, errors are retried: the task may not have a process
+        // yet, or its agent may be restarting.
         if (error.code === 'TASK_ENDED' || error.code === 'NO_TASK') break;
         if (error.code === 'NOT_ALLOWED') {
           this.close();
@@ -146,11 +148,15 @@ export class TaskInput {
     const { source, joins, onBroken } = this.options;
     const { firstOffset } = this.input;
     const isSameAttempt = attachment.attemptId === this.opened?.attemptId;
-    // A restarted agent counts a terminal's input from zero, so that gets a new channel.
+    // We have attached to the same attempt again, for example after its agent restarted. Piped
+    // input keeps its channel, and continues where it was. A restarted agent counts a terminal's
+    // input from zero, so a terminal (which has a size) gets a new channel below.
     if (joins && isSameAttempt && this.size === undefined) {
       attachment.setChannel(INPUT_CHANNEL, this.input.channel!);
       return;
     }
+    // The task is being retried, and the new attempt needs its input from the first byte. The
+    // replay buffer has already dropped that byte, and the task must not run on partial input.
     if (firstOffset > 0 && !joins && !isSameAttempt) {
       this.close();
       onBroken(

@@ -80,7 +80,8 @@ async function copyFile(
   };
   const existing = await stat(path).catch(() => undefined);
   // On a shared file system the target may be the source itself. Replacing it would disconnect a
-  // task that is still writing to it. Some file systems have no birth time.
+  // task that is still writing to it. An unrelated file on this host may have the same inode
+  // number, so we also compare the birth time, or the mtime where there is no birth time.
   const hasSameAge =
     entry.createdAtMs > 0
       ? existing?.birthtimeMs === entry.createdAtMs

@@ -130,7 +130,9 @@ class JobSubmission {
       if (error instanceof MesozooError && !error.definite)
         this.uncertain.set(task.name, error.idempotencyKey);
       const code = error instanceof MesozooError && error.code;
-      // This task may have overtaken a dependency that was rejected or lost in a failover.
+      // `isAhead` means that we sent this task before a dependency was acknowledged. If the master
+      // was overloaded or failed over, it may not have that dependency yet. That is no fault of the
+      // job, so we pause, and send all unacknowledged tasks again in order.
       const isTooEarly = isAhead && (code === 'NO_DEPENDENCY' || code === 'NO_HISTORY');
       if (code === 'TOO_MANY_REQUESTS' || isTooEarly) this.paused = true;
       else this.failure ??= { task, error };

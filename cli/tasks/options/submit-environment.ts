@@ -60,6 +60,7 @@ export function createSubmitEnvironment(
   let marker: MarkerFile | undefined;
   const getDirectoryFields = () => {
     if (typeof options.cwd === 'string') return { cwd: resolvePath(options.cwd, workingDirectory) };
+    // With --no-cwd or --include, the task starts in its sandbox on any agent.
     if (options.cwd === false || files !== undefined || workingDirectory === undefined) return {};
     const directory = workingDirectory.directory();
     marker ??= createMarkerFile(directory, platform);
@@ -149,6 +150,7 @@ function createMarkerFile(directory: string, platform: Platform): MarkerFile {
     const { ino, ctimeNs, mtimeNs } = statSync(directory, { bigint: true });
     return { name: `${ino}:${ctimeNs}:${mtimeNs}`, remove: () => undefined };
   }
+  // `submitTask` keeps a marker that an agent has yet to look for. That agent removes it.
   const erase = () => {
     if (!keptMarkers.has(name)) rmSync(path, { force: true });
   };
@@ -188,6 +190,8 @@ export function selectExported(env: Environment, selection = 'ALL'): Record<stri
   const isNamed = (word: string) => words.some((each) => each.toUpperCase() === word);
   if (isNamed('NONE') || isNamed('NIL')) return {};
   const isViaNpm = env.npm_command !== undefined || env.npm_lifecycle_event !== undefined;
+  // mesozoo or npm has set these for this very process, and the user has not. The task's token, for
+  // example, belongs to the task in which this command runs.
   const isOurs = (name: string, value: string) =>
     name === TASK_TOKEN_VARIABLE ||
     (name === 'NODE_COMPILE_CACHE' && value.includes('.cache/mesozoo')) ||
