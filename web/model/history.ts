@@ -60,6 +60,10 @@ export class History {
   /** In time order. */
   readonly steps: Step[] = [];
   private readonly definitions = new Map<string, string>();
+  /**
+   * By actor: an event whose snapshot has not arrived yet. The two arrive as separate messages, and
+   * together they make one step.
+   */
   private readonly pending = new Map<
     string,
     { event: EventObject; sourceId?: string; at: number }
@@ -118,6 +122,8 @@ export class History {
     const isReplayed = this.isReplayed(event);
     // A replayed event of an actor that has been evicted.
     if (isReplayed && !this.actors.has(event.sessionId)) return;
+    // This message introduces an actor, and is repeated for one that we know, for example when its
+    // process reconnects. It makes a step only if the actor is new or we have missed a change.
     if (event.type === '@xstate.actor') {
       const actor = this.getOrCreateActor(event.sessionId);
       actor.name = event.name ?? actor.name;

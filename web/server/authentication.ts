@@ -62,6 +62,7 @@ export function authenticate(
       address: deps.connection.peerAddress,
       async reauthenticate() {
         const currentOwner = await checkCredentials(deps, credentials.authorization);
+        // The same credentials now mean another user, but the socket still acts as the first one.
         if (currentOwner !== undefined && currentOwner !== owner) socket.terminate();
         return currentOwner === owner;
       },
@@ -85,6 +86,8 @@ async function checkCredentials(
   if (response.status === 200)
     return (JSON.parse(Buffer.concat(getBodyChunks(response)).toString()) as { owner: string })
       .owner;
+  // After an error of the master, the credentials may well be right. A plain disconnect makes the
+  // page try the next master, while the close code would make it ask for a password.
   if (response.status >= 500) socket.terminate();
   else socket.close(closeCodes.unauthenticated, 'authentication failed');
   return undefined;

@@ -91,6 +91,7 @@ export class Relay {
 
   private send(id: number, reply: string): void {
     const { socket } = this.deps;
+    // A client that sends requests but reads no replies would fill the master's memory.
     if (socket.bufferedAmount > limits.webUiUnreadBytes) socket.terminate();
     else socket.send(`{"id":${id},"reply":${reply}}`);
   }

@@ -97,6 +97,7 @@ export class WebUiServer {
       headers: buildHeaders(file, await this.getAllowedSources(request)),
     };
     if (isNavigation(request)) this.warmSearchIndex();
+    // The tag of `/` is that of index.html, and does not cover the links that `index` adds to it.
     return headers.get('if-none-match') === file.tag && path !== '/'
       ? { ...head, status: 304, body: '' }
       : { ...head, status: 200, body: file.body };
@@ -105,6 +106,9 @@ export class WebUiServer {
   handleUpgrade({ request, socket, head, names, api }: Upgrade): void {
     const { host, origin } = request.headers;
     const url = new URL(request.url!, 'http://localhost');
+    // When its master fails, a page connects to another one without reloading. Its origin is then
+    // foreign to that master, like that of an attacker's page. It passes the check by showing the
+    // token that its first master gave it for that origin.
     const hasToken =
       origin !== undefined && url.searchParams.get('pass') === this.createOriginToken(origin);
     const rejection = validateHostAndOrigin({ host, origin: hasToken ? undefined : origin }, names);

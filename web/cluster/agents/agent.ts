@@ -95,6 +95,7 @@ export function formatStateDetails({
       : `${since(drain!.sinceMs)}: any of its ${tasks} still running at ${formatTime(drain!.untilMs)} will be requeued.${drain!.acceptsTasks ? ' Tasks whose time limit ends earlier may still start.' : ''}`;
   if (state !== 'unreachable') return `${since(agent.registeredAtMs)}.`;
   if (unreachable?.untilMs === undefined) return `${since(unreachable?.sinceMs)}.`;
+  // The agent of a known host is not removed when the wait ends. Only its tasks are given up.
   if (agent.host && attempts === 0) return `${since(unreachable.sinceMs)}.`;
   const affected = attempts === 0 ? '' : `, with ${tasks}`;
   if (agent.host)

@@ -91,6 +91,7 @@ function relay<Reply>(
 
 /** Returns the URL and handshake for a WebSocket to the current master. */
 export function getSocketTarget(path: string): SocketTarget {
+  // Another master than the page's own accepts our origin only with the session's `pass`.
   const pass = host === location.host ? '' : `?pass=${session.peek()?.pass}`;
   const scheme = location.protocol === 'https:' || tlsHosts.has(host) ? 'wss' : 'ws';
   return {
@@ -116,8 +117,9 @@ export function connect(): void {
     if (code !== closeCodes.unauthenticated) return handleConnectionLoss();
     disconnect();
     connectionState.value = { state: 'unauthenticated' };
-    // Credentials that worked a moment ago may work at the next master, or at this one once it has
-    // loaded the users.
+    // If we have had a session, the credentials worked before, and this master may just have
+    // started and not have loaded the users yet. So we keep trying the masters. Without a session,
+    // only the user can help, by logging in.
     if (session.peek() === undefined) return;
     selectNextHost();
     timer = setTimeout(connect, HEARTBEAT_TIMEOUT_MS);
@@ -129,6 +131,7 @@ function handleReply({ id, reply }: RelayReply): void {
   lastMessageAtMs = Date.now();
   pendingRequests.get(id)?.(reply);
   pendingRequests.delete(id);
+  // Id 0 is the session, which the master sends unasked once it has accepted the handshake.
   if (id !== 0) return;
   failures = 0;
   batch(() => {

@@ -120,12 +120,15 @@ function getAgentAlerts(
       covers: isCausedBy('agent', ...agentIds),
     }),
   );
-  // The list of hosts knows whether the silence of their agents is a fault.
+  // An unreachable agent of a known host gets no alert of its own. If its silence is a fault, its
+  // host is in `downHosts` above.
   const others = unavailableAgents.filter(({ host, state }) => !host || state !== 'unreachable');
   const { unreachable = 0, active = 0, registering = 0 } = agents;
   const reachableIds: string[] = [...unavailableAgents, ...faultyAgents]
     .filter(({ state }) => state !== 'unreachable')
     .map(({ agentId }) => agentId);
+  // Many unreachable agents probably have one cause, so one alert replaces theirs. The count
+  // includes the agents of known hosts, so it decides only if none of those was left out above.
   const areMany = unreachable > ALERTS_PER_KIND_MAX && others.length === unavailableAgents.length;
   if (areMany || downHosts.length > ALERTS_PER_KIND_MAX)
     alerts.push({

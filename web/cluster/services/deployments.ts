@@ -31,6 +31,7 @@ export function Rollout({ service }: { service: ServiceStatus }): VNode {
   const { deployment, stableVersion, canary, desired } = service;
   const { number, state, version, message, failure, startedAtMs, endedAtMs } = deployment;
   const hasCanaries = state === 'canary' || state === 'awaitingPromotion';
+  // Instances run a version that has not succeeded yet, and there is a stable one to return to.
   const isOnTrial =
     (hasCanaries || state === 'rolling' || state === 'failed') &&
     version !== (stableVersion ?? version);

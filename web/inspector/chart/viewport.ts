@@ -91,6 +91,8 @@ export function useView(
     const isNew = state.current.content.width !== content.width;
     state.current.content = content;
     state.current.size = size;
+    // A resize fits the chart again, unless the user has panned or zoomed. A new layout always
+    // does.
     if (isNew || !state.current.moved) control.fit();
     else show(state.current.view);
   }, [content.width, content.height, size.width, size.height]);
@@ -100,6 +102,7 @@ export function useView(
       event.preventDefault();
       const { left, top } = element.getBoundingClientRect();
       state.current.moved = true;
+      // Browsers report a pinch on a touchpad as a wheel event with Ctrl, and with small deltas.
       const factor = Math.exp(-event.deltaY * (event.ctrlKey ? 0.01 : 0.0015));
       show(zoomView(state.current.view, factor, event.clientX - left, event.clientY - top));
     };

@@ -95,6 +95,7 @@ const barWidth = 4;
 function Strip(): VNode {
   const container = useRef<HTMLDivElement>(null);
   const size = useSize(container);
+  // Reading these signals makes the strip render again for new steps, and every second.
   store.listVersion.value;
   store.second.value;
   const moment = store.moment.value;

@@ -1,6 +1,9 @@
 /**
  * Fans the cluster's inspection events out to browsers and Stately receivers, and holds the leases
  * that they need.
+ *
+ * A process publishes such events only while somebody holds a lease on them. The hub always holds
+ * one for the list of all actors, and one with full detail for each actor that a client watches.
  */
 import type { RawData, WebSocket } from 'ws';
 import type { Clock, Random, Timer, Transport } from '../../../actors/ports/actor.ts';

@@ -64,6 +64,7 @@ export function BulkActions({ search, clear }: { search: string; clear: () => vo
     for (const action of actions)
       if (getReply(action).count > 0 || getReply(action).skipped) shown.add(action);
   const run = async ({ name, done }: TaskAction) => {
+    // The key changes only after a reply. If one is lost, another click retries no task twice.
     const idempotencyKey = name === 'retry' ? key.current : undefined;
     const reply = await sendRequest(
       'task.bulk',

@@ -57,6 +57,8 @@ export function Tasks(): VNode {
   const hasSelection = selection === 'all' || selection.size > 0;
 
   const visible = useVisibleRange(grid, rowPx, Number.POSITIVE_INFINITY);
+  // Rows must not move while the user points at them, has selected some, or has scrolled down. The
+  // list then keeps its order until the user asks for the new tasks.
   const mayReorder = () =>
     !hasSelection &&
     grid.current?.scrollTop === 0 &&

@@ -188,6 +188,7 @@ export function toTexts({ argv, umask, ...rest }: SubmitInput): {
   for (const [path, value] of values) {
     const text = fields.find((field) => field.path === path)?.write(value as never);
     if (text !== undefined) texts[path] = text;
+    // The form has no field for the retry delay, but nothing is lost if it is the default of 1 s.
     else if (path !== 'retry.delaySeconds' || value !== 1) omitted.push(path);
   }
   return { texts, omitted };

@@ -27,7 +27,10 @@ import { DownloadButton } from './download.ts';
 
 const LIST_MS = 5_000;
 const INITIAL_ENTRIES = 100;
-/** How long a file grant is reused; it is valid for much longer. */
+/**
+ * A grant is the master's permission to read this task's files from its agent. We reuse one for
+ * this long; it is valid for much longer.
+ */
 const GRANT_REUSE_MS = 60_000;
 const TEXT_BYTES_MAX = 256 * 1024;
 const SHOWN_BYTES_MAX = 16 * 1024 * 1024;

@@ -54,6 +54,8 @@ export class OutputWindow {
       await this.measure();
       if (this.size <= this.end) return;
       const isNew = this.bytes.length === 0;
+      // At first, and when the task writes more than the buffer holds between two polls, we jump to
+      // the end instead of fetching what would be evicted at once.
       if (isNew || (follows && isAtEnd && this.size - this.end > BUFFER_BYTES))
         await this.load(this.size - STEP_BYTES, this.size);
       else if (isAtEnd && (follows || this.size - this.from <= BUFFER_BYTES))
@@ -74,6 +76,8 @@ export class OutputWindow {
     return this.move(async () => {
       const { from, bytes } = this;
       const earlier = await this.range(Math.max(this.retainedFrom, from - STEP_BYTES), from);
+      // The agent has discarded these bytes meanwhile, so we only learn where its output begins
+      // now.
       if (earlier.from + earlier.bytes.length !== from) return this.measure();
       this.from = earlier.from;
       this.bytes = concatBytes([earlier.bytes, bytes]).subarray(0, BUFFER_BYTES);

@@ -59,7 +59,8 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
   const { value: sizes } = usePolling(`${which} ${hasEnded}`, measure, {
     everyMs: hasEnded ? 0 : SIZES_MS,
   });
-  // Do not switch to stderr for a user who was reading stdout when the task ended.
+  // An attempt that has failed, or has written only to stderr, opens on stderr. That applies only
+  // if it had ended when we first showed it: a user who is reading stdout keeps it at the end.
   const hadEnded = useMemo(() => hasEnded, [which]);
   const hasFailed = attempt < attempts || task.state !== 'TASK_FINISHED';
   const prefersStderr = hadEnded && sizes?.stderr && (hasFailed || sizes.stdout === 0);
@@ -160,6 +161,7 @@ function Text({ read, hasEnded, find }: { read: Read; hasEnded: boolean; find: s
     );
   const handleScroll = () => {
     const { scrollTop, scrollHeight, clientHeight } = scroller.current!;
+    // The view follows new output while it is scrolled to within a few pixels of the end.
     follows.current = scrollHeight - scrollTop - clientHeight < 8;
   };
   const link = (label: string, act: () => void) =>

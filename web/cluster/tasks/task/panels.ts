@@ -86,6 +86,7 @@ function formatLoan({ revocable, promotedAtMs }: AttemptView): Content {
  * retained.
  */
 function getOutcome(task: TaskView, attempt: AttemptView): { state: TaskState; text?: string } {
+  // A task that waits for its retry still has its last attempt, but no longer that one's state.
   const isLast = attempt === task.attempt && groupOfState[task.state] !== 'waiting';
   if (isLast && (!isFinal(task.state) || task.state === 'TASK_FINISHED'))
     return { state: task.state };
