@@ -66,7 +66,8 @@ export function readNewestState(
       if (isSufficient(toImage(state))) break;
     } catch (error) {
       if (!(error instanceof MesozooError) && !Object.hasOwn(error as Error, 'errno')) throw error;
-      // A coord's own remedy is to empty its directory, which may be the last copy here.
+      // The error ends with the advice to empty the coord's directory, so that it rejoins. Here
+      // that directory may be the last copy of the data, so we cut the advice off.
       const { message } = error as Error;
       const hasRemedy = error instanceof MesozooError && error.code === 'WRONG_DATA_DIRECTORY';
       failures.push(`coord ${member}: ${hasRemedy ? message.replace(/: [^:]*$/, '') : message}`);

@@ -19,7 +19,11 @@ import {
 } from './new-quorum.ts';
 import { hasMasterData } from './task-secrets.ts';
 
-/** Hosts ignore a registry that is older than one they have seen, and those may have been lost. */
+/**
+ * Hosts ignore a host registry whose version is lower than one that they have seen. The surviving
+ * coord may lack the last writes to it, so we raise the version far above any that they can have
+ * seen.
+ */
 const REGISTRY_VERSION_JUMP = 100_000;
 
 export interface RecoveryPlan {
@@ -48,7 +52,7 @@ export async function recoverQuorum(
   data: DataDirectory,
   approve: (plan: RecoveryPlan) => Promise<boolean>,
 ): Promise<string | undefined> {
-  // Locking would create the directory.
+  // For a mistyped path, this throws now. Locking would first create the directory.
   if (!existsSync(data.path)) data.readCoords();
   return whileStopped(data, async () => {
     const { present, lastNumber } = data.readCoords();
@@ -109,7 +113,8 @@ function removeOtherServers({ tree, zxid }: StateImage, local: Enrollment | unde
     { ...own, masters, leaving: undefined },
     ...others.filter((host) => !host.isTrusted),
   ];
-  // An invitation may have been used by a write that is lost.
+  // All invitations are dropped: one may have been used by a write that is lost, and would then be
+  // valid a second time.
   const content = JSON.stringify(registrySchema.parse({ ...registry, hosts, invitations: [] }));
   tree.setData(node, Buffer.from(content), zxid, Date.now());
   node.version += REGISTRY_VERSION_JUMP;

@@ -72,6 +72,7 @@ export function chooseSecrets(
   sources: SecretSources,
 ): Secrets {
   if (!(data instanceof ComposeVolumes)) return readBackupSecrets(backup, sources);
+  // Under Docker Compose the cluster runs with the secrets in `.env`. Others are only checked.
   if (sources.passphraseFile ?? sources.secretsFile) readBackupSecrets(backup, sources);
   if (backup.manifest.newestSecretSha256 !== undefined)
     throw new MesozooError(

@@ -106,7 +106,10 @@ export async function saveBackup(
   }
 }
 
-/** Writes a barrier, and waits until a local coord's files show that it is decided. */
+/**
+ * This host's coords may lag behind the quorum. So we write a znode, and wait until a local coord's
+ * files have that write: they then have every earlier one too.
+ */
 async function readCurrentState(data: DataDirectory, secrets: () => Secrets): Promise<CoordState> {
   const unavailable = (cause: string) =>
     new MesozooError(

@@ -85,9 +85,11 @@ export async function saveIfDue(
     .map((name) => join(directory, name))
     .sort()
     .reverse();
+  // A file from the future, saved while the clock was ahead, must not count as recent until then.
   const getAgeMs = async (path: string) => Math.abs(Date.now() - (await stat(path)).mtimeMs);
   const backups = files.filter((path) => path.endsWith(SUFFIX));
   for (const path of backups) if ((await getAgeMs(path)) < everySeconds * 1000) return;
+  // A save that was killed leaves its partial directory. None can still be running after this time.
   for (const path of files)
     if (path.includes(`${SUFFIX}.partial-`) && (await getAgeMs(path)) > SAVE_TIMEOUT_MS)
       await rm(path, { recursive: true });

@@ -74,6 +74,8 @@ export async function startAtBoot(
     systemd.systemctl('start', unit);
     await waitUntilReady(systemd, unit, data);
   } catch (error) {
+    // A unit that is running but slow may still become ready, so it keeps the new settings. One
+    // that has exited would fail again at every boot, so we restore what was there before.
     if (isActive(systemd, unit)) throw error;
     writeSettingsFile(data, start.saved);
     if (isNew) removeUnit(data);

@@ -129,6 +129,7 @@ export class Child {
   }
 
   private spawn(): void {
+    // The previous supervisor's process still runs after an upgrade, and counts as this start.
     if (this.isAdopted) return;
     const onSpawnError = (error: Error) => this.onExit(`failed to start: ${error.message}`);
     let child: ChildProcess;
@@ -141,6 +142,7 @@ export class Child {
       return;
     }
     this.process = child;
+    // Node may emit both `error` and `exit` for one process. Only the first one counts.
     child.once('error', (error) => this.process === child && onSpawnError(error));
     child.once('exit', (code, signal) => {
       if (this.process === child) this.onExit(signal ?? `exit code ${code}`, code ?? undefined);

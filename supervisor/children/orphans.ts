@@ -66,7 +66,8 @@ export function assertNoSupervisor(
 export function assertNoOtherHost(data: DataDirectory): void {
   const owner = readOwner(data.path) ?? hostname();
   const { supervisor } = data.readProcesses();
-  // This host may have been renamed.
+  // The directory names another host. If its supervisor is a live process here, or the directory is
+  // on a local disk, that was this host's own name before it was renamed.
   if (owner === hostname() || supervisor === undefined || isAlive(supervisor)) return;
   if (!SHARED_FILE_SYSTEMS.includes(statfsSync(data.path).type)) return;
   throw new MesozooError(

@@ -17,7 +17,7 @@ import { awaitExit } from './instance-shutdown.ts';
 import { buildServerCommand } from './server-command.ts';
 
 const CLEANUP_MS = 30_000;
-/** An address where nothing listens. */
+/** An address where nothing listens, for a cleanup agent that runs while the cluster is down. */
 const NO_NATS = 'nats://127.0.0.1:1';
 
 /**
@@ -60,6 +60,7 @@ export async function cleanUpRetiredAgents(
 ): Promise<void> {
   const retired = listAgents(data, count);
   if (retired.length === 0) return;
+  // The services' proxy outlives its agents, and with no agent left, nothing would use or stop it.
   if (count === 0) await stopProxy(data.resolve('proxy'));
   const neededCount = Math.max(...retired.map(parseAgentNumber));
   reporter.line(

@@ -61,6 +61,8 @@ export async function addLocalCoord(
       return { coord, members: listNumbers(members) };
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
+      // After a resumable error, the coord may be a member already or may only need more time to
+      // catch up. It then stays in the record, so that a repeated command continues with it.
       if (!isResumable(error)) {
         // The coord never became a member, so the record is rolled back.
         data.recordCoords(withoutCoord(previous, coord));
@@ -138,6 +140,7 @@ export async function removeMember(
 ): Promise<readonly number[]> {
   const configured = await fetchConfiguration(connection);
   const known = listNumbers(configured);
+  // The list is empty until all members have announced their addresses, and then proves nothing.
   if (known.length > 0 && !known.includes(coord)) {
     // The coord was removed earlier or never joined, so only its process remains.
     if (allowMissing) return known;

@@ -20,7 +20,10 @@ import { getListenAddress, isLoopback } from './model/ports.ts';
 import { readSavedAddress } from './up-options.ts';
 
 const CHECK_INTERVAL_MS = 3_000;
-/** The first statements fail while the agent restarts. */
+/**
+ * The registry accepts a new address only after our agent has registered from it. The agent is
+ * still restarting at first, so this many failures are not reported.
+ */
 const SILENT_FAILURES = 10;
 
 export interface AddressMonitorDeps {
@@ -46,6 +49,7 @@ export class AddressMonitor {
   private writtenAddress: string | undefined;
   /** The setting as last read from the data directory. A change there applies at once. */
   private savedAddress: string | undefined;
+  /** Our address in the registry: undefined until a status arrives, null if we have given it up. */
   private listedAddress: HostStatus['address'];
   /** What the children have. `ip` differs from an `address` that is a name. */
   private applied: { address: string; ip: string; interfaces: string } | undefined;
@@ -55,6 +59,9 @@ export class AddressMonitor {
   constructor(deps: AddressMonitorDeps) {
     this.deps = deps;
     this.writtenAddress = deps.writtenAddress;
+    // `saveAddress` applies the file's address when it differs from `savedAddress`. At a normal
+    // start, the file does not have a new --address yet, and its old value must not count as a
+    // change. After an upgrade's handover the file may be newer than our settings, and must count.
     this.savedAddress = deps.isHandover ? deps.writtenAddress : readSavedAddress(deps.data);
     this.reconciler = new Reconciler(
       () => this.reconcile(),
@@ -128,6 +135,8 @@ export class AddressMonitor {
     const { applied, local } = this;
     const { address } = local;
     const interfaces = JSON.stringify(networkInterfaces());
+    // If `address` is a name, its IP address may change with the interfaces although the name
+    // stays.
     if (applied?.address === address && applied.interfaces === interfaces) return;
     const listenAddress = process.env.MESOZOO_HTTP_HOST || getListenAddress(address);
     const ip = isIP(address) ? address : await findLocalIp(listenAddress, address);
@@ -147,6 +156,8 @@ export class AddressMonitor {
     const { loadJoinClient, reporter, signal } = this.deps;
     const { local } = this;
     const { address, ip } = this.applied!;
+    // A host with a coord or master tells its own join server. An agent-only host must call from
+    // the new address, or the join server refuses to list it with that address.
     const route =
       local.hostSecret === undefined
         ? { server: { ...local, address: isLoopback(address) ? address : '127.0.0.1' } }

@@ -65,7 +65,9 @@ export class CertificateRenewer {
     const hasIdentity = () => existsSync(data.resolve(HTTPS_IDENTITY));
     if (!hasIdentity()) await this.renew();
     if (hasIdentity()) return;
-    // No client trusts this certificate, but file transfers work with it, because they pin its key.
+    // This agent-only host has no HTTPS certificate yet, and no join server has issued one. Its
+    // agent needs the file to start, so we sign one ourselves until a renewal succeeds. No client
+    // trusts it, but file transfers work with it, because they pin its key.
     const { CertificateAuthority } = await import('#runtime/net/tls/authority.ts');
     const { publicKey, pem } = generateHttpsKey();
     const authority = new CertificateAuthority(enrollment()!.hostSecret!);
@@ -120,6 +122,7 @@ export class CertificateRenewer {
     }
     const current = readCertificate(path);
     this.expiryMs = current?.validToDate.getTime() ?? 0;
+    // The certificate keeps its path, so only a new revision makes the NATS servers reload it.
     if (local.servers.length > 0)
       await cluster.configureNats('certificates', {
         revision: `${authority.id} ${current?.serialNumber}`,

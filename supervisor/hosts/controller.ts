@@ -84,7 +84,10 @@ export class HostController {
   private readonly joinService: JoinService;
   private readonly rotator: Rotator;
   private readonly changes = new EventEmitter().setMaxListeners(0);
-  /** Three separate reconcilers, because the last two can block for a long time. */
+  /**
+   * A reconciler repeats its function until that succeeds, and never runs it twice at once. There
+   * are three, because the last two can block for a long time and must not delay the first.
+   */
   private readonly registryReconciler: Reconciler;
   private readonly coordReconciler: Reconciler;
   private readonly decommissionReconciler: Reconciler;
@@ -151,6 +154,8 @@ export class HostController {
     const agents = omitsAgents ? [] : await fetchAgents(this.deps.connection);
     const openAt = (nowMs: number) =>
       invitations.filter((each) => getInvitationState(each, nowMs) === 'open');
+    // Reading the cluster's clock costs a write, so we do it only if an invitation may still be
+    // open.
     if (openAt(this.store.lastClusterTimeMs).length > 0) await this.store.readClusterTimeMs();
     return {
       hosts: hosts.map((host) => buildHostView(host, agents)),
@@ -276,7 +281,10 @@ export class HostController {
     await this.joinService.open(local);
   }
 
-  /** It takes a third server to tell a missing route from a host that is down. */
+  /**
+   * Watches for a cut link between two hosts' NATS servers. With only two hosts that run them, a
+   * missing route looks like a host that is down. It takes a third that still hears both.
+   */
   private monitorRoutes(): void {
     const { connection, enrollment, reporter } = this.deps;
     const local = enrollment();
@@ -326,6 +334,8 @@ export class HostController {
 
   private async decommissionHosts(): Promise<'again' | undefined> {
     const { connection, reporter } = this.deps;
+    // A host does not decommission itself. Every other host with a coord or master runs these
+    // idempotent steps for it, so they continue if one of those fails.
     const leaving = this.registry.hosts.filter(
       (host) => host.leaving !== undefined && host !== this.findLocalHost(),
     );
@@ -339,6 +349,8 @@ export class HostController {
           blockedReason = error.message;
         },
       );
+      // The host is still draining, or is blocked for the same reason, so there is nothing to
+      // write.
       if (!isDecommissioned && blockedReason === host.leaving?.blockedReason) continue;
       await this.applyRegistry(
         await this.store.update((registry) => {

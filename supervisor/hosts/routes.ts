@@ -56,6 +56,7 @@ export class RouteManager {
       if (address === findAddress(previous, id)) continue;
       probe.abort();
       this.probes.delete(id);
+      // The host has been removed, and no route with its key may remain.
       if (address === undefined) void this.recheckKeys();
     }
     for (const other of this.others) if (!this.probes.has(other.id)) void this.probe(other);
@@ -106,6 +107,7 @@ export class RouteManager {
       }).catch((error: unknown) => {
         if (!(error instanceof MesozooError)) throw error;
       });
+      // The host is down or still starting. We close its routes only when a connection is lost.
       if (connected === undefined) {
         await pause(CONNECT_MS);
         continue;

@@ -2,6 +2,9 @@
  * Manages access to the supervisor's own nats-server: logins for the users stored in the znode
  * tree, local authentication for this host's accounts and those of the hosts that are trusted
  * with theirs, and anonymous access if it was asked for.
+ *
+ * A host that is trusted with its accounts "vouches" for one of them: it tells us the account, and
+ * gets a login that lasts only as long as that trust.
  */
 
 import { EventEmitter, once } from 'node:events';
@@ -87,7 +90,9 @@ export class LoginManager {
 
   /** Call this before nats-server starts. Rejects with PORT_TAKEN. */
   async open(earlySocket?: LoginSocket): Promise<void> {
-    // A host may have lost its trust while this one was down.
+    // Without an early socket, nats-server is about to start from the cached configuration. That
+    // has the logins of hosts that vouch for their accounts, and one may have lost its trust while
+    // we were down. So we drop them all until we have read the tree.
     if (earlySocket === undefined) await this.deps.cluster.configureNats('vouched', {});
     await this.write();
     if (process.platform !== 'linux') return;
@@ -240,7 +245,8 @@ export class LoginManager {
   }
 
   private async resolveLogin(uid: number, requestedOwner?: string): Promise<Login | undefined> {
-    // A client that has its login waits only briefly for NATS.
+    // NATS may still be starting. A client waits long for its login, but then only briefly for
+    // NATS, so we hold the login back until we have connected ourselves.
     if (this.tree === undefined && !(await acceptsConnections(this.deps.cluster.natsPort)))
       await this.connected.promise;
     const isStarter = uid === this.ownUid;
@@ -261,6 +267,7 @@ export class LoginManager {
       // The cache may not know that the user was removed, and adding the user would undo that.
       await this.waitUntil(() => this.hasReadTree);
       if (!this.users.has(owner)) await this.addUser(owner);
+      // The users may have changed while we waited. This throws if the account is refused now.
       resolveCurrentOwner();
     }
     const byAccount = owner === requestedOwner ? undefined : this.getAccountLogin(owner);
@@ -300,7 +307,10 @@ export class LoginManager {
   }
 }
 
-/** A host could otherwise create a user for another name of root, or for a service on a third host. */
+/**
+ * Before we create a user on another host's word, we look up the account ourselves. That host could
+ * otherwise create a user for another name of root, or for a service on a third host.
+ */
 async function confirmAccount(name: string): Promise<HostAccount> {
   const account = await lookUpAccount(name);
   if (account?.name === name) return account;

@@ -84,6 +84,7 @@ function replayRecord(reader: JuteReader, state: ZooKeeperState): void {
   };
   const { zxid } = header;
   if (zxid <= state.zxid) return;
+  // Zxids are consecutive, except that each new leader begins a new epoch at 1.
   if (zxid !== state.zxid + 1 && zxid % ZXIDS_PER_EPOCH !== 1)
     throw badData(
       `the transactions between ${formatZxid(state.zxid)} and ${formatZxid(zxid)} are missing`,

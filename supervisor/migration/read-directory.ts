@@ -58,6 +58,8 @@ export async function readZooKeeperDirectory(
       `${logDir} has no transaction log: name the dataLogDir of zoo.cfg with --log-dir, or use --allow-no-log if nothing was written after the snapshot`,
     );
   const restored = await readNewestSnapshot(snapshots, options);
+  // Without a snapshot, the log must begin with the very first transaction: zxid 1 on a standalone
+  // server, or the first one of epoch 1 in an ensemble.
   if (restored === undefined && ![1, ZXIDS_PER_EPOCH + 1].includes(logs[0]?.zxid ?? 0))
     throw badData(`${dataDir} has no intact snapshot, and no log from the beginning: ${REMEDY}`);
   const state = restored ?? new ZooKeeperState(0);

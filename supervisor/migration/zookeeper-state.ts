@@ -34,7 +34,11 @@ export class ZooKeeperState {
   readonly sessionTimeoutsMs = new Map<SessionId, number>();
   /** Every transaction up to this one has been applied. */
   zxid: Zxid;
-  /** A snapshot is fuzzy: it has some effects of later transactions, up to this one. */
+  /**
+   * ZooKeeper writes a snapshot while it goes on serving, so the snapshot has some effects of later
+   * transactions, up to this one. Replaying the log may therefore create a node that exists, or
+   * change one that is missing.
+   */
   fuzzyZxid = 0;
   private readonly owners = new Set<SessionId>();
   /** Paths that had an unsupported value at some time. Only the final state matters. */

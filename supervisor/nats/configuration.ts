@@ -2,6 +2,9 @@
  * Writes the configuration of the supervisor's own nats-server to `nats/` in the data directory. It
  * consists of the roles' logins and of sections derived from the znode tree. The sections are
  * cached on disk, because the server must start before the tree can be read.
+ *
+ * The inner server listens on loopback for this host's processes. In a cluster of several hosts, a
+ * second, outer server accepts the other hosts over TLS.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
@@ -138,6 +141,7 @@ export class NatsConfiguration {
       if (revoked.length === 0) return [];
       const byName = new Map([...logins, ...revoked].map((login) => [getLoginName(login), login]));
       const pidFile = this.data.resolve(`nats/${randomUUID()}.pid`);
+      // The files now differ from every revision, so the next `write` must not be skipped.
       this.written = { ...this.written!, revision: '' };
       this.writeFile({
         name,

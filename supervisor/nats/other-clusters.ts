@@ -85,6 +85,7 @@ async function findCluster(
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const timer = setTimeout(resolve, GATHER_MS, undefined);
   const subscription = transport.subscribe(reply, ({ payload, status }) => {
+    // A status is NATS' own reply that nobody subscribes to the subject, so there is no coord.
     if (status !== undefined) return resolve(undefined);
     const clusterId = readClusterId(payload);
     if (clusterId !== undefined && matches(clusterId)) resolve(clusterId);

@@ -32,7 +32,10 @@ export class NatsServers {
   private outer: Child | undefined;
   /** nats-server opens its route port only at startup, so the first routes require a restart. */
   private innerHasRoutes = false;
-  /** Held back during a reload, so that no login returns halfway through its revocation. */
+  /**
+   * Sections that wait for the current reload to end. Revoking a login can take two reloads (see
+   * `endRevokedSubscriptions`), and a section that was applied between them could bring it back.
+   */
   private readonly pendingSections = new Map<string, NatsSection>();
   private appliedRevision: string | undefined;
   private lastReload: Promise<void> = Promise.resolve();
@@ -80,15 +83,16 @@ export class NatsServers {
     if (needsRestart) await this.restart(this.inner);
     const added = isRunning() ? this.addOuter() : undefined;
     added?.start();
-    // nats-server 2.9 may hide a subscription from its routes if it arrives during a reload, and
-    // all clients subscribe just after a start.
+    // A server that has just started gets no reload. All its clients are subscribing now, and
+    // nats-server 2.9 may hide a subscription from its routes if it arrives during a reload.
     await this.reloadAll([needsRestart ? this.inner : undefined, added]);
   }
 
   /**
    * If a reload disconnects a client, nats-server 2.9 never again tells its routes about anyone's
-   * subscriptions to that client's subjects. So an earlier reload leaves the client none
-   * (findings/nats-reload-stops-routing-subjects.sh).
+   * subscriptions to that client's subjects (findings/nats-reload-stops-routing-subjects.sh). So a
+   * login is revoked in two reloads. This first one keeps it valid, but ends its subscriptions. It
+   * also names a new pid file, whose appearance shows that the server has reloaded.
    */
   private async endRevokedSubscriptions(): Promise<void> {
     const { configuration, isRunning } = this.deps;
@@ -130,7 +134,9 @@ export class NatsServers {
   }
 }
 
-/** An earlier SIGHUP would terminate the server. */
+/**
+ * Waits until a server listens. A SIGHUP before that would terminate it instead of reloading it.
+ */
 async function waitUntilListening(
   child: Child | undefined,
   port: number,

@@ -160,7 +160,8 @@ export class ClusterUpgrader {
       try {
         await this.waitUntil(() => this.findSilentHosts(batch, order.id), waitMs);
       } finally {
-        // A host that returns much later must not restart without a health check.
+        // The order is withdrawn even after a timeout. A host that is down would otherwise find it
+        // when it returns, perhaps days later, and restart without a health check.
         await this.writeOrder(undefined);
       }
     }

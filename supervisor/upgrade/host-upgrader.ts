@@ -1,4 +1,10 @@
-/** The supervisor's part of an upgrade: carries out the orders for this host, and reports on them. */
+/**
+ * The supervisor's part of an upgrade: carries out the orders for this host, and reports on them.
+ *
+ * `mesozoo upgrade` writes one order at a time into the host registry. To restart, the supervisor
+ * hands over: it replaces itself with the other release, which adopts the children and restarts
+ * them one by one. That release is on trial until all are ready, and hands back if it fails.
+ */
 import { realpathSync, rmSync } from 'node:fs';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -132,6 +138,7 @@ export class HostUpgrader {
         return this.restart(order, realpathSync(getReleasePath(data, action.release.digest)));
       case 'rollback': {
         const root = await this.findPreviousRelease(action.release);
+        // A forced rollback has no trial, and so no way back: the link changes before the restart.
         if (action.isForced) writeReleaseLink(data, 'current', root);
         return this.restart(order, root, action.isForced);
       }
@@ -170,6 +177,8 @@ export class HostUpgrader {
 
   private restart({ id: orderId, timeoutMs }: Order, root: string, isForced = false) {
     const { data, settings, stopping } = this.deps;
+    // The successor overwrites this when it has succeeded. If it is killed first, the next
+    // supervisor reports this failure, and does not carry out the same order again.
     data.write(OUTCOME_FILE, { orderId, error: 'the supervisor was stopped during its restart' });
     stopping.throwIfAborted();
     return handOver(root, buildUpArguments(data, settings), {
@@ -186,6 +195,7 @@ export class HostUpgrader {
     try {
       await replaceChildren(
         { ...this.deps, cluster: cluster(), observer: observer(), timeoutMs },
+        // After a failed trial, only the children that were already replaced are restarted.
         error === undefined ? () => true : runsOtherRelease,
       );
       // Only now, so that the old release starts after a crash during the trial.

@@ -49,7 +49,8 @@ export async function replaceChildren(
     const state = await observer?.observe();
     const outdated = cluster.list(kind).filter((child) => !child.isAdopted || isOutdated(child));
     if (kind === 'agent') await awaitRegistrations(deps, outdated);
-    // A child that is starting or has failed is needed before any other stops.
+    // Children that are not serving go first, because stopping a healthy coord beside a failed one
+    // could cost the quorum. Followers come next, and the leader last.
     const ranks = new Map<Child, number>();
     for (const child of outdated) {
       const isWell = child.isAdopted && (await isServing(child));

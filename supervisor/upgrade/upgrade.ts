@@ -38,7 +38,8 @@ export async function upgradeCluster(
   const version = await stageRelease(upgrader.data, digest, async () => content);
   const release = { version, digest };
   const before = await upgrader.read();
-  // A refused command must not take over from a running one.
+  // Our first write would take the upgrade over from a command that is still running, and make it
+  // fail. So we check without writing that this request will be accepted.
   applyEvent(before, 'UPGRADE_REQUESTED', release);
   await assertFinalizedBefore(upgrader, version);
   const listOutdated = async () =>
@@ -85,7 +86,11 @@ export async function rollBackUpgrade(upgrader: ClusterUpgrader): Promise<string
   return `the upgrade to ${release.version} is rolled back`;
 }
 
-/** Also finalizes an upgrade by hand, to the release of this command. */
+/**
+ * Ends the time in which a rollback is possible, and lets the cluster write the new formats. After
+ * an upgrade by hand, where the operator has restarted the processes and no upgrade is recorded, it
+ * finalizes the release of this command.
+ */
 export async function finalizeUpgrade(
   upgrader: ClusterUpgrader,
   listProcesses: () => Promise<readonly ProcessRelease[]>,
@@ -168,7 +173,8 @@ async function assertAllRun(upgrader: ClusterUpgrader, { version }: Release): Pr
 async function sendEvent(upgrader: ClusterUpgrader, type: UpgradeEvent['type'], release?: Release) {
   let next: ReturnType<typeof applyEvent> | undefined;
   await upgrader.update((record) => {
-    // After a lost reply, an update is applied to its own result.
+    // After a lost reply, the update runs again, on a record that already has its result. The next
+    // state would refuse a second HOSTS_DONE, so we keep the result of the first.
     if (type !== 'HOSTS_DONE' || next === undefined) next = applyEvent(record, type, release);
     return next;
   });

@@ -1,6 +1,9 @@
 /**
  * Refuses a starting host whose original is running (decision 137). Each running host has a long
  * poll at each join server. The arbiter ends that poll, and sees whether the host polls again.
+ *
+ * The starting host may be a copy of the original's disk. The two differ in their incarnation,
+ * which names the boot, the network namespace and the path of the data directory.
  */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -67,6 +70,8 @@ export class ClaimArbiter {
     const last = this.sightings.get(publicKey);
     const sinceMs = performance.now();
     const isRecent = last !== undefined && sinceMs - last.atMs < LONG_POLL_MS + ANSWER_TIMEOUT_MS;
+    // Another incarnation has polled recently. It may be a running original, or this same host
+    // before its reboot. We end its poll: only one that still runs sends another.
     if (isRecent && last.incarnation !== newcomer.incarnation) {
       this.challenges.emit(publicKey);
       for (let waitedMs = 0; waitedMs < ANSWER_TIMEOUT_MS; waitedMs += POLL_MS) {

@@ -68,6 +68,7 @@ export async function enroll(
         : `this host has already joined as ${existing.name}: start it with "mesozoo up", or remove it with "mesozoo leave"`,
     );
   makeTraversable(data.path);
+  // `moveAway` has taken the settings along. They are put back now, in case the join is refused.
   if (existing?.hasLeft) writeSettingsFile(data, options.saved);
   const unlock = await lockForSupervisor(data);
   try {

@@ -1,6 +1,9 @@
 /**
- * Before a host starts or writes anything, it asks the join servers whether it is running elsewhere
- * (decision 137). One of them may be its own original. A server that is silent has no say.
+ * A machine that was cloned from a host's disk has that host's id and keys, and looks just like the
+ * host after a reboot. Only an answer from the original tells the two apart. So before a host
+ * starts or writes anything, it asks the join servers, which run on the hosts with a coord or
+ * master, whether it is running elsewhere (decision 137). One of them may be its own original. A
+ * server that is silent does not keep the host from starting.
  */
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -16,11 +19,18 @@ import type { Claimant } from './api.ts';
 import { JoinApiClient } from './client.ts';
 import { StatusWatcher } from './status-watcher.ts';
 
-/** Longer than a server waits for the original. */
+/** Longer than a join server waits for the original's answer (claim-arbiter.ts). */
 const CLAIM_TIMEOUT_MS = 8_000;
-/** A server at another address leaves an original that is also booting this time to answer. */
+/**
+ * We are enrolled as a server, at an address that this machine lacks. Either we have moved, or we
+ * are a copied disk whose original is still booting. Give the original this long to answer before
+ * we start, because a copy's NATS server would disturb the routes.
+ */
 const START_DELAY_MS = 10_000;
-/** It keeps asking for this time. An original that returns even later has been replaced. */
+/**
+ * After that start we keep asking at the old address for this long, and stop if the original
+ * answers. An original that returns even later has been replaced by us.
+ */
 const BOOT_MS = 120_000;
 const RETRY_DELAY_MS = 1_000;
 
@@ -76,7 +86,9 @@ async function ask(deps: QueryDeps, client: JoinApiClient, server: Server): Prom
   } catch (error) {
     if (!(error instanceof MesozooError)) throw error;
     if (error.code !== 'DUPLICATE_IDENTITY') return;
-    // A server that was removed while this host was off must not keep it from starting.
+    // The server that refuses us may have been removed from the cluster while this host was off,
+    // and must then not keep it from starting. So we ask all servers who is still a member. The
+    // refusal stands unless they say that this one is not.
     const status = await new StatusWatcher({
       client,
       signal: AbortSignal.timeout(CLAIM_TIMEOUT_MS),

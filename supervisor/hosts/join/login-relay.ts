@@ -25,7 +25,7 @@ export interface LoginRelayDeps {
   reportError(text: string): void;
 }
 
-/** The caller gets the reason for a failure before it stops waiting. */
+/** Shorter than the caller's own timeout, so that it gets the reason for a failure. */
 const RELAY_TIMEOUT_MS = PROOF_TIMEOUT_MS - 2_000;
 
 export class LoginRelay {

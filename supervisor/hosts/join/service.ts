@@ -236,6 +236,8 @@ export class JoinService {
     const key = requireKey(caller);
     if (claimant && findHostByKey(registry(), key))
       this.arbiter.record(key, { ...claimant, ip: caller.address });
+    // Another machine may start with this host's key. The arbiter then ends this long poll early,
+    // to see whether the caller is still running and polls again.
     const challenged = new AbortController();
     void this.arbiter.whenChallenged(key, caller.signal).then(() => challenged.abort());
     const signal = AbortSignal.any([
@@ -260,6 +262,7 @@ export class JoinService {
       httpsCertificate: await authority.issueHttps(
         'agents',
         key,
+        // The host has given up its listed address, and its new one is not accepted yet.
         host.hasMoved ? [] : [host.address],
       ),
       bundles: await buildTrustBundles(authority),
@@ -290,7 +293,9 @@ export class JoinService {
       invitation: hashInvitationSecret(secret),
       random: randomBytes(3).toString('hex'),
     };
-    // Dry run, so that a request without a valid invitation causes no write to the quorum.
+    // A dry run, because reading the cluster's clock is a write to the quorum, which a request
+    // without a valid invitation must not cause. At time 0 no invitation has expired, so only the
+    // real run below checks that.
     admitHost(await store.read(), admission, 0);
     const nowMs = await store.readClusterTimeMs();
     const registry = await store.update((current) => admitHost(current, admission, nowMs));

@@ -137,6 +137,8 @@ function chooseStatus(replies: readonly Reply[]): HostStatus | undefined {
   if (newest === undefined) return undefined;
   const others = credible.filter((reply) => reply !== newest);
   if (countOmissions(newest, others) > 0) return undefined;
-  // After `mesozoo recover`, only the survivor knows that the old members have been removed.
+  // If one credible server says that we have left, we believe it against the others. After
+  // `mesozoo recover`, only the surviving host knows that the old members have been removed, while
+  // those still list each other.
   return (credible.find(isRemoval) ?? newest).status;
 }

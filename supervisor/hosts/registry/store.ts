@@ -116,6 +116,7 @@ export class HostRegistryStore {
       (await this.call('znode.create', { path, acl: systemAcl(this.digest) }).catch(
         ignoreCodes('NODE_EXISTS'),
       ));
+    // If another supervisor has created the znode between our two requests, we write it again.
     return written?.stat ?? this.touch(path);
   }
 

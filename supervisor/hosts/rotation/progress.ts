@@ -1,4 +1,9 @@
-/** The progress of a rotation in the host registry, with a pure function for every change. */
+/**
+ * The progress of a rotation in the host registry, with a pure function for every change.
+ *
+ * The phases are installing, switching and retiring: all hosts accept the new secret, use it, and
+ * refuse the old one. An agent-only host that misses a phase is stale until it has caught up.
+ */
 import { initialTransition, transition } from 'xstate';
 import { type RotationEvent, rotationMachine } from '#machines/supervisor/rotation.ts';
 import type { RotationView } from '#protocol/cluster/host-api.ts';
@@ -29,6 +34,7 @@ export function sendRotationEvent(registry: HostRegistry, event: RotationEvent):
   const before = registry.rotation;
   const { value: phase, context } = getNextSnapshot(before, event);
   const { stale = [], lockedOut = [] } = before ?? {};
+  // A host that is stale when the others begin to use the new secret lacks it, and is locked out.
   const beginsSwitch = phase === 'switching' && before?.phase === 'installing';
   const isNew = context.id !== before?.context.id;
   const applied = isNew || phase !== before.phase ? [] : before.applied;
@@ -53,7 +59,9 @@ export function removeHostAndRotate(
   if (!host.leaving?.keepsSecrets)
     return sendRotationEvent(rest, { type: 'SECRETS_EXPOSED', id: rotationId });
   if (rotation?.phase !== 'installing') return rest;
-  // The host may have been the source of the new secret, which not all hosts have yet.
+  // The host leaves without a rotation of its own, but during the first phase of another. It may
+  // have generated that one's secret, which not all hosts have fetched yet. So the phase starts
+  // over under a new id, with a new secret.
   const context = { ...rotation.context, id: rotationId };
   return { ...rest, rotation: { ...rotation, context, applied: [] } };
 }

@@ -1,6 +1,10 @@
 /**
  * Takes a host with a coord or master through the phases of a rotation, hands the secrets to other
  * hosts, and records the progress of all (decision 80).
+ *
+ * A rotation has three phases: all hosts accept the new secret (installing), use it (switching),
+ * and refuse the old one (retiring). A step is one phase of one rotation. An agent-only host that
+ * is away is passed over, and is stale until it has caught up.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -131,6 +135,8 @@ export class Rotator {
     if (!isComplete) await applySecrets(await this.buildSecrets(registry, rotation));
     else if (this.local !== undefined) reporter.success('rotated', "the cluster's secrets and CAs");
     this.local = { step: getRotationStep(rotation), atMs: performance.now(), hostIds: new Set() };
+    // Our processes and NATS servers need a moment to pick up the new files. If we reported the
+    // step at once, other hosts could begin the next phase before that.
     if (!isComplete) await pause(SETTLE_MS);
   }
 
@@ -143,11 +149,14 @@ export class Rotator {
       const switched = switchSecret(secrets);
       return phase === 'switching' ? switched : retireSecret(switched);
     }
+    // No phase ends without every host that has a coord or master, so we have installed this secret
+    // before. The file has lost it since, for example by being replaced with an older copy.
     if (phase !== 'installing')
       throw new MesozooError(
         'WRONG_DATA_DIRECTORY',
         `secrets.json lacks the new secret: stop this host, and ${SECRETS_REMEDY}`,
       );
+    // The first host in the registry with a coord or master generates the secret for all.
     const [source] = listServers(registry);
     const next =
       source === undefined || source.id === this.getLocalId(registry)
@@ -165,7 +174,9 @@ export class Rotator {
     if (performance.now() < this.local!.atMs + AWAY_GRACE_MS) return [];
     if (pending.length === 0) return stale;
     const agents = await fetchAgents(this.deps.connection);
-    // Locking a host out must not cost it tasks that the master has not given up.
+    // A host that is passed over is locked out of NATS when the others switch. That must not cost
+    // it tasks that the master has not given up. So it counts as away only if the master has
+    // declared its agents unreachable, or they are absent and have no tasks.
     const away = pending.filter((host) =>
       filterAgentsOnHost(host, agents).every(
         (agent) => agent.state === 'unreachable' || (!isReachable(agent) && agent.attempts === 0),
