@@ -66,7 +66,7 @@ export interface FrameworkView {
 }
 export interface ClusterState {
   readonly cluster: string;
-  /** The minor release that was last finalized, such as `1.2`. */
+  /** The minor release that was last finalized, such as `1.3`. */
   readonly clusterVersion?: string;
   readonly leader: { readonly masterId: string; readonly epoch: number; readonly since: number };
   readonly agents: readonly AgentView[];
@@ -87,10 +87,11 @@ export interface ClusterState {
    */
   readonly imageWarnings?: readonly string[];
   /**
-   * Shared tables that are nearly full, and users who have nearly used up a share. These do not
-   * degrade the cluster's health either, or any user could halt an upgrade.
+   * Shared tables that are nearly full, users who have nearly used up a share, and configuration keys
+   * whose znodes a client has taken. These do not degrade the cluster's health either, or any user
+   * could halt an upgrade.
    */
-  readonly limitWarnings?: readonly string[];
+  readonly sharingWarnings?: readonly string[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

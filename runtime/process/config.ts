@@ -191,6 +191,12 @@ const schemas = {
       zookeeperAdminPort: port.optional(),
       zookeeperMetricsPort: port.optional(),
       zooCfg: z.string().min(1).optional(),
+      /** `required` closes the ZooKeeper port of every coord to clients without a login. */
+      zookeeperLogin: z.enum(['optional', 'required']).default('optional'),
+      /** The limit on the znodes of clients. The lowest that any coord was given applies. */
+      znodeDataMib: integer.min(1).optional(),
+      /** The coords that share this host's memory and disk, for the default of that limit. */
+      coordsPerHost: integer.min(1).default(1),
       /** These two options bootstrap a new cluster. Use them only for its first start. */
       bootstrapCluster: token.optional(),
       bootstrapMembers: z
@@ -340,7 +346,7 @@ const schemas = {
         .string()
         .regex(/^(\/.+|off)$/, 'the path of a socket, or off')
         .optional(),
-      /** Has no effect. Accepted so that a command line of release 1.2 still works. */
+      /** Has no effect. Options are stable, and units and scripts from release 1.2 may still pass it. */
       containerMounts: z.string().optional(),
       /**
        * `auto` enforces the limits that the host supports, `required` refuses to start unless it

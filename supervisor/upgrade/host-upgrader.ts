@@ -14,7 +14,7 @@ import { version } from '#runtime/process/version.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterObserver } from '../cluster/observer.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
-import { buildUpArguments, type Settings } from '../config/settings.ts';
+import { buildUpArguments, type Settings, splitSettings } from '../config/settings.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LocalHost } from '../hosts/local-host.ts';
@@ -181,8 +181,9 @@ export class HostUpgrader {
     // supervisor reports this failure, and does not carry out the same order again.
     data.write(OUTCOME_FILE, { orderId, error: 'the supervisor was stopped during its restart' });
     stopping.throwIfAborted();
-    return handOver(root, buildUpArguments(data, settings), {
-      settings,
+    return handOver(root, buildUpArguments(data), {
+      // The successor may be release 1.3. A later one reads the other settings from the disk.
+      settings: splitSettings(settings).known,
       orderId,
       timeoutMs,
       ...(root !== ownRoot && !isForced && { fallback: ownRoot }),

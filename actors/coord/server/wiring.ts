@@ -1,11 +1,11 @@
 /** Wiring: constructs the components of a coord and connects them. */
 
-import { isFeatureEnabled, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { computeMessageBytesMax } from '#protocol/nats/payload-sizes.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Operation } from '#protocol/znodes/operations.ts';
 import { expiryGraceMs, urgentReportAfterMs } from '../../core/session-margins.ts';
 import { toMetricFamily } from '../../shared/prometheus.ts';
+import { ClientAccess } from '../api/access/client-access.ts';
 import { NatsApi } from '../api/nats/nats-api.ts';
 import type { Quorum } from '../api/quorum.ts';
 import { toSummaryFamily } from '../api/zookeeper/admin/prometheus.ts';
@@ -45,7 +45,6 @@ import type { Components } from './components.ts';
 import { collectCoordMetrics, createProbes } from './monitoring.ts';
 import type { CoordOptions, CoordPorts } from './options.ts';
 import { formatZooCfgAddress, guessOwnAddress } from './own-address.ts';
-import { readClusterVersion } from './system-tree.ts';
 
 export interface WiringDeps {
   readonly ports: CoordPorts;
@@ -148,15 +147,8 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     clock,
     log: logger,
     paxos,
-    guessedAddress: zookeeper === undefined ? '' : guessOwnAddress(zookeeper),
-    zooCfgAddress: zookeeper && formatZooCfgAddress(zookeeper),
-    hasSources: () =>
-      memberSession.isOpen
-        ? isFeatureEnabled(
-            'addressSources',
-            readClusterVersion(tree(), options.initialClusterVersion ?? LATEST_CLUSTER_VERSION),
-          )
-        : undefined,
+    address:
+      zookeeper === undefined ? '' : (formatZooCfgAddress(zookeeper) ?? guessOwnAddress(zookeeper)),
     tree,
     send: (to, message) => peers.send(to, message),
     evictStalledMember: (silent) => peers.evictStalledMember(silent, member),
@@ -190,18 +182,32 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   );
   const pings = new PendingPings(reports);
   const scheduler = new WorkScheduler(clock, coordLimits.workSliceUs);
+  const access = new ClientAccess({
+    member,
+    state: tree,
+    systemDigest: options.systemDigest,
+    settings: options.access,
+    sessionsMax: coordLimits.sessions,
+  });
   const quorum: Quorum = {
     member,
+    access,
     scheduler,
     reportIntervalMs: timing.housekeepingMs,
     state: tree,
-    submit,
+    submit: (operation, done) => access.admit(operation, done, submit),
     submitInParts: (write, done) => {
       quiescence.unquiesce();
-      return outbox.submitInParts(write, done);
+      return access.admit(write, done, submitInParts);
     },
-    startSession: (session, body, done) => memberSession.startSession(session, body, done),
-    submitForMember: (body, identities, done) => memberSession.write(body, identities, done),
+    startSession: (session, body, holder, done) =>
+      access.admitSession(body, holder, done, (identities, onDone) =>
+        memberSession.startSession(session, body, identities, onDone),
+      ),
+    submitForMember: (body, identities, done) =>
+      access.admit({ body, identities }, done, (write, onDone) =>
+        memberSession.write(write.body, identities, onDone),
+      ),
     readIndex: (done) => {
       quiescence.unquiesce();
       readIndex.request(done);
@@ -286,6 +292,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   });
   const firstTag = Math.floor(random.next() * 2 ** 32);
   const outbox = new Outbox(member, runId, firstTag, messageBytesMax);
+  const submitInParts = outbox.submitInParts.bind(outbox);
   const inbox = new Inbox(messageBytesMax);
   const expiry: SessionExpiry = new SessionExpiry(
     2 * timing.heartbeatMs,
@@ -303,6 +310,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     outbox,
     digests,
     nats,
+    access,
     clientApis: gateway === undefined ? [nats] : [nats, gateway],
     inbox,
     groupCommit: new GroupCommit({ paxos, inbox, clock, coordLimits, timing }),

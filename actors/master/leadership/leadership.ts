@@ -2,6 +2,9 @@
  * One leadership of a master, from election to loss: recovers the state, then runs the scheduling
  * loop (`endTurn`). When it ends, all of its state is discarded, and its scope disconnects the
  * components from the ports and the session.
+ *
+ * The *kernel* is the set of those components. A *turn* is one pass of the actor over the inputs
+ * that have arrived. The *bundled* framework runs in this process, and has the tasks and services.
  */
 
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
@@ -202,16 +205,21 @@ export class Leadership implements ServingLeadership {
     kernel.executors.settle();
     kernel.frameworks.settle();
     this.bundled.beforeWrites();
+    // After a failover the bundled framework needs several turns to queue its requests again. We
+    // allocate nothing until it has, because the allocator would order only a part of the queue.
     let more = this.bundled.isCatchingUp();
     if (!more) {
       more = allocate(kernel, this.areOffersDue);
+      // Offers are made once per tick. If this turn ran out of time, the next one continues.
       this.areOffersDue &&= more;
     }
+    // The placements have changed tasks, and the framework's reactions belong in the same commit.
     this.bundled.beforeWrites();
     kernel.updates.acknowledgeReceived();
     closeUnbalancedAgents(kernel);
     const changes = kernel.skipped.adaptWrites(this.takeChanges());
     kernel.writes.send(this.submissions.addReceipts(changes, this.aclMigration.acl));
+    // Work has arrived while the next tick is scheduled at the slow rate, so we bring it forward.
     if (this.idleTick !== undefined && !this.isIdle()) this.scheduleTick();
     // Triggers another turn to continue the allocation or a sliced job.
     if (more || !kernel.slicer.isIdle) kernel.clock.after(0, () => undefined);
@@ -246,7 +254,7 @@ export class Leadership implements ServingLeadership {
         ...this.bundled.listImageWarnings(),
         ...listImageWarnings(this.kernel, this.kernel.frameworks.all()),
       ],
-      limitWarnings: this.listLimitWarnings(),
+      sharingWarnings: this.listSharingWarnings(),
       tasks: this.bundled.countByState(),
     };
   }
@@ -279,9 +287,9 @@ export class Leadership implements ServingLeadership {
     return [...this.listServerWarnings(), ...this.kernel.duplicates.warnings()];
   }
 
-  listLimitWarnings(): readonly string[] {
+  listSharingWarnings(): readonly string[] {
     return [
-      ...this.bundled.listLimitWarnings(),
+      ...this.bundled.listSharingWarnings(),
       ...this.kernel.frameworks.listWarnings(),
       ...this.kernel.secrets.listWarnings(),
     ];
@@ -292,7 +300,6 @@ export class Leadership implements ServingLeadership {
       ...this.kernel.skipped.warnings(),
       ...this.bundled.warnings(),
       ...this.missingRoutes.warnings(),
-      ...this.kernel.coords.warnings(),
       ...(this.kernel.options.describeOtherClusters?.() ?? []),
     ];
   }
@@ -348,7 +355,8 @@ export class Leadership implements ServingLeadership {
       const { chart, role, resources, stagedAtMs: fromMs } = launch;
       if (chart.outerState === 'ended') launch.framework.endedLaunches += 1;
       if (chart.isFinal) kernel.launches.remove(launch);
-      // The time of a promotion is not known here, and a loan must not count as allocated.
+      // A revocable launch starts on a loan of unused cpus, and may be promoted to an allocation
+      // later. We do not know here when that was, so the metrics leave out its past.
       else if (launch.allocations.length > 0 && launch.revocable === undefined)
         held.push({ role, resources, fromMs, toMs });
     });

@@ -16,7 +16,7 @@ export type Check =
   | 'callerPermission'
   /** The role is configured, if any role has a limit (decision 123). */
   | 'usableRole'
-  /** The owner may run images, and all agents know the container's parameters. */
+  /** The owner may run images. */
   | 'image'
   | 'priority'
   /** The task runs as its owner's account. */

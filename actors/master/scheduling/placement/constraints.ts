@@ -1,4 +1,10 @@
-/** Evaluates a request's placement constraints against an agent, regardless of free resources. */
+/**
+ * Evaluates a request's placement constraints against an agent, regardless of free resources.
+ *
+ * The master adds two kinds itself. `permission` keeps the image of an owner who may not use Docker
+ * to the agents that run as that owner's account. `prerequisite` avoids the agents that lack
+ * something that the task needs, such as a mounted directory; `equals` is its key.
+ */
 
 import { mayRunImage } from '#protocol/auth/image-permission.ts';
 import { type Constraint, compileMatcher, EVERYWHERE } from '#protocol/resources/constraints.ts';
@@ -95,6 +101,7 @@ export function countNear(
   near: ReadonlyMap<ResourcePool, number> & Pick<Spread, 'groups'>,
   { attribute, group }: SpreadRule,
 ): number {
+  // A group is the elements of one singleton array. Once one of them runs, the others may too.
   if (group !== undefined && near.groups?.has(group)) return 0;
   const value = getAttribute(agent, attribute);
   let count = 0;
