@@ -112,8 +112,8 @@ export class ProgressReporter {
   }
 
   private reportForcedKills({ name, lastEnds = [] }: ServiceStatus): void {
+    // `endedTasks` is undefined at the first poll, whose ends are older than this command.
     for (const { index, taskId, killedAfterSeconds } of lastEnds)
-      // `endedTasks` is undefined at the first poll, whose ends are older than this command.
       if (this.endedTasks?.has(taskId) === false)
         this.reportForcedKill(name, index, killedAfterSeconds);
     this.endedTasks = new Set(lastEnds.map(({ taskId }) => taskId));

@@ -53,7 +53,6 @@ function* checkVersions(data: DataDirectory): Verdicts {
   yield ok(`mesozoo ${version}, Node ${process.versions.node}, nats-server ${nats}`);
   findProgram('perl');
   const enrollment = readEnrollment(data);
-  // Only a host with a coord or master, in a cluster of several hosts, runs NATS with routes.
   if (!enrollment?.servers.length || enrollment.hostSecret !== undefined) return;
   // The running server may be older than the installed one.
   const running = findChildren(data).find(({ name }) => name === 'nats');

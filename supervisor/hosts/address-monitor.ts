@@ -152,12 +152,14 @@ export class AddressMonitor {
     this.applied = { address, ip, interfaces };
   }
 
+  /**
+   * Tells the registry our new address. A host with a coord or master calls its own join server. An
+   * agent-only host must call from the new address, or the join server refuses to list it.
+   */
   private async stateAddress(): Promise<void> {
     const { loadJoinClient, reporter, signal } = this.deps;
     const { local } = this;
     const { address, ip } = this.applied!;
-    // A host with a coord or master tells its own join server. An agent-only host must call from
-    // the new address, or the join server refuses to list it with that address.
     const route =
       local.hostSecret === undefined
         ? { server: { ...local, address: isLoopback(address) ? address : '127.0.0.1' } }

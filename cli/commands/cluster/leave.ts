@@ -88,7 +88,6 @@ async function decommissionThisHost(
   await assertNoOriginal({ data, enrollment, reporter: terminal }, joinClient);
   const reportProgress = onlyChanges(terminal.progress);
   let status = await joinClient.call('leave', { now });
-  // Only a host with a coord or master has the cluster's secrets, and it has no `hostSecret`.
   if (enrollment.hostSecret === undefined) terminal.progress(ROTATION_NOTICE);
   while (status.state !== 'left') {
     await pause(POLL_INTERVAL_MS);
