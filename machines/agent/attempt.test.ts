@@ -4,7 +4,14 @@ import { createActor, SimulatedClock, transition } from 'xstate';
 import { type AttemptEvent, attemptMachine } from './attempt.ts';
 
 const events = {
-  CHECKPOINTED: { type: 'CHECKPOINTED' },
+  QUEUED_IN_SERIES: { type: 'QUEUED_IN_SERIES' },
+  LAUNCH_SLOTS_TAKEN: { type: 'LAUNCH_SLOTS_TAKEN' },
+  HOST_READING_DUE: { type: 'HOST_READING_DUE' },
+  REGISTRATION_DUE: { type: 'REGISTRATION_DUE' },
+  GROUP_INCOMPLETE: { type: 'GROUP_INCOMPLETE' },
+  LAUNCH_ALLOWED: { type: 'LAUNCH_ALLOWED' },
+  FINALIZATION_BEGUN: { type: 'FINALIZATION_BEGUN' },
+  FINALIZED: { type: 'FINALIZED' },
   REFUSED: { type: 'REFUSED' },
   STARTED: { type: 'STARTED' },
   LAUNCH_FAILED: { type: 'LAUNCH_FAILED' },
@@ -12,21 +19,39 @@ const events = {
   ABANDONED: { type: 'ABANDONED', graceMs: 5000 },
   EXITED: { type: 'EXITED' },
   ACKNOWLEDGED: { type: 'ACKNOWLEDGED' },
-} satisfies Record<string, AttemptEvent>;
+} satisfies Record<AttemptEvent['type'], AttemptEvent>;
 type Name = keyof typeof events;
+
+const whileWaiting = {
+  QUEUED_IN_SERIES: 'waiting.forPredecessor',
+  LAUNCH_SLOTS_TAKEN: 'waiting.forLaunchSlot',
+  HOST_READING_DUE: 'waiting.forHostReading',
+  REGISTRATION_DUE: 'waiting.forRegistration',
+  GROUP_INCOMPLETE: 'waiting.forGroup',
+  LAUNCH_ALLOWED: 'launching',
+  REFUSED: 'ended',
+  EXITED: 'ended',
+  KILL_REQUESTED: 'ended',
+  ABANDONED: 'forgotten',
+};
+const atExit = { EXITED: 'ended', FINALIZATION_BEGUN: 'finalizing' };
+
+function toValue(path: string) {
+  const [outer, inner] = path.split('.');
+  return inner === undefined ? path : { [outer!]: inner };
+}
 
 /**
  * The target state of each event; events that are not listed are not handled. `graceMs` starts at
  * 3000.
  */
 const table: Record<string, Partial<Record<Name, string>>> = {
-  checkpointing: {
-    CHECKPOINTED: 'launching',
-    REFUSED: 'ended',
-    EXITED: 'ended',
-    KILL_REQUESTED: 'ended',
-    ABANDONED: 'forgotten',
-  },
+  'waiting.forCheckpoint': whileWaiting,
+  'waiting.forPredecessor': whileWaiting,
+  'waiting.forLaunchSlot': whileWaiting,
+  'waiting.forHostReading': whileWaiting,
+  'waiting.forRegistration': whileWaiting,
+  'waiting.forGroup': whileWaiting,
   launching: {
     STARTED: 'running',
     LAUNCH_FAILED: 'ended',
@@ -39,9 +64,10 @@ const table: Record<string, Partial<Record<Name, string>>> = {
     LAUNCH_FAILED: 'ended',
     ABANDONED: 'cancelling',
   },
-  running: { EXITED: 'ended', KILL_REQUESTED: 'terminating', ABANDONED: 'terminating' },
-  terminating: { EXITED: 'ended', ABANDONED: 'terminating' },
-  killing: { EXITED: 'ended', ABANDONED: 'killing' },
+  running: { ...atExit, KILL_REQUESTED: 'terminating', ABANDONED: 'terminating' },
+  terminating: { ...atExit, ABANDONED: 'terminating' },
+  killing: { ...atExit, ABANDONED: 'killing' },
+  finalizing: { FINALIZED: 'ended', KILL_REQUESTED: 'finalizing', ABANDONED: 'finalizing' },
   ended: { ACKNOWLEDGED: 'forgotten', ABANDONED: 'forgotten' },
   forgotten: {},
 };
@@ -50,16 +76,17 @@ const context = { attemptId: 'a.1', graceMs: 3000, abandoned: false };
 describe('an attempt', () => {
   for (const [state, targets] of Object.entries(table))
     it.each(Object.keys(events) as Name[])(`${state}: %s`, (name) => {
-      const before = attemptMachine.resolveState({ value: state as never, context });
+      const before = attemptMachine.resolveState({ value: toValue(state) as never, context });
       expect(before.can(events[name])).toBe(name in targets);
       const [after] = transition(attemptMachine, before, events[name]);
-      expect(after.value).toBe(targets[name] ?? state);
+      expect(after.value).toEqual(toValue(targets[name] ?? state));
     });
 
   it.each([
     ['running', 'EXITED'],
     ['cancelling', 'LAUNCH_FAILED'],
     ['killing', 'EXITED'],
+    ['finalizing', 'FINALIZED'],
   ] as const)('that is abandoned is forgotten without an update: %s, %s', (state, name) => {
     const before = attemptMachine.resolveState({
       value: state,
@@ -89,7 +116,7 @@ describe('an attempt', () => {
       }),
       { clock, input: { attemptId: 'a.1', graceMs: 3000 } },
     ).start();
-    actor.send({ type: 'CHECKPOINTED' });
+    actor.send({ type: 'LAUNCH_ALLOWED' });
     pass(clock, 600);
     actor.send({ type: 'STARTED' });
     pass(clock, 400);

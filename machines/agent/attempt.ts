@@ -1,7 +1,11 @@
 /**
  * The lifecycle of one attempt on its agent, from the checkpoint of the launch to the
  * acknowledgement of the terminal status update. After a restart the agent resumes in the state
- * that its journal implies.
+ * that its journal implies. No state's name is stored.
+ *
+ * A transition costs tens of microseconds, and an agent may run thousands of tasks a second. So an
+ * attempt is told of a wait, or of its finalization, only if it really has to wait: most go from
+ * `waiting.forCheckpoint` straight to `launching`, and from `running` straight to `ended`.
  */
 import { assign, setup } from 'xstate';
 
@@ -14,8 +18,14 @@ export interface AttemptContext {
 }
 
 export type AttemptEvent =
-  /** The launch is durable in the journal. */
-  | { readonly type: 'CHECKPOINTED' }
+  /** These five say why a checkpointed attempt cannot launch yet: see the states of `waiting`. */
+  | { readonly type: 'QUEUED_IN_SERIES' }
+  | { readonly type: 'LAUNCH_SLOTS_TAKEN' }
+  | { readonly type: 'HOST_READING_DUE' }
+  | { readonly type: 'REGISTRATION_DUE' }
+  | { readonly type: 'GROUP_INCOMPLETE' }
+  /** The launch is durable in the journal, and nothing else holds it back. */
+  | { readonly type: 'LAUNCH_ALLOWED' }
   /** The attempt will not run here: it does not fit, is invalid, or is unknown. */
   | { readonly type: 'REFUSED' }
   | { readonly type: 'STARTED' }
@@ -24,7 +34,11 @@ export type AttemptEvent =
   | { readonly type: 'KILL_REQUESTED'; readonly graceMs: number }
   /** Like KILL_REQUESTED, but no further status update is sent. */
   | { readonly type: 'ABANDONED'; readonly graceMs: number }
+  /** The process has exited, and its terminal status is known. */
   | { readonly type: 'EXITED' }
+  /** The process has exited, but its terminal status depends on work that has only begun. */
+  | { readonly type: 'FINALIZATION_BEGUN' }
+  | { readonly type: 'FINALIZED' }
   /** The master has committed the terminal update. */
   | { readonly type: 'ACKNOWLEDGED' };
 
@@ -70,11 +84,32 @@ export const attemptMachine = setup({
     graceMs: input.graceMs,
     abandoned: false,
   }),
-  initial: 'checkpointing',
+  initial: 'waiting',
   states: {
-    checkpointing: {
+    /** No executor knows of the attempt yet, so a kill ends it at once. */
+    waiting: {
+      initial: 'forCheckpoint',
+      states: {
+        /** The launch is being written to the journal. */
+        forCheckpoint: {},
+        /** It was sent in advance, and gets the resources of the attempt before it in its series. */
+        forPredecessor: {},
+        /** The agent is busy with as many launches as it makes at a time. */
+        forLaunchSlot: {},
+        /** A task has failed, and the agent checks its host before it starts another. */
+        forHostReading: {},
+        /** The agent was restarted or paused, and the master may have given the attempt up. */
+        forRegistration: {},
+        /** Another task of its group has not got this far, or its executor has not subscribed. */
+        forGroup: {},
+      },
       on: {
-        CHECKPOINTED: 'launching',
+        QUEUED_IN_SERIES: '.forPredecessor',
+        LAUNCH_SLOTS_TAKEN: '.forLaunchSlot',
+        HOST_READING_DUE: '.forHostReading',
+        REGISTRATION_DUE: '.forRegistration',
+        GROUP_INCOMPLETE: '.forGroup',
+        LAUNCH_ALLOWED: 'launching',
         REFUSED: 'ended',
         // An instant executor finishes without a launch.
         EXITED: 'ended',
@@ -82,6 +117,7 @@ export const attemptMachine = setup({
         ABANDONED: { target: 'ended', actions: 'markAbandoned' },
       },
     },
+    /** The agent fetches the inputs, prepares the volumes and starts the process. */
     launching: {
       entry: 'launch',
       after: { slowLaunch: { actions: 'reportStarting' } },
@@ -105,6 +141,7 @@ export const attemptMachine = setup({
       entry: 'reportRunning',
       on: {
         EXITED: 'ended',
+        FINALIZATION_BEGUN: 'finalizing',
         KILL_REQUESTED: { target: 'terminating', actions: 'setGrace' },
         ABANDONED: { target: 'terminating', actions: ['setGrace', 'markAbandoned'] },
       },
@@ -114,6 +151,7 @@ export const attemptMachine = setup({
       after: { killGrace: 'killing' },
       on: {
         EXITED: 'ended',
+        FINALIZATION_BEGUN: 'finalizing',
         KILL_REQUESTED: [
           { guard: 'shortensGrace', target: 'terminating', reenter: true, actions: 'setGrace' },
           {},
@@ -124,7 +162,23 @@ export const attemptMachine = setup({
     killing: {
       entry: 'forceKill',
       after: { forceKillAgain: { target: 'killing', reenter: true } },
-      on: { EXITED: 'ended', KILL_REQUESTED: {}, ABANDONED: { actions: 'markAbandoned' } },
+      on: {
+        EXITED: 'ended',
+        FINALIZATION_BEGUN: 'finalizing',
+        KILL_REQUESTED: {},
+        ABANDONED: { actions: 'markAbandoned' },
+      },
+    },
+    /**
+     * The process has exited. The agent stores its output and artifacts, or checks whether the host
+     * caused its failure. A kill cancels the transfer and is reported, but has nothing to signal.
+     */
+    finalizing: {
+      on: {
+        FINALIZED: 'ended',
+        KILL_REQUESTED: { actions: 'reportKilling' },
+        ABANDONED: { actions: 'markAbandoned' },
+      },
     },
     ended: {
       entry: 'reportEnd',

@@ -41,14 +41,23 @@ export const attemptCharts: readonly Chart[] = [
     purpose:
       'One attempt of a task on its agent, from the checkpoint of its launch to the acknowledgement of its last status update.',
     events: {
-      CHECKPOINTED: 'the launch has been written to disk',
+      QUEUED_IN_SERIES: 'the attempt was sent in advance, and follows another in its series',
+      LAUNCH_SLOTS_TAKEN: 'the agent is busy with as many launches as it makes at a time',
+      HOST_READING_DUE: 'a task has failed, and the agent has not checked its host since',
+      REGISTRATION_DUE: 'the agent was restarted or paused, and must hear from the master first',
+      GROUP_INCOMPLETE:
+        'the attempt starts only with the rest of its group, and after its executor',
+      LAUNCH_ALLOWED: 'the launch has been written to disk, and nothing else holds it back',
       REFUSED: 'the agent rejects the attempt: it does not fit, or it is unknown',
       STARTED: 'the attempt’s process is running',
       LAUNCH_FAILED: 'the process could not be started',
       KILL_REQUESTED: 'the master, the task’s deadline or the agent’s shutdown requires a kill',
       ABANDONED:
         'the master has given up on this attempt; it is killed without further status updates',
-      EXITED: 'the process has exited',
+      EXITED: 'the process has exited, and its last status is known',
+      FINALIZATION_BEGUN:
+        'the process has exited, and the agent stores its results or checks the host',
+      FINALIZED: 'that work is done, and the last status is known',
       ACKNOWLEDGED: 'the master has committed the last status update',
     },
     samples: {

@@ -75,7 +75,7 @@ it("shows every actor, a task's whole lifecycle, and a master failover", async (
     expect.arrayContaining(['LAUNCHED active.staging', 'ATTEMPT_FINISHED finished']),
   );
   expect(listTransitions('attempt').slice(0, 3)).toEqual([
-    'CHECKPOINTED launching',
+    'LAUNCH_ALLOWED launching',
     'STARTED running',
     'EXITED ended',
   ]);

@@ -79,14 +79,14 @@ test('targetless, reentering and eventless transitions', () => {
   const { attemptId, graceMs } = { attemptId: 'x.1', graceMs: 1000 };
   expect(
     explained(attemptMachine, { attemptId, graceMs }, [
-      { type: 'CHECKPOINTED' },
+      { type: 'LAUNCH_ALLOWED' },
       { type: 'STARTED' },
       { type: 'KILL_REQUESTED', graceMs },
       { type: 'ABANDONED', graceMs },
       { type: 'EXITED' },
     ]),
   ).toEqual([
-    'checkpointing: CHECKPOINTED → launching',
+    'waiting: LAUNCH_ALLOWED → launching',
     'launching: STARTED → running',
     'running: KILL_REQUESTED / setGrace → terminating',
     'terminating: ABANDONED / markAbandoned → ',

@@ -24,7 +24,7 @@ export function smallCluster(cluster: FakeCluster): void {
     'task.import-3fd0',
     ...['DEPENDENCIES_FINISHED', 'LAUNCHED', 'ATTEMPT_RUNNING', 'AGENT_UNREACHABLE'],
   );
-  cluster.start('attempt.hello-7c1f.1', 'CHECKPOINTED', 'STARTED');
+  cluster.start('attempt.hello-7c1f.1', 'LAUNCH_ALLOWED', 'STARTED');
 }
 
 /**

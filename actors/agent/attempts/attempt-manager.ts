@@ -148,6 +148,8 @@ export class AttemptManager implements AttemptLookup {
 
   launch(message: MasterMessages['launch']): void {
     const { attemptId, info, executor, origin, revocable, prerequisites } = message;
+    // The master repeats a launch until it gets an update, so ours may have been lost. If it has
+    // promoted a revocable attempt meanwhile, the repeated launch lacks `revocable`.
     if (this.attempts.has(attemptId)) {
       if (!revocable) this.promote(attemptId);
       this.deps.updates.resend(attemptId);
@@ -177,6 +179,7 @@ export class AttemptManager implements AttemptLookup {
       },
       message,
     );
+    // An attempt in a series is sent before its resources are free: see series-manager.ts.
     const mustWait = parsed.series !== undefined;
     const rejection = this.checkLaunch(decorated, mustWait) ?? this.hooks.checkLaunch(message);
     if (!rejection && !revocable && this.revocable.makeRoomFor(message, decorated)) return;
@@ -187,6 +190,7 @@ export class AttemptManager implements AttemptLookup {
       return;
     }
     if (mustWait) {
+      // Recovery compares the boot id, to learn whether this attempt can have run unrecorded.
       const waiting = { ...task, bootId: this.deps.uptime?.().bootId };
       const attempt = this.admit(attemptId, waiting);
       this.deps.journal.add({ kind: 'launch', task: waiting }, () => this.series.enqueue(attempt));
@@ -195,6 +199,8 @@ export class AttemptManager implements AttemptLookup {
     const attempt = this.admit(attemptId, task);
     this.allocate(attempt);
     const record = { kind: 'launch', task } as const;
+    // A process starts only after its launch is on disk, or a restarted agent would not know it.
+    // An instant executor leaves nothing behind, and so need not wait for the disk.
     if (this.runner.isInstant(task.executor)) {
       this.deps.journal.add(record);
       this.runner.begin(attempt);
@@ -268,7 +274,6 @@ export class AttemptManager implements AttemptLookup {
       admit: (attemptId, task, state) => this.admit(attemptId, task, state),
       allocate: (attempt) => this.allocate(attempt),
       report: (attempt, status) => this.report(attempt, status),
-      deferLaunch: (attemptId) => this.launchQueue.defer(this.attempts.get(attemptId)!),
       series: this.series,
       bootId: this.deps.uptime?.().bootId,
     });
@@ -281,7 +286,7 @@ export class AttemptManager implements AttemptLookup {
    */
   resume(): void {
     this.revocable.dropWaiting();
-    if (!this.leaving) this.launchQueue.resume();
+    if (!this.leaving) this.launchQueue.resume(this.attempts.values());
   }
 
   /** Rejects all further launches, because the agent is shutting down. */
@@ -486,13 +491,17 @@ export class AttemptManager implements AttemptLookup {
       before === undefined || !isFinal(before),
       `attempt ${attemptId} has ended as ${before}, and cannot become ${status.state}`,
     );
+    // The tasks of a series are so short that a disk write and a message for each update would cost
+    // more than they do. Their updates may therefore be held back and sent together (decision 66).
     const isPrefetched = attempt.task?.info.series !== undefined;
     const isStart = !isFinal(status.state);
     const canDefer =
       attempt.stopping === undefined &&
       (this.series.hasSuccessors(attempt) || (isPrefetched && isStart));
     this.deps.updates.create(attemptId, attempt.checks?.withResults(status) ?? status, canDefer);
-    // After a host crash, recovery would run the first attempt of a series again.
+    // The first attempt of a series was launched like any other task, so recovery starts it if the
+    // journal does not say that it has started. After a crash of the host it would then run twice.
+    // Waiting for the journal, even with nothing to do afterwards, writes its start in this turn.
     if (canDefer && isStart && !isPrefetched) this.deps.journal.whenSaved(() => undefined);
   }
 

@@ -33,6 +33,8 @@ import {
   getInstance,
   getKillGraceMs,
   isRevocable,
+  isUnderWay,
+  isWaiting,
   toTerminalStatus,
   withForcedKill,
 } from '../model/attempt.ts';
@@ -170,10 +172,10 @@ export class AttemptRunner implements AttemptControl {
     if (!executor.instant) {
       // Entering `launching` (machines/agent/attempt.ts) calls `launch` below.
       if (!this.hooks.groups.defersLaunch(attempt))
-        attempt.lifecycle.trySend({ type: 'CHECKPOINTED' });
+        attempt.lifecycle.trySend({ type: 'LAUNCH_ALLOWED' });
       return;
     }
-    if (!attempt.lifecycle.matches('checkpointing')) return;
+    if (!isWaiting(attempt)) return;
     attempt.end = toTerminalStatus(executor.run(attempt.task!), undefined);
     attempt.lifecycle.send({ type: 'EXITED' });
   }
@@ -281,9 +283,11 @@ export class AttemptRunner implements AttemptControl {
   }
 
   private onExited(attempt: Attempt, end: ProcessEnd, reported?: Status): void {
+    const { lifecycle } = attempt;
     attempt.checks?.stop();
     const written = this.deps.files?.rotation.ended(attempt.attemptId);
     const { failsOnOom } = attempt.task!.info.command!;
+    // A function, because a kill that arrives while the results are stored changes the status.
     const statusNow = () => {
       if (reported !== undefined) return reported;
       const status = toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom);
@@ -298,11 +302,13 @@ export class AttemptRunner implements AttemptControl {
         attempt.task!.info.command!.keepsReport &&
         this.getProcessExecutor(attempt).readReport?.(attempt.attemptId);
       if (report) attempt.end = { ...attempt.end, ...report };
-      attempt.lifecycle.send({ type: 'EXITED' });
+      lifecycle.send({ type: lifecycle.matches('finalizing') ? 'FINALIZED' : 'EXITED' });
     };
     storeResults(this.deps.files, attempt, statusNow, (status) =>
       checkHostAfterFailure(this.deps, attempt, this.getAgeMs(attempt), status, finish),
     );
+    // Most attempts have nothing to store and no failure to explain, and have ended by now.
+    if (attempt.end === undefined) lifecycle.send({ type: 'FINALIZATION_BEGUN' });
   }
 
   // ── Stopping ───────────────────────────────────────────────────────────────────────────
@@ -316,6 +322,7 @@ export class AttemptRunner implements AttemptControl {
   ): void {
     if (attempt.stopping === undefined)
       this.checkpointStopping(attempt, { cause, graceMs, ...(verdict && { verdict }) });
+    // An eviction had left the attempt some time. That ends now, also for a restarted agent.
     else if (attempt.stopping.atAgeMs !== undefined)
       this.checkpointStopping(attempt, { cause: attempt.stopping.cause, graceMs });
     // The chart ignores this if the attempt is already being killed with a grace period at least as
@@ -325,7 +332,7 @@ export class AttemptRunner implements AttemptControl {
 
   /** Warns the attempt, and stops it `warningMs` later. Until then it runs, but any exit is a kill. */
   evict(attempt: Attempt, graceMs: number, warningMs: number): void {
-    if (!attempt.lifecycle.matches('running') || attempt.task!.executor === 'custom')
+    if (!isUnderWay(attempt) || attempt.task!.executor === 'custom')
       this.stop(attempt, 'requested', graceMs);
     else if (attempt.stopping === undefined) {
       const atAgeMs = this.getAgeMs(attempt) + warningMs;
@@ -350,6 +357,7 @@ export class AttemptRunner implements AttemptControl {
     if (signal === 'SIGTERM' && this.hooks.custom.shutDown(attempt)) return;
     const { handle } = attempt.started;
     const executor = this.getProcessExecutor(attempt);
+    // Who gets the first signal depends on the kind of task; SIGKILL always goes to all processes.
     const { terminatesCommandOnly, killSignal } = attempt.task?.info.command ?? {};
     const isInstance = getInstance(attempt) !== undefined;
     if (signal === 'SIGKILL') {
@@ -384,6 +392,10 @@ export class AttemptRunner implements AttemptControl {
     });
   }
 
+  /**
+   * The chart has moved on while the reason was being written, and `signal` has sent nothing. So we
+   * now do what its state asks for. An attempt that is still `running` was evicted, and has time left.
+   */
   private onStoppingSaved(attempt: Attempt): void {
     if (attempt.lifecycle.matches('terminating')) this.signal(attempt, 'SIGTERM');
     else if (attempt.lifecycle.matches('killing')) this.signal(attempt, 'SIGKILL');

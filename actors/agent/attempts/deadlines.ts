@@ -48,7 +48,9 @@ export class Deadlines {
       return;
     }
     const beforeMs = warning.before.nanoseconds / 1e6;
-    // At the very start, the task has not installed its handler yet.
+    // A task may ask to be warned 60 s before a limit of 30 s. A signal at its very start would kill
+    // it, because it has not installed its handler yet, so we warn at half time. An evicted attempt
+    // is warned at once.
     const dueMs = beforeMs < limitMs ? limitMs - beforeMs : limitMs / 2;
     this.at(attempt, startMs + (evictionMs === undefined ? dueMs : 0), () => {
       awaitEnd();

@@ -1,6 +1,6 @@
 /** The checkpointed attempts that wait to be launched. Every start of a process passes through here. */
 import type { Logger } from '../../ports/actor.ts';
-import type { Attempt } from '../model/attempt.ts';
+import { type Attempt, enterWait, isWaiting, type Wait } from '../model/attempt.ts';
 import type { Verdict } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 import type { AttemptRunner } from './attempt-runner.ts';
@@ -24,9 +24,8 @@ export interface LaunchQueueDeps {
 export class LaunchQueue {
   private readonly deps: LaunchQueueDeps;
   private readonly runner: AttemptRunner;
+  /** The order of the launches. An attempt that is killed stays here until its turn comes. */
   private readonly queued: Attempt[] = [];
-  /** Not started before a restart or a pause of the agent. */
-  private readonly deferred = new Set<Attempt>();
 
   constructor(deps: LaunchQueueDeps, runner: AttemptRunner) {
     this.deps = deps;
@@ -35,32 +34,46 @@ export class LaunchQueue {
 
   add(attempt: Attempt): void {
     this.queued.push(attempt);
-    this.advance();
+    const wait = this.advance();
+    if (wait !== undefined) enterWait(attempt, wait);
   }
 
-  /** Holds the attempt until `resume`. */
-  defer(attempt: Attempt): void {
-    this.deferred.add(attempt);
-  }
-
-  /** Queues the deferred attempts for the next `advance`. */
-  resume(): void {
-    for (const { attemptId } of this.deferred)
+  /** Puts those of `attempts` that waited for the registration first in the next `advance`. */
+  resume(attempts: Iterable<Attempt>): void {
+    const deferred = [...attempts].filter(
+      (attempt) => isWaiting(attempt, 'waiting.forRegistration') && !this.queued.includes(attempt),
+    );
+    for (const { attemptId } of deferred)
       this.deps.log.info('resuming deferred launch', { attemptId });
-    this.queued.unshift(...this.deferred);
-    this.deferred.clear();
+    this.queued.unshift(...deferred);
   }
 
-  /** Checks each attempt again: the agent may have been paused meanwhile, or its host have failed. */
-  advance(): void {
-    while (this.queued.length > 0 && this.runner.launching() < LAUNCHING_MAX) {
-      if (this.deps.awaitsReading()) return;
+  /**
+   * Launches as many attempts as it may, and returns what the others wait for. It checks each
+   * attempt again: the agent may have been paused meanwhile, or its host have failed.
+   */
+  advance(): Wait | undefined {
+    while (this.queued.length > 0) {
+      if (this.runner.launching() >= LAUNCHING_MAX) return this.holdAll('waiting.forLaunchSlot');
+      if (this.deps.awaitsReading()) return this.holdAll('waiting.forHostReading');
       const attempt = this.queued.shift()!;
-      if (!attempt.lifecycle.matches('checkpointing')) continue;
+      if (!isWaiting(attempt)) continue;
       const rejection = this.deps.checkHealth(attempt.task!);
       if (rejection !== undefined) this.runner.stop(attempt, 'failed', 0, rejection);
       else if (this.deps.mayLaunch()) this.runner.begin(attempt);
-      else this.defer(attempt);
+      else enterWait(attempt, 'waiting.forRegistration');
     }
+    return undefined;
+  }
+
+  /**
+   * This runs in every turn while the queue is blocked, and the queue may be long. All its attempts
+   * wait for the same thing, so the first one shows whether their charts know the reason already.
+   */
+  private holdAll(wait: Wait): Wait {
+    const first = this.queued.find((attempt) => isWaiting(attempt));
+    if (first !== undefined && !isWaiting(first, wait))
+      for (const attempt of this.queued) enterWait(attempt, wait);
+    return wait;
   }
 }

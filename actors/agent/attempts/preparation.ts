@@ -39,6 +39,11 @@ export class Preparation {
     this.onEnded = undefined;
   }
 
+  /**
+   * A launch can fail through its own fault or through this host's, for example if a file system is
+   * not mounted here. Only the second kind may be tried elsewhere without counting as a failure. So
+   * unless the cause is known already, we probe the prerequisites before we report anything.
+   */
   onFailed(failure: LaunchFailure): void {
     const { task, deps } = this;
     this.hasFailed = true;
@@ -56,6 +61,7 @@ export class Preparation {
   giveUp(rejection = rejectedAtShutdown): void {
     if (this.task.prerequisites === undefined) return;
     this.rejection = rejection;
+    // A failed launch waits only for its probe. Any other is asked to fail, and `onFailed` ends it.
     if (this.hasFailed) this.end(rejection);
     else this.deps.processes.abandon?.(this.task.attemptId, true);
   }
@@ -92,6 +98,7 @@ export function probePrerequisites(
   if (remaining === 0) done();
   for (const one of prerequisites)
     processes.probeDirectory({ ...one, account: info.command!.user }, ({ obstacle }) => {
+      // An earlier probe has found an obstacle, and `done` has been called.
       if (remaining === 0) return;
       remaining = obstacle === undefined ? remaining - 1 : 0;
       if (remaining === 0) done(obstacle);

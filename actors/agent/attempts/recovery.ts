@@ -6,7 +6,7 @@
 import type { AttemptReport } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { type CheckpointedAttempt, hasEnded, pickStopping } from '../checkpoint/records.ts';
-import { type Attempt, isRevocable } from '../model/attempt.ts';
+import { type Attempt, enterWait, isRevocable } from '../model/attempt.ts';
 import { lostBeforeReport } from '../model/launch-rejections.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
@@ -25,8 +25,6 @@ export interface RecoveryDeps {
   allocate(attempt: Attempt): void;
   /** Creates a status update. */
   report(attempt: Attempt, status: Status): void;
-  /** Holds the launch until the agent has registered, because the master may have abandoned it. */
-  deferLaunch(attemptId: AttemptId): void;
 }
 
 export function recoverAttempts(
@@ -77,11 +75,18 @@ function recoverLive(
     if (lastUpdate === undefined || lastUpdate.state === 'TASK_STARTING')
       deps.report(attempt, deps.runner.getRunningStatus(attempt));
   } else if (stopping === undefined && isInSeries) {
+    // It was waiting in a series, and goes back to the master. Starts in a series are checkpointed
+    // late. Within the same boot `findStarted` would have found one, so the attempt never ran. A
+    // reboot may have lost that evidence, and we must report that it may have run.
     const verdict = task.bootId === deps.bootId ? returnedFromSeries : lostInSeries;
     deps.runner.stop(attempt, 'failed', 0, verdict);
   } else if (stopping === undefined) {
-    deps.deferLaunch(attemptId);
+    // The master may have given the attempt up while we were away, and launched its task elsewhere.
+    // It says so when we register.
+    enterWait(attempt, 'waiting.forRegistration');
   }
+  // A stop that was under way begins again. But an evicted attempt (`atAgeMs`) keeps the rest of its
+  // time, for which `watch` has set the timer.
   if (stopping === undefined || (started !== undefined && stopping.atAgeMs !== undefined)) return;
   const { cause, graceMs } = stopping;
   attempt.lifecycle.send({ type: cause === 'abandoned' ? 'ABANDONED' : 'KILL_REQUESTED', graceMs });

@@ -1,11 +1,12 @@
 /**
- * Runs the attempts of each series one after another (decision 66). The master holds one allocation
+ * A series is a run of short tasks that the master sends in advance, so that the next one starts
+ * without a round trip (decision 66). This class runs its attempts one after another. The master holds one allocation
  * for a series until all its attempts have ended, so only one of them has resources at a time.
  */
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
-import { type Attempt, isLive } from '../model/attempt.ts';
+import { type Attempt, enterWait, isLive } from '../model/attempt.ts';
 import { insufficientResources } from '../model/launch-rejections.ts';
 import type { Verdict } from '../model/status.ts';
 
@@ -36,6 +37,7 @@ export interface SeriesManagerDeps {
 interface Series {
   /** The attempt that has the resources, or had them last. */
   current: Attempt | undefined;
+  /** In the order in which they run. One that was killed stays here until its turn comes. */
   readonly waiting: Set<Attempt>;
   timer?: Timer | undefined;
 }
@@ -59,6 +61,7 @@ export class SeriesManager {
   enqueue(attempt: Attempt): void {
     const series = this.getOrCreate(getSeriesId(attempt));
     series.waiting.add(attempt);
+    enterWait(attempt, 'waiting.forPredecessor');
     series.timer ??= this.watch(series, 1);
   }
 
@@ -103,7 +106,11 @@ export class SeriesManager {
     return series;
   }
 
-  /** Returns the waiting attempts at the last check, or once one attempt has run between two. */
+  /**
+   * The master expected these tasks to be short. If one is not, those behind it would wait here while
+   * other agents are idle. So we give them back to the master when one attempt has run from one check
+   * to the next, and at the last check in any case.
+   */
   private watch(series: Series, check: number): Timer {
     const { current } = series;
     return this.deps.clock.after(limits.seriesWaitMs / CHECKS, () => {

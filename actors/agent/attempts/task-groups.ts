@@ -7,7 +7,7 @@
  */
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { CustomExecutors } from '../executors/custom/custom-executors.ts';
-import { type Attempt, getKillGraceMs, isLive } from '../model/attempt.ts';
+import { type Attempt, enterWait, getKillGraceMs, isLive, isWaiting } from '../model/attempt.ts';
 import type { Verdict } from '../model/status.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
 import type { AttemptManager } from './attempt-manager.ts';
@@ -23,8 +23,10 @@ export class TaskGroups {
   private readonly groupVerdicts = new WeakSet<Verdict>();
   private readonly deps: TaskGroupsDeps;
   private readonly members = new Set<Attempt>();
-  /** Checkpointed members whose launch is held back. */
-  private readonly waiting = new WeakSet<Attempt>();
+  /**
+   * The members whose group was found complete. They pass through the launch queue a second time,
+   * where they may wait again, but not for the group.
+   */
   private readonly released = new WeakSet<Attempt>();
   private hasChanged = false;
 
@@ -47,7 +49,7 @@ export class TaskGroups {
    */
   defersLaunch(attempt: Attempt): boolean {
     if (!this.members.has(attempt) || this.released.has(attempt)) return false;
-    this.waiting.add(attempt);
+    enterWait(attempt, 'waiting.forGroup');
     this.changed();
     return true;
   }
@@ -57,6 +59,7 @@ export class TaskGroups {
    * are checkpointed together.
    */
   endTurn(): void {
+    // Stopping a member that has not started ends it at once, which is another change.
     while (this.hasChanged) {
       this.hasChanged = false;
       for (const attempt of this.members) this.reconcile(attempt);
@@ -72,7 +75,7 @@ export class TaskGroups {
     const verdict = this.findKillReason(attempt);
     if (verdict !== undefined)
       attempts.runner.stop(attempt, 'failed', getKillGraceMs(attempt), verdict);
-    else if (this.waiting.has(attempt) && !this.released.has(attempt) && this.mayStart(attempt)) {
+    else if (isWaiting(attempt, 'waiting.forGroup') && this.mayStart(attempt)) {
       this.released.add(attempt);
       attempts.enqueueLaunch(attempt);
     }
@@ -83,8 +86,9 @@ export class TaskGroups {
     const { executor, isCustom, group = [] } = task!.membership!;
     const isReady = (attemptId: AttemptId) => {
       const other = attempts.get(attemptId);
+      // Each member has its own launch message. An unknown one is yet to come, or has come and gone.
       if (other === undefined) return attempts.hasTombstone(attemptId);
-      return this.waiting.has(other) || !other.lifecycle.matches('checkpointing');
+      return !isWaiting(other) || isWaiting(other, 'waiting.forGroup') || this.released.has(other);
     };
     return (!isCustom || custom.isSubscribed(executor)) && group.every(isReady);
   }

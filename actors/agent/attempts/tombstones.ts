@@ -1,7 +1,8 @@
 /**
  * Tombstones: the ids of attempts that are completed and acknowledged, or were abandoned before
- * their launch arrived. A launch for one of them is rejected. Only the newest are kept,
- * more in memory than on disk.
+ * their launch arrived. A launch for one of them is rejected. Without that, a launch that was
+ * delayed or repeated would run an attempt that we have forgotten a second time. Only the newest
+ * are kept, more in memory than on disk.
  */
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { Journal } from '../checkpoint/journal.ts';

@@ -13,7 +13,7 @@ import {
 } from '#protocol/services/stop-policy.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { HostShutdown, StoppingInstance } from '../../ports/host-shutdown.ts';
-import { type Attempt, getInstance, getKillGraceMs, isLive } from '../model/attempt.ts';
+import { type Attempt, getInstance, getKillGraceMs, isLive, isUnderWay } from '../model/attempt.ts';
 import type { Registration } from './registration.ts';
 
 const POLL_MS = 200;
@@ -171,9 +171,12 @@ export class InstanceStopper {
   }
 
   private listLive(): Entry[] {
-    return this.entries.filter(
-      ({ attempt }) => isLive(attempt) && !attempt.lifecycle.matches('killing'),
-    );
+    return this.entries.filter(({ attempt }) => {
+      const { lifecycle } = attempt;
+      // The process has exited. The attempt needs us only if its transfer is yet to be cancelled.
+      if (lifecycle.matches('finalizing')) return isUnderWay(attempt);
+      return isLive(attempt) && !lifecycle.matches('killing');
+    });
   }
 }
 

@@ -6,7 +6,13 @@
 
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
-import { type Attempt, getInstance, getKillGraceMs } from '../model/attempt.ts';
+import {
+  type Attempt,
+  getInstance,
+  getKillGraceMs,
+  isUnderWay,
+  isWaiting,
+} from '../model/attempt.ts';
 import type { AgentTiming, TasksAtStop } from '../model/options.ts';
 import type { Verdict } from '../model/status.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
@@ -70,7 +76,7 @@ export class Shutdown {
     const instances: Attempt[] = [];
     for (const attempt of live) {
       // An attempt that has not begun to launch is always released, so that it can run elsewhere.
-      const hasBegun = !attempt.lifecycle.matches('checkpointing');
+      const hasBegun = !isWaiting(attempt);
       if (hasBegun && this.tasks === 'keep') continue;
       if (hasBegun && getInstance(attempt) !== undefined) instances.push(attempt);
       else this.stop(attempt, Math.min(timing.stopGraceMaxMs, getKillGraceMs(attempt)));
@@ -88,8 +94,8 @@ export class Shutdown {
 
   endTurn(): void {
     const { attempts, updates, clock, timing } = this.deps;
-    for (const { lifecycle } of attempts.live())
-      if (this.tasks !== 'keep' || !lifecycle.matches('running')) return;
+    for (const attempt of attempts.live())
+      if (this.tasks !== 'keep' || !isUnderWay(attempt)) return;
     if (updates.openCount === 0) this.finish('all updates are acknowledged');
     else if (!this.awaitsAcknowledgement) {
       this.awaitsAcknowledgement = true;
@@ -111,7 +117,7 @@ export class Shutdown {
   }
 
   private stop(attempt: Attempt, graceMs: number): void {
-    const verdict = attempt.lifecycle.matches('checkpointing') ? undefined : requeued;
+    const verdict = isWaiting(attempt) ? undefined : requeued;
     this.deps.attempts.runner.stop(attempt, 'agentShutdown', graceMs, verdict);
   }
 

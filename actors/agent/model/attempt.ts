@@ -1,4 +1,9 @@
-/** The in-memory record of one attempt. Its statechart (`lifecycle`) alone holds its state. */
+/**
+ * The in-memory record of one attempt. Its statechart (`lifecycle`) says where the attempt is in its
+ * life, and what it waits for. The other fields are facts that the chart's actions need, such as the
+ * process and the reason for a stop. One of them runs ahead of the chart: an evicted attempt has
+ * `stopping` while it is still `running`, until the time that it was given is over.
+ */
 
 import type { attemptMachine } from '#machines/agent/attempt.ts';
 import type { MasterMessages } from '#protocol/agents/messages.ts';
@@ -78,6 +83,33 @@ export interface Attempt {
 
 export function isLive(attempt: Attempt): boolean {
   return !attempt.lifecycle.matches('ended') && !attempt.lifecycle.isDone();
+}
+
+/** The chart's event for each reason why a checkpointed attempt cannot launch yet. */
+const WAIT_EVENTS = {
+  'waiting.forPredecessor': 'QUEUED_IN_SERIES',
+  'waiting.forLaunchSlot': 'LAUNCH_SLOTS_TAKEN',
+  'waiting.forHostReading': 'HOST_READING_DUE',
+  'waiting.forRegistration': 'REGISTRATION_DUE',
+  'waiting.forGroup': 'GROUP_INCOMPLETE',
+} as const;
+export type Wait = keyof typeof WAIT_EVENTS;
+
+/** Whether the attempt has neither begun to launch nor ended, and is in `wait` if that is given. */
+export function isWaiting({ lifecycle }: Attempt, wait?: Wait): boolean {
+  return lifecycle.matches(wait ?? 'waiting');
+}
+
+/** Does nothing if the attempt is in this wait already, or has been killed meanwhile. */
+export function enterWait(attempt: Attempt, wait: Wait): void {
+  if (isWaiting(attempt) && !isWaiting(attempt, wait))
+    attempt.lifecycle.send({ type: WAIT_EVENTS[wait] });
+}
+
+/** Whether the attempt has started and not ended, and no kill has begun. An eviction may be due. */
+export function isUnderWay({ lifecycle, stopping }: Attempt): boolean {
+  if (!lifecycle.matches('finalizing')) return lifecycle.matches('running');
+  return stopping === undefined || stopping.atAgeMs !== undefined;
 }
 
 export function isRevocable({ task, isPromoted }: Attempt): boolean {
