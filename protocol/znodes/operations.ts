@@ -76,7 +76,8 @@ export type ZnodeOperation =
     }
   | {
       readonly kind: 'delete';
-      readonly path: string /** -1 matches any version. */;
+      readonly path: string;
+      /** -1 matches any version. */
       readonly version: number;
     }
   | {
@@ -84,6 +85,7 @@ export type ZnodeOperation =
       readonly path: string;
       /** As for `create`. */
       readonly data: Uint8Array | null;
+      /** As for `delete`. */
       readonly version: number;
       /** As for `create`. */
       readonly enforceQuota?: boolean;
@@ -161,7 +163,7 @@ export type SessionOperation =
 
 /**
  * A piece of an encoded write that exceeds the limits of one operation. Each piece takes a write
- * number, and the last one executes the write. Needs the feature `largeRequests`.
+ * number, and the last one executes the write.
  */
 export interface WritePart {
   readonly kind: 'part';
@@ -202,7 +204,8 @@ export type OperationResult =
   | {
       readonly kind: 'session';
       readonly incarnation: SessionIncarnation;
-      readonly timeoutMs: number /** Number of the last applied write. */;
+      readonly timeoutMs: number;
+      /** Number of the last applied write. */
       readonly number: number;
     }
   | { readonly kind: 'closed' };

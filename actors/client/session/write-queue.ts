@@ -31,7 +31,7 @@ interface Write {
   request: object;
   readonly settle: Settle;
   /** Delivered once all earlier writes are answered. */
-  complete: Parameters<Settle>[0] | undefined;
+  result: Parameters<Settle>[0] | undefined;
   /** The result is known, but an empty multi must still consume the number. */
   isFillingGap: boolean;
   payload: Uint8Array | undefined;
@@ -108,7 +108,7 @@ export class WriteQueue {
       name,
       request,
       settle,
-      complete: undefined,
+      result: undefined,
       isFillingGap: false,
       payload: undefined,
       call: undefined,
@@ -155,7 +155,7 @@ export class WriteQueue {
     this.waiting.clear();
     for (const write of sent) {
       write.call?.end();
-      write.settle(write.complete ?? { ok: false, error: error(true) });
+      write.settle(write.result ?? { ok: false, error: error(true) });
     }
     for (const write of waiting) write.settle({ ok: false, error: error(false) });
   }
@@ -250,15 +250,15 @@ export class WriteQueue {
     else this.complete(write, { ok: false, error });
   }
 
-  private complete(write: Write, complete: Parameters<Settle>[0]): void {
+  private complete(write: Write, result: Parameters<Settle>[0]): void {
     write.call?.end();
     write.isFillingGap = false;
-    write.complete ??= complete;
+    write.result ??= result;
     // Deliver results in order: stop at the first unanswered write.
     for (const [number, next] of this.inFlight) {
-      if (isPending(next) || next.complete === undefined) break;
+      if (isPending(next) || next.result === undefined) break;
       this.inFlight.delete(number);
-      next.settle(next.complete);
+      next.settle(next.result);
     }
     this.pump();
     this.onAnswered();
@@ -271,7 +271,7 @@ export class WriteQueue {
       number: write.number,
       error,
     });
-    write.complete = { ok: false, error };
+    write.result = { ok: false, error };
     write.isFillingGap = true;
     write.attempts = 0;
     write.name = 'multi';
@@ -284,5 +284,5 @@ export class WriteQueue {
 }
 
 function isPending(write: Write): boolean {
-  return write.complete === undefined || write.isFillingGap;
+  return write.result === undefined || write.isFillingGap;
 }

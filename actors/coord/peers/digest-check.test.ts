@@ -15,10 +15,10 @@ const slot = (number: number) => (number * SLOTS_BETWEEN_DIGESTS) as Slot;
 const report = (from: MemberId, at: Slot, digest: string, format = 1) =>
   ({ type: 'digestReport', from, slot: at, format, digest }) as const;
 
-function createChecker(member = one) {
+function createChecker(member = one, voters = [one, two, three]) {
   const errors: unknown[] = [];
   const log = { ...silentLog, error: (_: string, fields?: object) => errors.push(fields) };
-  const members = () => [one, two, three];
+  const members = () => voters;
   return { errors, checker: new DigestChecker({ member, log, members, format: 1 }) };
 }
 
@@ -51,6 +51,16 @@ describe('the digest check', () => {
     own.onApplied(slot(2), () => 'mine');
     own.onReport(report(two, slot(2), 'theirs'));
     expect(() => own.onReport(report(three, slot(2), 'theirs'))).toThrow(diverged);
+  });
+
+  it('does not take two of four members for a majority', () => {
+    const four = 4 as MemberId;
+    const { checker: own, errors } = createChecker(one, [one, two, three, four]);
+    own.onApplied(slot(2), () => 'mine');
+    own.onReport(report(two, slot(2), 'theirs'));
+    own.onReport(report(three, slot(2), 'theirs'));
+    expect(errors).toHaveLength(2);
+    expect(() => own.onReport(report(four, slot(2), 'theirs'))).toThrow(diverged);
   });
 
   it('stops an observer that differs from the members, and does not count its digest', () => {

@@ -89,8 +89,8 @@ export class RecoveredLaunches {
   }
 
   /** An unchanged launch is reported as the same object as in the previous scan. */
-  addFound(addFound: DecodedLaunch, launcher: Launcher): void {
-    const launch = attachFramework(addFound, launcher as Framework) as RecoveredLaunch;
+  addFound(found: DecodedLaunch, launcher: Launcher): void {
+    const launch = attachFramework(found, launcher as Framework) as RecoveredLaunch;
     if (!launch.isLoaded) (launch.lastScan === 0 ? this.fresh : this.confirmed).push(launch);
     launch.lastScan = this.scanNumber;
   }

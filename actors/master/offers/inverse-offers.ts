@@ -55,11 +55,11 @@ export class InverseOfferManager {
   /** Ignores ids that are not outstanding. */
   handleAnswer(
     framework: Framework,
-    handleAnswer: InverseAnswer,
+    answer: InverseAnswer,
     status: 'ACCEPT' | 'DECLINE',
   ): void {
-    const ids = new Set(handleAnswer.inverse_offer_ids.map(({ value }) => value));
-    const requestedSeconds = handleAnswer.filters?.refuse_seconds ?? -1;
+    const ids = new Set(answer.inverse_offer_ids.map(({ value }) => value));
+    const requestedSeconds = answer.filters?.refuse_seconds ?? -1;
     const seconds = requestedSeconds >= 0 ? requestedSeconds : this.settings.refuseSeconds;
     for (const sent of this.sent.values()) {
       if (sent.framework !== framework || !ids.has(sent.id) || sent.againAtMs) continue;

@@ -53,17 +53,17 @@ export class EventBus {
    * Records the status in the launch's history, which keeps the latest status of each state without
    * its data.
    */
-  onStatus(launch: Launch, onStatus: TaskStatus): void {
+  onStatus(launch: Launch, status: TaskStatus): void {
     for (const snapshot of this.openSnapshots)
       if (!snapshot.has(launch))
         snapshot.set(
           launch,
           launch.history ? snapshotTask(launch) : { launch, state: 'TASK_STAGING', history: [] },
         );
-    const history = launch.history?.filter(({ state }) => state !== onStatus.state) ?? [];
-    launch.history = history.concat(onStatus.data ? { ...onStatus, data: undefined } : onStatus);
-    if (isFinal(onStatus.state))
-      launch.framework.activity.recordTerminalStatus(onStatus, launch.framework);
+    const history = launch.history?.filter(({ state }) => state !== status.state) ?? [];
+    launch.history = history.concat(status.data ? { ...status, data: undefined } : status);
+    if (isFinal(status.state))
+      launch.framework.activity.recordTerminalStatus(status, launch.framework);
     this.listener?.({ type: 'TASK_UPDATED', launch });
   }
 

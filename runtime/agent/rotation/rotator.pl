@@ -77,9 +77,9 @@ sub forget {
 sub select_due {
   $tick++;
   @queue = keys %watched unless @queue;
-  my %select_due = (%busy, map { $_ => 1 } splice @queue, 0, $CHECKS_PER_TICK);
+  my %due = (%busy, map { $_ => 1 } splice @queue, 0, $CHECKS_PER_TICK);
   %busy = ();
-  return grep { $watched{$_} } keys %select_due;
+  return grep { $watched{$_} } keys %due;
 }
 
 sub check {

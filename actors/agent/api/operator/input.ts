@@ -113,11 +113,11 @@ export class AttachedInput implements HttpUploadHandlers {
     if (input.waitingBytes >= WINDOW_BYTES) this.exchange.request.upload!.pause();
   }
 
-  private respondAfter(delayMs: number, respond: HttpResponse): Timer {
-    return this.exchange.context.ports.clock.after(delayMs, () => this.respond(respond));
+  private respondAfter(delayMs: number, response: HttpResponse): Timer {
+    return this.exchange.context.ports.clock.after(delayMs, () => this.respond(response));
   }
 
-  private respond(respond: HttpResponse): void {
+  private respond(response: HttpResponse): void {
     if (this.hasResponded) return;
     this.hasResponded = true;
     this.timer.cancel();
@@ -125,6 +125,6 @@ export class AttachedInput implements HttpUploadHandlers {
     this.release();
     this.endSession?.();
     if (this.console) this.console.writer = undefined;
-    this.exchange.reply(respond);
+    this.exchange.reply(response);
   }
 }

@@ -97,7 +97,7 @@ export function writeSession(target: ByteWriter, session: SessionImage): void {
   body.varuint(session.firstReply);
   body.varuint(session.replies.length);
   for (const reply of session.replies) body.latin1(reply);
-  // Optional trailer, which only the feature `largeRequests` produces.
+  // Optional trailer: the parts of a large write (`WritePart`) whose last part is yet to come.
   const { parts = [] } = session;
   if (parts.length > 0) body.varuint(parts.length);
   for (const part of parts) body.block(part);
