@@ -1,6 +1,7 @@
 /** The fields of a service that say how it is reached: its ports, and its router in Traefik. */
 
 import { z } from 'zod';
+import { findPortKind, type PortKind, portKinds } from '../tasks/spec/check-kinds.ts';
 import { portNumber } from '../tasks/spec/container-info.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
 import { SERVICE_DOMAIN } from './catalog.ts';
@@ -107,7 +108,7 @@ export const networkFields = {
   traefik: traefik.optional().describe("Publishes a router for Traefik's ZooKeeper provider"),
 };
 type NetworkSpec = z.output<z.ZodObject<typeof networkFields>>;
-type Probe = Pick<NonNullable<TaskRequest['readinessCheck']>, 'http' | 'tcp'>;
+type Probe = Pick<NonNullable<TaskRequest['readinessCheck']>, PortKind>;
 type Checks = Partial<Record<'healthCheck' | 'readinessCheck', Probe>>;
 type PortRequest = Pick<TaskRequest, 'resources' | 'container'>;
 
@@ -129,7 +130,8 @@ export function resolveCheckPort<Check extends Probe | undefined>(
   { ports = [] }: NetworkSpec,
   check: Check,
 ): Check {
-  const kind = check?.http ? 'http' : 'tcp';
+  const kind = findPortKind(check);
+  if (kind === undefined) return check;
   const index = ports.findIndex(({ name }) => name === check?.[kind]?.port);
   return index < 0 ? check : { ...check, [kind]: { ...check![kind], port: `PORT${index}` } };
 }
@@ -171,8 +173,7 @@ export function* findPortConflicts(
       : [at(`there is no port named ${name}: add it to ports`, ...path)];
   yield* checkName(spec.traefik?.port, 'traefik', 'port');
   for (const field of ['healthCheck', 'readinessCheck'] as const)
-    for (const kind of ['http', 'tcp'] as const)
-      yield* checkName(spec[field]?.[kind]?.port, field, kind, 'port');
+    for (const kind of portKinds) yield* checkName(spec[field]?.[kind]?.port, field, kind, 'port');
   yield* findNetworkErrors(spec);
   const isMapped = ports.some(({ containerPort }) => containerPort !== undefined);
   for (const [index, port] of ports.entries()) {

@@ -8,6 +8,7 @@ import { AUTO, orAuto } from '../core/auto.ts';
 import { limits } from '../core/limits.ts';
 import { resourceRequest } from '../resources/resources.ts';
 import { arePathsDisjoint } from '../resources/volumes.ts';
+import { probeKinds } from '../tasks/spec/check-kinds.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
 import {
   countCheckPorts,
@@ -314,8 +315,9 @@ function toTaskReadiness({
 
 function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck'] {
   if (spec.healthCheck !== undefined) {
-    const { command, argv, http, tcp, timeoutSeconds } = spec.healthCheck;
-    return serviceReadinessRequest.parse({ command, argv, http, tcp, timeoutSeconds });
+    const { healthCheck } = spec;
+    const probe = Object.fromEntries(probeKinds.map((kind) => [kind, healthCheck[kind]]));
+    return serviceReadinessRequest.parse({ ...probe, timeoutSeconds: healthCheck.timeoutSeconds });
   }
   const index = findServedPort(spec);
   if (index === undefined || publishesSeveralPorts(spec)) return undefined;

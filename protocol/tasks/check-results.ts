@@ -8,9 +8,12 @@ import type { TaskReason } from './task-states.ts';
 export const HEALTH_REASON = 'REASON_TASK_HEALTH_CHECK_STATUS_UPDATED' satisfies TaskReason;
 export const READINESS_REASON = 'REASON_TASK_CHECK_STATUS_UPDATED' satisfies TaskReason;
 
+/** The kinds of check in Mesos' messages. Each has a field of the same name in lower case. */
+export const checkTypes = ['COMMAND', 'HTTP', 'TCP'] as const;
+
 /** Mesos' `CheckStatusInfo`. The field of its type is empty before the first result, and after a timeout. */
 export const checkStatus = record({
-  type: oneOf(['COMMAND', 'HTTP', 'TCP']),
+  type: oneOf(checkTypes),
   command: optional(record({ exit_code: optional(integer()) })),
   http: optional(record({ status_code: optional(integer()) })),
   tcp: optional(record({ succeeded: optional(flag) })),
@@ -40,15 +43,29 @@ export interface HealthView {
   checkTimedOut?: boolean | undefined;
 }
 
-export function hasPassed({ command, http, tcp }: CheckStatus): boolean {
-  const code = http?.status_code ?? 0;
-  return command?.exit_code === 0 || tcp?.succeeded === true || (code >= 200 && code < 400);
+export function hasPassed(status: CheckStatus): boolean {
+  return judgeAnswer(status) === true;
 }
 
 /** Whether the check has got an answer, and that was a failure. */
 export function hasFailedOutright(status: CheckStatus): boolean {
-  const answer = status.command?.exit_code ?? status.http?.status_code ?? status.tcp?.succeeded;
-  return answer !== undefined && !hasPassed(status);
+  return judgeAnswer(status) === false;
+}
+
+/** Returns whether the answer is a success, or undefined if the check has got none. */
+function judgeAnswer({ type, command, http, tcp }: CheckStatus): boolean | undefined {
+  switch (type) {
+    case 'COMMAND':
+      return command?.exit_code === undefined ? undefined : command.exit_code === 0;
+    case 'HTTP': {
+      const code = http?.status_code;
+      return code === undefined ? undefined : code >= 200 && code < 400;
+    }
+    case 'TCP':
+      return tcp?.succeeded;
+    default:
+      return type satisfies never;
+  }
 }
 
 /** Returns for example `healthy, not ready`. Empty if there are no results. */

@@ -16,6 +16,7 @@ import {
   refine,
   tuple,
 } from '../core/checks.ts';
+import type { PortKind } from '../tasks/spec/check-kinds.ts';
 import { taskStates } from '../tasks/task-states.ts';
 
 const anyRecord = record({});
@@ -51,7 +52,9 @@ const count = refine(integer(), (value) => value <= 5e10);
 export const storedTaskNumber = count;
 
 const probe = optional(record({ port: check((value) => value !== null) }));
-export const storedCheck = optional(record({ tcp: probe, http: probe }));
+export const storedCheck = optional(
+  record({ tcp: probe, http: probe } satisfies Record<PortKind, unknown>),
+);
 
 export const storedRequest = record({
   name: anyText,

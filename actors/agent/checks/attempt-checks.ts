@@ -77,6 +77,8 @@ export class AttemptChecks {
     this.deps = deps;
     this.attempt = attempt;
     const { health_check: health, check } = attempt.task!.info;
+    // After a restart of the agent we go on from the last update. Otherwise a healthy task would get
+    // a new grace period, and a ready one would be reported as not ready.
     const reported = deps.updates.last(attempt.attemptId)?.checks;
     if (health !== undefined) {
       this.health = this.createChart(health, reported?.failures);
@@ -84,6 +86,7 @@ export class AttemptChecks {
     }
     if (check !== undefined) {
       this.readiness = reported?.readiness ?? withoutResult(check.type);
+      // Mesos nests the command of a readiness check one level deeper than that of a health check.
       this.probe({ ...check, command: check.command?.command }, (result) =>
         this.onReadinessResult(result),
       );
@@ -179,6 +182,8 @@ export class AttemptChecks {
     const { failures = 1, timeouts = 1 } = this.attempt.task!.info.check!.thresholds ?? {};
     this.readinessFailures = hasPassed(status) ? 0 : this.readinessFailures + 1;
     const threshold = timedOut ? timeouts : failures;
+    // A ready task stays ready until it has failed often enough in a row, so that one slow answer
+    // does not take it out of discovery. Any other result counts at once.
     if (hasPassed(this.readiness!) && this.readinessFailures < threshold && !hasPassed(status))
       return;
     this.readiness = status;
@@ -207,6 +212,8 @@ export class AttemptChecks {
     // A mere increase of the failure count gets half the burst, which leaves capacity for a real
     // change.
     const isSmall = !isReadinessNew && Boolean(checks.failures && reported.failures);
+    // Each update adds its cost to a debt that time pays off. We hold an update back while the debt
+    // would exceed the burst, and then report the results of that later moment.
     const nowMs = clock.monotonicMs();
     const paidAtMs = Math.max(this.paidAtMs, nowMs) + UPDATE_COST_MS;
     const isTooSoon = paidAtMs - nowMs > (UPDATES_AT_ONCE * UPDATE_COST_MS) / (isSmall ? 2 : 1);

@@ -1,6 +1,7 @@
 /** Runs one check periodically, never two at a time, and enforces its timeout. */
 
 import { type CheckStatus, hasPassed } from '#protocol/tasks/check-results.ts';
+import { type MesosProbe, toMesosProbe } from '#protocol/tasks/spec/check-kinds.ts';
 import type { HealthCheckInfo } from '#protocol/tasks/spec/health.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { ProbeResult, ProbeTarget } from '../../ports/exec.ts';
@@ -8,6 +9,7 @@ import type { LaunchFailure, Processes } from '../../ports/processes.ts';
 import type { Attempt } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
 
+/** Mesos allows an interval of zero, with which a check would run in a tight loop. */
 const INTERVAL_MIN_MS = 100;
 /** The longest delay that Node's timers support. */
 const WAIT_MAX_MS = 2 ** 31 - 1;
@@ -19,7 +21,9 @@ const PAUSE_THRESHOLD_MS = 1000;
 /** The start interval grows to the normal one, so that a task that never passes costs little. */
 const START_INTERVAL_GROWTH = 1.05;
 
+/** What a health check and a readiness check have in common. */
 export type Check = Omit<HealthCheckInfo, 'consecutive_failures' | 'grace_period_seconds'>;
+type Settings<Type> = Extract<MesosProbe, { type: Type }>['settings'];
 
 export interface CheckResult {
   readonly status: CheckStatus;
@@ -74,10 +78,11 @@ export class Prober {
   private run(): void {
     const { clock } = this.deps;
     const { type, timeout_seconds: seconds } = this.check;
+    // A result may still arrive after its timeout or after `stop`, even while the next check runs.
     const done: Done = (result) => {
       if (this.running === running) this.finish(result);
     };
-    const running = type === 'COMMAND' ? this.runCommand(done) : this.connect(done);
+    const running = this.start(toMesosProbe(this.check), done);
     this.running = running;
     if (seconds === 0) return;
     const dueMs = clock.monotonicMs() + toTimerMs(seconds);
@@ -101,6 +106,7 @@ export class Prober {
     const intervalSeconds = Math.min(this.startIntervalSeconds, this.check.interval_seconds);
     this.startIntervalSeconds *= START_INTERVAL_GROWTH;
     this.startAfter(Math.max(INTERVAL_MIN_MS, toTimerMs(intervalSeconds)));
+    // An obstacle on our side tends to last, so we log it once and not at every interval.
     const failure = 'failure' in result ? result.failure : undefined;
     if (failure !== undefined && failure !== this.lastFailure)
       this.deps.log.warn('cannot run check', {
@@ -111,11 +117,25 @@ export class Prober {
     if ('status' in result) this.found(result);
   }
 
-  private runCommand(done: Done): { cancel(): void } {
-    const { shell, value, arguments: description = [], environment } = this.check.command!;
+  private start(probe: MesosProbe, done: Done): { cancel(): void } {
+    switch (probe.type) {
+      case 'COMMAND':
+        return this.runCommand(probe.settings, done);
+      case 'HTTP':
+        return this.requestPage(probe.settings, done);
+      case 'TCP':
+        return this.openPort(probe.settings, done);
+      default:
+        return probe satisfies never;
+    }
+  }
+
+  private runCommand(settings: Settings<'COMMAND'>, done: Done): { cancel(): void } {
+    const { shell, value, arguments: argv = [], environment } = settings;
     const variables = environment?.variables ?? [];
     const spec = {
-      argv: shell ? ['/bin/sh', '-c', value] : [value, ...description.slice(1)],
+      // As in Mesos, `value` is the program, and `arguments` begins with its name.
+      argv: shell ? ['/bin/sh', '-c', value] : [value, ...argv.slice(1)],
       env: Object.fromEntries(variables.map(({ name, value = '' }) => [name, value])),
       isSilent: true,
       isCheck: true,
@@ -137,36 +157,48 @@ export class Prober {
     return { cancel: () => command.destroy() };
   }
 
-  private connect(done: Done): { cancel(): void } {
+  private requestPage(settings: Settings<'HTTP'>, done: Done): { cancel(): void } {
+    const { port, path = '/', scheme, headers } = settings;
+    const http = { path, isSecure: scheme === 'https', headers };
+    return this.connect(settings, { http }, (result) => {
+      if ('failure' in result) done(result);
+      else if ('refused' in result)
+        done({ status: withoutResult('HTTP'), description: formatRefusal(port, result.refused) });
+      else
+        done({
+          status: { type: 'HTTP', http: { status_code: result.statusCode } },
+          description: `port ${port} answered with HTTP status ${result.statusCode}`,
+        });
+    });
+  }
+
+  private openPort(settings: Settings<'TCP'>, done: Done): { cancel(): void } {
+    const { port } = settings;
+    return this.connect(settings, {}, (result) => {
+      if ('failure' in result) return done(result);
+      const isRefused = 'refused' in result;
+      done({
+        status: { type: 'TCP', tcp: { succeeded: !isRefused } },
+        description: isRefused ? formatRefusal(port, result.refused) : `port ${port} is open`,
+      });
+    });
+  }
+
+  private connect(
+    { port, protocol }: Settings<'TCP'>,
+    request: Pick<ProbeTarget, 'http'>,
+    done: (result: ProbeResult) => void,
+  ): { cancel(): void } {
     const { runner, clock, ip } = this.deps;
-    const { type } = this.check;
-    const http = type === 'HTTP' ? this.check.http : undefined;
-    const { port, protocol } = http ?? this.check.tcp!;
-    const loopback = protocol === 'IPv6' ? '::1' : '127.0.0.1';
-    const own = { host: loopback, port };
+    const own = { host: protocol === 'IPv6' ? '::1' : '127.0.0.1', port };
+    // A container with a network of its own has another address, which we may not know yet.
     const address = runner.resolveAddress(this.attempt, own);
     if (address === undefined)
       return clock.after(0, () => done({ failure: 'its address is not known' }));
-    const get = http && {
-      http: { path: http.path ?? '/', isSecure: http.scheme === 'https', headers: http.headers },
-    };
-    // A server that listens only on the agent's address refuses connections on loopback.
+    // The task shares the host's network if its address was not translated. A server that listens
+    // only on the agent's address then refuses connections on loopback, so we try that address too.
     const fallbackHost = address === own && ip !== '127.0.0.1' ? ip : undefined;
-    return this.probe({ ...address, ...get }, fallbackHost, (result) => {
-      if ('failure' in result) done(result);
-      else if ('refused' in result)
-        done({
-          status: http ? withoutResult(type) : { type, tcp: { succeeded: false } },
-          description: `port ${port} does not answer (${result.refused})`,
-        });
-      else if (http)
-        done({
-          status: { type, http: { status_code: result.statusCode } },
-          description: `port ${port} answered with HTTP status ${result.statusCode}`,
-        });
-      else
-        done({ status: { type, tcp: { succeeded: true } }, description: `port ${port} is open` });
-    });
+    return this.probe({ ...address, ...request }, fallbackHost, done);
   }
 
   private probe(
@@ -185,6 +217,11 @@ export class Prober {
   }
 }
 
+function formatRefusal(port: number, code: string): string {
+  return `port ${port} does not answer (${code})`;
+}
+
+/** The status of a check that has got no answer. Mesos expects the field of its type, empty. */
 export function withoutResult(type: CheckStatus['type']): CheckStatus {
   return { type, [type.toLowerCase()]: {} };
 }

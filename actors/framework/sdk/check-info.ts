@@ -4,6 +4,7 @@
  */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
+import { toProbe } from '#protocol/tasks/spec/check-kinds.ts';
 import { type CheckRequests, NEVER_KILLED, parsePortIndex } from '#protocol/tasks/spec/health.ts';
 import type { TaskInfoInput } from './scheduler.ts';
 
@@ -42,23 +43,29 @@ function toCommonFields(
   check: NonNullable<CheckRequests['readinessCheck']>,
   ports: Resources['ports'],
 ): NonNullable<TaskInfoInput['health_check']> {
-  const { command = '', argv, http, tcp } = check;
   const times = {
     delay_seconds: check.delaySeconds,
     interval_seconds: check.intervalSeconds,
     ...(check.startIntervalSeconds && { start_interval_seconds: check.startIntervalSeconds }),
     timeout_seconds: check.timeoutSeconds,
   };
-  if (http)
-    return { ...times, type: 'HTTP', http: { ...http, port: resolvePort(ports, http.port) } };
-  if (tcp) return { ...times, type: 'TCP', tcp: { port: resolvePort(ports, tcp.port) } };
-  return {
-    ...times,
-    type: 'COMMAND',
-    command: argv
-      ? { shell: false, value: argv[0] ?? '', arguments: argv }
-      : { shell: true, value: command },
-  };
+  const probe = toProbe(check);
+  switch (probe.kind) {
+    case 'command':
+      return { ...times, type: 'COMMAND', command: { shell: true, value: probe.settings } };
+    case 'argv': {
+      const command = { shell: false, value: probe.settings[0] ?? '', arguments: probe.settings };
+      return { ...times, type: 'COMMAND', command };
+    }
+    case 'http': {
+      const port = resolvePort(ports, probe.settings.port);
+      return { ...times, type: 'HTTP', http: { ...probe.settings, port } };
+    }
+    case 'tcp':
+      return { ...times, type: 'TCP', tcp: { port: resolvePort(ports, probe.settings.port) } };
+    default:
+      return probe satisfies never;
+  }
 }
 
 function resolvePort(ports: Resources['ports'], port: number | string = 'PORT0'): number {

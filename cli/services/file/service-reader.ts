@@ -1,4 +1,5 @@
 /** Turns one service of a file into the request of `service.apply`. */
+
 import type { z } from 'zod';
 import {
   type FieldPath,
@@ -10,6 +11,7 @@ import { OPENING, parseText } from '#protocol/services/interpolation/syntax.ts';
 import { findPortIndex } from '#protocol/services/references.ts';
 import { serviceFields } from '#protocol/services/service-file.ts';
 import { type ServiceInput, serviceSpec } from '#protocol/services/service-spec.ts';
+import { portKinds } from '#protocol/tasks/spec/check-kinds.ts';
 import type { Platform } from '../../core/context.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { readSecrets } from '../../tasks/options/secrets.ts';
@@ -30,7 +32,7 @@ export interface ReaderOptions {
   createError(issues: readonly FieldIssue[]): Error;
 }
 
-const CHECK_PORT = /^(healthCheck|readinessCheck),(http|tcp),port$/;
+const CHECK_PORT = new RegExp(`^(healthCheck|readinessCheck),(${portKinds.join('|')}),port$`);
 /** No valid field is nested deeper. YAML aliases can form a cycle. */
 const DEPTH_MAX = 6;
 const SCALAR = /^(-?(0|[1-9]\d*)(\.\d+)?|true|false)$/;

@@ -1,6 +1,7 @@
 /** The health check and readiness check options of `submit`. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { Probe } from '#protocol/tasks/spec/check-kinds.ts';
 import type { CheckRequests } from '#protocol/tasks/spec/health.ts';
 import { parseInteger, parseSecondsOption } from '../../core/arguments.ts';
 
@@ -62,7 +63,8 @@ function buildCheck(kind: Kind, options: CheckOptions, more: object = {}): Check
     command: options[`${kind}Cmd`],
     http: options[`${kind}Http`],
     tcp: options[`${kind}Tcp`],
-  };
+    // Only a file can give `argv`.
+  } satisfies Record<Exclude<Probe['kind'], 'argv'>, unknown>;
   const fields = Object.entries({
     ...probes,
     delaySeconds: options[`${kind}Delay`],

@@ -1,4 +1,11 @@
 /** Messages that describe tasks, executors, checks and task status. */
+import type { CheckStatus } from '../../tasks/check-results.ts';
+
+/** A kind of check that Mesos lacks needs a number here, or a status with it cannot be encoded. */
+const CHECK_TYPES = { UNKNOWN: 0, COMMAND: 1, HTTP: 2, TCP: 3 } as const satisfies Record<
+  CheckStatus['type'] | 'UNKNOWN',
+  number
+>;
 
 export const messages = {
   CheckInfo: {
@@ -173,8 +180,8 @@ export const enums = {
     TASK_GONE_BY_OPERATOR: 12,
     TASK_UNKNOWN: 13,
   },
-  'CheckInfo.Type': { UNKNOWN: 0, COMMAND: 1, HTTP: 2, TCP: 3 },
-  'HealthCheck.Type': { UNKNOWN: 0, COMMAND: 1, HTTP: 2, TCP: 3 },
+  'CheckInfo.Type': CHECK_TYPES,
+  'HealthCheck.Type': CHECK_TYPES,
   'ExecutorInfo.Type': { UNKNOWN: 0, DEFAULT: 1, CUSTOM: 2 },
   'TaskStatus.Source': { SOURCE_MASTER: 0, SOURCE_AGENT: 1, SOURCE_EXECUTOR: 2 },
   'TaskStatus.Reason': {

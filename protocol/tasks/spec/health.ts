@@ -5,6 +5,8 @@
  */
 import { z } from 'zod';
 import { orAuto } from '../../core/auto.ts';
+import { checkTypes } from '../check-results.ts';
+import { findPortKind, type PortKind, probeKinds } from './check-kinds.ts';
 import { text, unlessEmpty } from './process-text.ts';
 
 /** A value of `consecutive_failures` that is never reached. */
@@ -31,7 +33,7 @@ const protocol = z.enum(['IPv4', 'IPv6']).optional();
 const seconds = z.number().min(0);
 const variable = z.object({ name: text.regex(/^[^=]+$/), value: text.optional() });
 
-const checkType = z.enum(['COMMAND', 'HTTP', 'TCP']);
+const checkType = z.enum(checkTypes);
 const command = z.object({
   value: text.min(1),
   shell: z.boolean().default(true),
@@ -99,7 +101,8 @@ const createProbeFields = (port: typeof taskPort) => ({
   tcp: z.strictObject({ port }).optional(),
 });
 const interval = z.number().min(0.1).max(DAY_SECONDS);
-const checkFields = {
+/** One field for each kind of check. Code that depends on the kind uses check-kinds.ts. */
+const probeFields = {
   command: text.min(1).optional(),
   argv: z
     .array(text)
@@ -107,15 +110,19 @@ const checkFields = {
     .refine(([program]) => Boolean(program), 'a program and its arguments')
     .optional(),
   ...createProbeFields(taskPort),
+};
+export type ProbeFields = z.input<z.ZodObject<typeof probeFields>>;
+const checkFields = {
+  ...probeFields,
   delaySeconds: seconds.max(DAY_SECONDS).default(CHECK_DELAY_SECONDS),
   intervalSeconds: interval.default(10),
   /** Shortens the interval until the first success, like Docker's `start_interval`. */
   startIntervalSeconds: interval.optional(),
   timeoutSeconds: z.number().gt(0).max(DAY_SECONDS).default(20),
 };
-const hasOneKind = ({ command, argv, http, tcp }: Record<string, unknown>) =>
-  [command, argv, http, tcp].filter((kind) => kind !== undefined).length === 1;
-const ONE_KIND = 'give one of command, argv, http and tcp';
+const hasOneKind = (check: Record<string, unknown>) =>
+  probeKinds.filter((kind) => check[kind] !== undefined).length === 1;
+const ONE_KIND = `give one of ${probeKinds.slice(0, -1).join(', ')} and ${probeKinds.at(-1)}`;
 
 const readinessFields = {
   ...checkFields,
@@ -175,7 +182,8 @@ export interface CheckRequests {
 /** Returns the number of allocated ports that the checks refer to. */
 export function countCheckPorts({ healthCheck, readinessCheck }: CheckRequests): number {
   const counts = [healthCheck, readinessCheck].map((check) => {
-    const { port = 'PORT0' } = check?.http ?? check?.tcp ?? { port: 0 };
+    const kind = findPortKind(check);
+    const port = kind && (check![kind]!.port ?? 'PORT0');
     return typeof port === 'string' ? parsePortIndex(port) + 1 : 0;
   });
   return Math.max(...counts);
@@ -185,9 +193,9 @@ export const NO_NETWORK = 'no port can be checked without a network: check with 
 
 /** Accepts checks in either the Mesos or the request form. */
 export function usesNetwork(
-  ...checks: readonly ({ http?: unknown; tcp?: unknown } | undefined)[]
+  ...checks: readonly (Partial<Record<PortKind, unknown>> | undefined)[]
 ): boolean {
-  return checks.some((check) => (check?.http ?? check?.tcp) !== undefined);
+  return checks.some((check) => findPortKind(check) !== undefined);
 }
 
 /** Returns 2 for `PORT2`. */

@@ -4,6 +4,7 @@ import { resolveAuto, type WrittenService } from '#protocol/services/auto-values
 import { getDefaultRule } from '#protocol/services/network-spec.ts';
 import { listForwardedIndexes } from '#protocol/services/ports.ts';
 import { getScope } from '#protocol/services/spec/volumes.ts';
+import { type Probe, toProbe } from '#protocol/tasks/spec/check-kinds.ts';
 import { getNetwork } from '#protocol/tasks/spec/container-request.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 
@@ -82,10 +83,19 @@ export function toComparableNetworks(settings: WrittenService['settings']) {
 }
 
 function toComparableCheck(check: NonNullable<TaskRequest['readinessCheck']>) {
-  const { http, intervalSeconds, startIntervalSeconds = intervalSeconds } = check;
-  return {
-    ...check,
-    startIntervalSeconds,
-    http: http && { path: '/', scheme: 'http', headers: {}, ...http },
-  };
+  const { intervalSeconds, startIntervalSeconds = intervalSeconds } = check;
+  return { ...check, startIntervalSeconds, ...fillProbeDefaults(toProbe(check)) };
+}
+
+function fillProbeDefaults(probe: Probe) {
+  switch (probe.kind) {
+    case 'http':
+      return { http: { path: '/', scheme: 'http', headers: {}, ...probe.settings } };
+    case 'command':
+    case 'argv':
+    case 'tcp':
+      return { http: undefined };
+    default:
+      return probe satisfies never;
+  }
 }
