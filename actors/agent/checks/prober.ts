@@ -8,6 +8,7 @@ import type { ProbeResult, ProbeTarget } from '../../ports/exec.ts';
 import type { LaunchFailure, Processes } from '../../ports/processes.ts';
 import type { Attempt } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
+import { getTaskAccount } from '../model/task.ts';
 
 /** Mesos allows an interval of zero, with which a check would run in a tight loop. */
 const INTERVAL_MIN_MS = 100;
@@ -207,7 +208,7 @@ export class Prober {
     done: (result: ProbeResult) => void,
   ): { cancel(): void } {
     const { processes } = this.deps;
-    const account = this.attempt.task!.info.command!.user;
+    const account = getTaskAccount(this.attempt.task!);
     let running = processes.probe(account, target, (result) => {
       if (fallbackHost !== undefined && 'refused' in result && result.refused === 'ECONNREFUSED')
         running = processes.probe(account, { ...target, host: fallbackHost }, done);

@@ -17,7 +17,7 @@ import type { Processes } from '../../ports/processes.ts';
 import { ByteChannel } from '../../shared/byte-channel.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import { getInputKind } from '../launch/launch-spec.ts';
-import type { AssignedTask } from '../model/task.ts';
+import { type AssignedTask, getTaskAccount } from '../model/task.ts';
 import { AttachSession, type AttachSessionDeps } from './attach-session.ts';
 import { type AdmittedUser, toSessionUser } from './exec-sessions.ts';
 import type { OutputStreamer } from './output-streamer.ts';
@@ -134,7 +134,7 @@ export class AttachManager {
         return;
       }
       channel = client.openChannel(number, 'both', () => closed.add(number));
-      channel.pipe = this.deps.processes.connect(task.info.command!.user, port, channel.handlers);
+      channel.pipe = this.deps.processes.connect(getTaskAccount(task), port, channel.handlers);
     }
     channel.sendAck();
   }

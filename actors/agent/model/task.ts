@@ -2,6 +2,7 @@
 
 import type { ExecutorName, Membership, Origin } from '#protocol/agents/messages.ts';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
+import { type AccountId, decodeAccount } from '#protocol/auth/accounts.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { ExecutorProgram } from '#protocol/frameworks/executor-api.ts';
 import { isSender } from '#protocol/tasks/notification-senders.ts';
@@ -14,6 +15,8 @@ export interface AssignedTask {
   readonly info: TaskInfo;
   /** Absent for the user `local`. */
   readonly owner?: string;
+  /** `info.command.user` looks like a uid, but is a name. Read the two with `getTaskAccount`. */
+  readonly hasNumericName?: true;
   readonly executor: ExecutorName | 'custom';
   /** The task was launched as revocable. Its attempt may have been promoted since. */
   readonly revocable?: boolean;
@@ -38,6 +41,17 @@ export interface AssignedTask {
 export function isSenderTask({ origin, info }: AssignedTask): boolean {
   const isSubmitted = origin?.framework === undefined;
   return isSubmitted && isSender({ queue: origin?.role, command: info.command?.value });
+}
+
+/**
+ * Returns undefined for the agent's own account. A task that release 1.3 has checkpointed never has
+ * `hasNumericName`, which is right: that release has started its process under the uid.
+ */
+export function getTaskAccount({
+  info,
+  hasNumericName,
+}: Pick<AssignedTask, 'info' | 'hasNumericName'>): AccountId | undefined {
+  return decodeAccount(info.command!.user, !hasNumericName);
 }
 
 export interface AssignedVolume {

@@ -2,6 +2,7 @@
 
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';
+import type { AccountId } from '#protocol/auth/accounts.ts';
 import type { ImageRequest, ImageResult } from '#protocol/services/spec/images.ts';
 import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
@@ -123,7 +124,7 @@ export class FakeProcesses implements Processes {
     return this.execs.at(-1)!;
   }
 
-  probe(_account: string | undefined, target: ProbeTarget, done: (result: ProbeResult) => void) {
+  probe(_account: AccountId | undefined, target: ProbeTarget, done: (result: ProbeResult) => void) {
     this.probes.push(target);
     return this.clock.after(1, () => {
       const result = this.onProbe(target);
@@ -167,7 +168,7 @@ export class FakeProcesses implements Processes {
     this.sizes.push(`${columns}x${rows}`);
   }
 
-  connect(_account: string | undefined, port: number, handlers: PipeHandlers): Pipe {
+  connect(_account: AccountId | undefined, port: number, handlers: PipeHandlers): Pipe {
     return this.pipe(`port ${port}`, handlers);
   }
 

@@ -7,6 +7,7 @@ import { resolve } from 'node:path';
 import type { z } from 'zod';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
+import { decodeAccount } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { decode, detectFormat, encode, toJsonData } from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
@@ -124,14 +125,15 @@ export class FileServer {
   private execute(request: Request, grant: Grant, channel: Channel): Promise<object> {
     const { store, readers, getRoots, expandPattern, runAsRoot } = this.deps;
     if (grant.to === 'attempt') {
-      const read = readers.forAccount(grant.user);
+      const account = decodeAccount(grant.user, grant.isUid);
+      const read = readers.forAccount(account);
       const roots = getRoots(grant);
       const mounts = grant.volumes?.map(({ id, path }) => ({
         directory: locateVolume(this.deps.volumes, id),
         path,
       }));
       const openClosed = async (path: string, error: unknown) => {
-        const isRoot = process.getuid!() === 0 && !(await readers.resolveOtherUser(grant.user));
+        const isRoot = process.getuid!() === 0 && !(await readers.resolveOtherUser(account));
         const file = !isRoot && runAsRoot && findClosedFile(runAsRoot, roots, path, mounts ?? []);
         if (!file) throw error;
         return file;

@@ -18,7 +18,7 @@ sub run_connection {
   restore_signals();
   enter_network($pid) if $pid;
   # The real uid stays, so that the account cannot stop this process and keep it outside the limits of its tasks.
-  set_uids(-1, set_user_groups(split ' ', $owner), -1) if $owner;
+  set_uids(-1, leave_agent_account(split ' ', $owner), -1) if $owner;
   my ($server, $errno);
   for my $address (@addresses) {
     ($server, my $error) = connect_to(pack('H*', $address), $port);
