@@ -1,7 +1,6 @@
 /** Test cases for an agent with `limits.devices`. /dev/zero and /dev/full stand in for two GPUs. */
 import assert from 'node:assert/strict';
 import { readdirSync, readlinkSync } from 'node:fs';
-import type { CgroupRequest } from '#runtime/agent/cgroups/cgroup-manager.ts';
 import { readStat } from '#runtime/agent/linux/proc.ts';
 import type { Cases } from './cases.ts';
 import { AWAIT_GO } from './process-fixture.ts';
@@ -64,10 +63,10 @@ export const deviceCases: Cases = {
     const { cgroups } = fixture;
     const buildRequest = cgroups.buildRequest.bind(cgroups);
     // The restriction is the last value of the settings.
-    cgroups.buildRequest = (...args) =>
-      buildRequest(...args).map((field, at) =>
-        at === 3 ? field.replace(/[^\t]+$/, 'ff'.repeat(8)) : field,
-      ) as unknown as CgroupRequest;
+    cgroups.buildRequest = (...args) => {
+      const request = buildRequest(...args);
+      return { ...request, settings: request.settings.replace(/[^\t]+$/, 'ff'.repeat(8)) };
+    };
     await assert.rejects(fixture.start(LOOK, withGpus()), { failure: /could not be set.*devices/ });
   },
 };

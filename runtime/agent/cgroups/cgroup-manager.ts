@@ -4,6 +4,7 @@
  * removed once the agent and its tasks have ended.
  * See docs/decisions/0034-wrapper-managed-cgroups.md.
  */
+
 import { createHash } from 'node:crypto';
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -13,6 +14,7 @@ import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { anyText, list, parseChecked, table } from '#protocol/core/checks.ts';
 import { tryReadText } from '../../basics/try-read.ts';
 import { replaceFileSync } from '../../storage/blocking-files.ts';
+import type { NamedFields } from '../wrapper/request.ts';
 import { type Allowance, listAncestry, readAllowance } from './allowance.ts';
 import { Cgroup } from './cgroup.ts';
 import { listChildCgroups, read, remove, tryToWrite } from './files.ts';
@@ -53,8 +55,8 @@ export interface CgroupOptions {
   readonly placement?: Placement | undefined;
 }
 
-/** The fields `parents`, `parent_settings`, `group` and `settings` that cgroups.pl reads. */
-export type CgroupRequest = readonly [string, string, string, string];
+/** The fields of a wrapper's request from which cgroups.pl creates a command's cgroups. */
+export type CgroupRequest = Pick<NamedFields, 'parents' | 'parent_settings' | 'group' | 'settings'>;
 
 export class CgroupManager {
   /** The memory of all tasks together, once `limitAllTasks` has set it. */
@@ -223,10 +225,21 @@ export class CgroupManager {
     if (spec.isRevocable && version === 1) {
       this.idleParents.create(spec.sandbox);
       const own = formatParents(toIdleParents(this.parents, spec.sandbox), closesDevices);
-      return [own, joinWithTabs([idle, ...this.sharedLimits]), name, joinWithTabs(settings)];
+      const shared = joinWithTabs([idle, ...this.sharedLimits]);
+      return {
+        parents: own,
+        parent_settings: shared,
+        group: name,
+        settings: joinWithTabs(settings),
+      };
     }
     if (spec.isRevocable) settings.push(idle);
-    return [closesDevices ? withDevices : parents, parentSettings, name, joinWithTabs(settings)];
+    return {
+      parents: closesDevices ? withDevices : parents,
+      parent_settings: parentSettings,
+      group: name,
+      settings: joinWithTabs(settings),
+    };
   }
 
   find(sandbox: string, name: string): Cgroup | undefined {

@@ -14,7 +14,7 @@ import { computeOomAdjustment } from '../cgroups/oom-score.ts';
 import { formatOwner, type User } from '../host/users.ts';
 import { getRecordPath } from '../sandbox/layout.ts';
 import type { TemporaryDirectory } from '../sandbox/temporary.ts';
-import type { WrapperRequest } from '../wrapper/request.ts';
+import { listFields, type NamedFields, type WrapperRequest } from '../wrapper/request.ts';
 
 const CLI = join(import.meta.dirname, '../../../cli/mesozoo');
 const SRUN = join(import.meta.dirname, '../../../cli/slurm/bin/srun');
@@ -28,6 +28,7 @@ const LIMITS = [
   { field: 'fileSizeMiB', name: 'ulimit -f', resource: 1, unit: MIB },
   { field: 'addressSpaceMiB', name: 'ulimit -v', resource: 9, unit: MIB },
 ] as const;
+const NO_CGROUPS: CgroupRequest = { parents: '', parent_settings: '', group: '', settings: '' };
 
 export interface RunContext {
   readonly run: string;
@@ -53,7 +54,7 @@ export function buildWrapperRequest(
     spec.container === undefined,
     'a command that requires a container must not run without one',
   );
-  const { run, work, temporary, groups = ['', '', '', ''], joinFiles } = context;
+  const { run, work, temporary, groups = NO_CGROUPS, joinFiles } = context;
   if (isOtherAccount(user) && process.getuid?.() !== 0)
     throw new MesozooError('LAUNCH_FAILED', 'only an agent that runs as root can change the user');
   const environment = buildEnvironment(spec, context);
@@ -64,28 +65,29 @@ export function buildWrapperRequest(
     ({ kind, path }, index) =>
       path !== undefined || kind === 'sandbox' ? [String(index), kind, path ?? work] : [],
   );
-  const fields = [
-    ...[getRecordPath(run, ''), work, spec.directory ?? work, spec.umask ?? ''],
+  const named: NamedFields = {
+    records: getRecordPath(run, ''),
+    work,
+    directory: spec.directory ?? work,
+    umask: spec.umask ?? '',
     owner,
-    spec.runsAsAgent ? 'keeps' : '',
-    typeof spec.input === 'object' ? 'terminal' : '',
+    keeps_account: spec.runsAsAgent ? 'keeps' : '',
+    terminal: typeof spec.input === 'object' ? 'terminal' : '',
     // Killing a container's relay would free no memory, and lose the container's output.
-    spec.runsAsAgent ? '' : String(computeOomAdjustment(spec, context.sharedMiB)),
-    buildLimits(spec),
-    ...[toCreate?.directory ?? '', toCreate?.link ?? ''],
+    oom_adjustment: spec.runsAsAgent ? '' : String(computeOomAdjustment(spec, context.sharedMiB)),
+    limits: buildLimits(spec),
+    tmp: toCreate?.directory ?? '',
+    tmp_link: toCreate?.link ?? '',
+    join_files: joinFiles?.join('\t') ?? '',
     ...groups,
-    joinFiles?.join('\t') ?? '',
-    String(spec.argv.length),
-    ...spec.argv,
-    String(checks.length),
-    ...checks,
-  ];
+  };
+  const fields = listFields(named, spec.argv, checks);
   fields.forEach(validateField);
   environment.forEach((value, name) => {
     validateField(name);
     validateField(value);
   });
-  return { fields, environment, affinity: `${owner} ${groups[3]}` };
+  return { fields, environment, affinity: `${owner} ${groups.settings}` };
 }
 
 export function isOtherAccount(user: User | undefined): user is User {

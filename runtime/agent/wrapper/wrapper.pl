@@ -27,6 +27,8 @@ our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
 require "$HERE/$_" for qw(inheritance.pl launcher.pl cgroups.pl exec.pl probe.pl connection.pl);
 # Read now, because an upgrade may remove the file while a command runs.
 my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
+# The names of a request's first values, in order. Perl has no JSON parser without modules, so we take each line's key.
+my @FIELDS = read_file("$HERE/request-fields.json") =~ /^ *"(\w+)":/mg or die "request-fields.json is missing\n";
 my ($AGENT_PATH) = map {/^PATH=(.*)/s} @numbers;
 
 my ($ENOENT, $ENOSPC, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG, $SIG_SETMASK) = (2, 28, 0x540E, 36, 1, 2);
@@ -80,10 +82,7 @@ sub read_message {
 
 sub read_request {
   my %request;
-  ( @request{qw(records work directory umask owner keeps_account terminal oom_adjustment limits tmp tmp_link)},
-    @request{qw(parents parent_settings group settings join_files)},
-    my $count, my @rest
-  ) = read_message() or return;
+  (@request{@FIELDS}, my $count, my @rest) = read_message() or return;
   $request{limits} = [map { [split /:/] } split /,/, $request{limits}];
   $request{argv} = [splice @rest, 0, $count];
   $count = shift @rest;
