@@ -43,13 +43,30 @@ export const EVERYWHERE = '*';
 
 /**
  * What a task needs of an agent without a written constraint: its directory, a container runtime, or
- * the permission to run its image there. The last has the owner's account in `equals`.
+ * the permission to run its image there.
  * `prerequisite` excludes the agents that lack the one whose key is in `equals`.
  */
 export type Requirement = 'directory' | 'runtime' | 'permission' | 'prerequisite';
 
 /** Only the constraints that the master adds to a task have `requirement`. */
-export type Constraint = z.output<typeof constraint> & { readonly requirement?: Requirement };
+export type Constraint = z.output<typeof constraint> & {
+  readonly requirement?: Exclude<Requirement, 'permission'>;
+};
+
+/**
+ * Limits an image whose owner lacks the permission `docker` to the agents that run as `account`, the
+ * owner's own (decision 135). It looks at no attribute. It exists only in the leader's memory.
+ */
+export type ImageConstraint = Partial<
+  Record<Exclude<keyof Constraint, 'requirement' | 'because'>, never>
+> & {
+  readonly requirement: 'permission';
+  /** Undefined if the owner has no account: the image then runs nowhere. */
+  readonly account: string | undefined;
+  readonly because: string;
+};
+
+export type PlacementConstraint = Constraint | ImageConstraint;
 
 /** The leader matches each pattern against every agent in one turn. */
 const PATTERNS_MAX = 8;

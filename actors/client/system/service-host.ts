@@ -4,7 +4,7 @@ import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts
 import type { Account } from '#protocol/auth/accounts.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
-import type { Constraint, Requirement } from '#protocol/resources/constraints.ts';
+import type { Constraint, ImageConstraint, Requirement } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
@@ -265,7 +265,7 @@ export interface ServiceHost {
   /** Whether the owner's images may run on this agent, or without `agentId` on at least one. */
   isImageAllowed(owner: string, agentId?: string): boolean;
   /** Returns what limits the owner's images to such agents. The master adds it to their requests. */
-  listPermissionConstraints(owner: string): Constraint[];
+  listPermissionConstraints(owner: string): ImageConstraint[];
   /**
    * Whether a lost attempt is known to have no process, or its agent is marked as gone. If neither,
    * the agent is told to stop the attempt and to confirm its end: ask again later.

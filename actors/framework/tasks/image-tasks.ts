@@ -37,7 +37,7 @@ export class ImageTasks {
   /** Call before each flush. Replaces the requests of owners whose permission has changed. */
   updateRequests(requests: ResourceRequests): void {
     for (const [owner, owned] of this.byOwner) {
-      const limitedTo = this.host.listPermissionConstraints(owner)[0]?.equals;
+      const limitedTo = this.host.listPermissionConstraints(owner)[0]?.account;
       if (limitedTo === owned.limitedTo) continue;
       owned.limitedTo = limitedTo;
       for (const task of owned.tasks) if (hasRequest(task)) requests.enqueue(task);

@@ -5,7 +5,7 @@ import {
   mayRunImage,
 } from '#protocol/auth/image-permission.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { ImageConstraint } from '#protocol/resources/constraints.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { Framework } from '../model/framework.ts';
@@ -36,11 +36,11 @@ export function isImageAllowed(
 }
 
 /** See `ServiceHost.listPermissionConstraints`. */
-export function listPermissionConstraints(users: UserStore, name: string): Constraint[] {
+export function listPermissionConstraints(users: UserStore, name: string): ImageConstraint[] {
   const owner = toImageOwner(users, name);
   if (mayRunImage(owner)) return [];
   const because = formatImageDenial(name);
-  return [{ attribute: 'docker', equals: owner.account, requirement: 'permission', because }];
+  return [{ requirement: 'permission', account: owner.account, because }];
 }
 
 /** Names the external frameworks that run an image which they could not launch again. */

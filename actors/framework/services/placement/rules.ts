@@ -116,7 +116,7 @@ export function getRulesKey(deps: Deps, { owner, definition, agentId }: NextTask
     ? deps.serviceHost.listPermissionConstraints(owner)
     : [];
   const boundTo = agentId ?? findBoundAgent(deps.store, definition);
-  return `${boundTo} ${getImageHolders(definition)} ${permission?.equals}`;
+  return `${boundTo} ${getImageHolders(definition)} ${permission?.account}`;
 }
 
 /** Returns the open agents that may run each of the tasks, whatever room they have. */

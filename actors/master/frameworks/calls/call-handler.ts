@@ -10,6 +10,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FrameworkCall, ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
+import type { PlacementConstraint } from '#protocol/resources/constraints.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { DEFAULT_ROLE, normalizeRole } from '#protocol/resources/role-names.ts';
 import { needsEngine } from '#protocol/tasks/spec/container-request.ts';
@@ -305,7 +306,9 @@ function toPendingRequest(
   const { constraints = [], agent_id: agentId, resources = [], port_count: ports = 0 } = requested;
   const user = getRequestUser(framework, requested);
   const owner = getLaunchOwner({ framework, user });
-  const added = needsEngine(constraints) ? listPermissionConstraints(deps.users, owner) : [];
+  const added: PlacementConstraint[] = needsEngine(constraints)
+    ? listPermissionConstraints(deps.users, owner)
+    : [];
   if (agentId !== undefined) added.push({ attribute: 'agentId', equals: agentId.value });
   const { order, revocable, hasImage, mayPrefetch, borrowsAfterMs } = queueing;
   return {

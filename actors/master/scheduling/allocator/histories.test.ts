@@ -217,6 +217,7 @@ class World {
     return (
       new Constraints(constraints).allow(agent) &&
       constraints.every(({ attribute, unique, atMost = 1000 }) => {
+        if (attribute === undefined) return true;
         const value = getAttribute(agent, attribute);
         const near = this.allocated.filter(
           ({ request, allocation }) =>

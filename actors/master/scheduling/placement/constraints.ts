@@ -1,7 +1,12 @@
 /** Evaluates a request's placement constraints against an agent, regardless of free resources. */
 
 import { mayRunImage } from '#protocol/auth/image-permission.ts';
-import { type Constraint, compileMatcher, EVERYWHERE } from '#protocol/resources/constraints.ts';
+import {
+  type Constraint,
+  compileMatcher,
+  EVERYWHERE,
+  type PlacementConstraint,
+} from '#protocol/resources/constraints.ts';
 import {
   countGpusOfModels,
   GPU_ATTRIBUTE,
@@ -21,7 +26,7 @@ export interface SpreadRule {
 }
 
 interface Rule {
-  readonly constraint: Constraint;
+  readonly constraint: PlacementConstraint;
   /** `model` is one of the agent's detected GPU models, and stands for its attribute `gpu`. */
   readonly holds: (agent: OpenAgent, model?: string) => boolean;
 }
@@ -32,7 +37,7 @@ export class Constraints {
   private readonly rules: readonly Rule[];
   private readonly namesGpu: boolean;
 
-  constructor(constraints: readonly Constraint[], kind?: string) {
+  constructor(constraints: readonly PlacementConstraint[], kind?: string) {
     this.rules = constraints.map((constraint) => ({
       constraint,
       holds: compileConstraint(constraint),
@@ -42,7 +47,7 @@ export class Constraints {
     );
     this.spread = constraints.flatMap(({ attribute, unique, atMost }) => {
       const most = unique ? 1 : atMost;
-      if (most === undefined) return [];
+      if (attribute === undefined || most === undefined) return [];
       return [{ attribute, atMost: most, ...(attribute === EVERYWHERE && { group: kind }) }];
     });
   }
@@ -76,7 +81,7 @@ export class Constraints {
   }
 
   /** Returns the first constraint that the agent violates. */
-  findViolated(agent: OpenAgent): Constraint | undefined {
+  findViolated(agent: OpenAgent): PlacementConstraint | undefined {
     const model = this.findModel(agent);
     return this.rules.find(({ holds }) => !holds(agent, model))?.constraint;
   }
@@ -110,10 +115,11 @@ export function getAttribute(agent: OpenAgent, name: string): string | undefined
   return Object.hasOwn(agent.attributes, name) ? agent.attributes[name] : undefined;
 }
 
-function compileConstraint(constraint: Constraint): Rule['holds'] {
+function compileConstraint(constraint: PlacementConstraint): Rule['holds'] {
   const { equals, not, in: among, like, exists, unique, atMost } = constraint;
   if (constraint.requirement === 'permission')
-    return (agent) => mayRunImage({ mayUseDocker: false, account: equals }, agent.account);
+    return (agent) =>
+      mayRunImage({ mayUseDocker: false, account: constraint.account }, agent.account);
   if (constraint.requirement === 'prerequisite') return (agent) => !agent.avoided?.has(equals!);
   const isLike = like === undefined ? undefined : compileMatcher(like);
   const values = among && new Set(among);
@@ -142,7 +148,8 @@ function compileConstraint(constraint: Constraint): Rule['holds'] {
 }
 
 /** Explains why the agent violates the constraint. */
-export function explainViolation(constraint: Constraint, agent: OpenAgent): string {
+export function explainViolation(constraint: PlacementConstraint, agent: OpenAgent): string {
+  if (constraint.requirement === 'permission') return constraint.because;
   const { attribute, because, or } = constraint;
   if (because !== undefined) return because;
   if (or !== undefined) {

@@ -2,7 +2,7 @@
 
 import { ENGINE_SERVICES_ATTRIBUTE } from '#protocol/agents/engines.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { PlacementConstraint } from '#protocol/resources/constraints.ts';
 import { EVERYWHERE, type Requirement } from '#protocol/resources/constraints.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { GPU_MODEL_PREFIX } from '#protocol/resources/gpu-models.ts';
@@ -130,7 +130,7 @@ function getAmountOrPorts(resources: Resources, name: string): number {
 
 /** For a request whose constraints hold for no agent: names the container runtime, or the permission for it. */
 export function explainMissingRuntime(
-  { constraints }: { readonly constraints: readonly Constraint[] },
+  { constraints }: { readonly constraints: readonly PlacementConstraint[] },
   evaluated: readonly { readonly pool: ResourcePool }[],
 ): string | undefined {
   for (const runtime of constraints) {

@@ -3,7 +3,7 @@
 import type { AccountId } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { PlacementConstraint } from '#protocol/resources/constraints.ts';
 import type { RequestedResources } from '#protocol/resources/defaults.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { Gang } from '#protocol/tasks/task-request.ts';
@@ -20,7 +20,7 @@ export interface PendingRequest extends RequestedResources {
   readonly priority: number;
   /** Within a priority, a lower value goes first. For a task it is the submission order. */
   readonly order: number;
-  readonly constraints: readonly Constraint[];
+  readonly constraints: readonly PlacementConstraint[];
   /** The Unix account that the task runs as. */
   readonly account?: AccountId | undefined;
   /** Requests of the same kind count against each other in `unique` and `atMost` constraints. */
