@@ -3,7 +3,7 @@
  * acknowledgement of the terminal status update. After a restart the agent resumes in the state
  * that its journal implies. No state's name is stored.
  *
- * A transition costs tens of microseconds, and an agent may run thousands of tasks a second. So an
+ * A transition costs tens of microseconds, and an agent may run hundreds of tasks a second. So an
  * attempt is told of a wait, or of its finalization, only if it really has to wait: most go from
  * `waiting.forCheckpoint` straight to `launching`, and from `running` straight to `ended`.
  */
