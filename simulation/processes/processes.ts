@@ -230,7 +230,7 @@ export class HostProcesses {
         if (lifetime.mayCall()) soon(() => handlers.closed());
         return closedPipe;
       },
-      probe: ({ port }, done) => {
+      probe: (_account, { port }, done) => {
         const isOpen = this.running().some(
           ({ listenedMs, spec }) => listenedMs !== undefined && Number(spec.env.PORT0) === port,
         );

@@ -102,7 +102,7 @@ it('each of many commands has its own exit status and output', async () => {
   expect(all.map(({ end }) => end.exitCode)).toEqual(numbers);
   expect(all.map(({ output }) => Number(output))).toEqual(numbers);
   for (const { sandbox } of all) processes.removeSandbox(sandbox);
-  const shared = ['work', '.runs', '.tmp'];
+  const shared = ['work', '.runs', '.tmp', '.secret'];
   await until(() => readdirSync(root).every((name) => shared.includes(name)));
   expect(processes.listSandboxes()).toEqual([]);
 });
