@@ -2,14 +2,12 @@
  * The results of a task's health and readiness checks (spec/health.ts), as its agent reports them.
  */
 import { type Checked, flag, integer, oneOf, optional, record } from '../core/checks.ts';
+import { checkTypes } from './spec/check-kinds.ts';
 import type { TaskReason } from './task-states.ts';
 
 /** The reason of an update that only changes health, and of a kill by the health check. */
 export const HEALTH_REASON = 'REASON_TASK_HEALTH_CHECK_STATUS_UPDATED' satisfies TaskReason;
 export const READINESS_REASON = 'REASON_TASK_CHECK_STATUS_UPDATED' satisfies TaskReason;
-
-/** The kinds of check in Mesos' messages. Each has a field of the same name in lower case. */
-export const checkTypes = ['COMMAND', 'HTTP', 'TCP'] as const;
 
 /** Mesos' `CheckStatusInfo`. The field of its type is empty before the first result, and after a timeout. */
 export const checkStatus = record({

@@ -6,6 +6,9 @@
  */
 import type { HealthCheckInfo, ProbeFields } from './health.ts';
 
+/** The kinds of check in Mesos' messages. Each has a field of the same name in lower case. */
+export const checkTypes = ['COMMAND', 'HTTP', 'TCP'] as const;
+
 /** What a request's check does. The kind is the name of its field; `argv` is a command without a shell. */
 export type Probe = {
   [Kind in keyof ProbeFields]-?: {

@@ -5,8 +5,7 @@
  */
 import { z } from 'zod';
 import { orAuto } from '../../core/auto.ts';
-import { checkTypes } from '../check-results.ts';
-import { findPortKind, type PortKind, probeKinds } from './check-kinds.ts';
+import { checkTypes, findPortKind, type PortKind, probeKinds } from './check-kinds.ts';
 import { text, unlessEmpty } from './process-text.ts';
 
 /** A value of `consecutive_failures` that is never reached. */
