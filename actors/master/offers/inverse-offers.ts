@@ -53,11 +53,7 @@ export class InverseOfferManager {
   }
 
   /** Ignores ids that are not outstanding. */
-  handleAnswer(
-    framework: Framework,
-    answer: InverseAnswer,
-    status: 'ACCEPT' | 'DECLINE',
-  ): void {
+  handleAnswer(framework: Framework, answer: InverseAnswer, status: 'ACCEPT' | 'DECLINE'): void {
     const ids = new Set(answer.inverse_offer_ids.map(({ value }) => value));
     const requestedSeconds = answer.filters?.refuse_seconds ?? -1;
     const seconds = requestedSeconds >= 0 ? requestedSeconds : this.settings.refuseSeconds;
