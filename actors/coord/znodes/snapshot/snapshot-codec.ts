@@ -95,8 +95,7 @@ export function writeSession(target: ByteWriter, session: SessionImage): void {
   body.varuint(session.firstReply);
   body.varuint(session.replies.length);
   for (const reply of session.replies) body.latin1(reply);
-  // A write above the size limit of one operation is replicated in parts. This trailer exists only
-  // if the snapshot was taken between two of them.
+  // Optional trailer: the parts of a large write (`WritePart`) whose last part is yet to come.
   const { parts = [] } = session;
   if (parts.length > 0) body.varuint(parts.length);
   for (const part of parts) body.block(part);
