@@ -8,9 +8,7 @@ import { text } from 'node:stream/consumers';
 import type { TestCluster } from '../../cluster/harness.ts';
 import { ensureCondaProgram } from '../../support/conda.ts';
 import { reservePort } from '../../support/nats-server.ts';
-import { curatorClassPath } from '../../zookeeper/support/third-party-clients.ts';
-
-const discoveryClassPath = `${curatorClassPath}:/usr/share/java/curator-x-discovery.jar:/usr/share/java/jackson-core.jar`;
+import { discoveryClassPath } from '../../zookeeper/support/third-party-clients.ts';
 
 const GUIDE = join(import.meta.dirname, '../../../docs/guides/service-discovery.md');
 const children: ChildProcess[] = [];

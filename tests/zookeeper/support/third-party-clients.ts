@@ -9,5 +9,7 @@ export const classPath =
 export const cClientDirectory = '/usr/lib/zookeeper/bin';
 /** Includes ZooKeeper's client. */
 export const curatorClassPath = `${classPath}:/usr/share/java/curator-recipes.jar`;
+/** Adds Curator's service discovery. */
+export const discoveryClassPath = `${curatorClassPath}:/usr/share/java/curator-x-discovery.jar:/usr/share/java/jackson-core.jar`;
 /** Debian's Python, for which kazoo and Patroni are installed. */
 export const python = '/usr/bin/python3';
