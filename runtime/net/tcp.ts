@@ -6,25 +6,63 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import type { Logger, Tcp, TcpAddress, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
 import { assert } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
+import { openFilesMax } from '../process/process-info.ts';
 import type { ClientTls } from './tls/client-tls.ts';
 import { formatSubjectName } from './tls/subject-name.ts';
 
 export interface TcpOptions {
   /** Required for addresses with TLS. */
   readonly tls?: ClientTls | undefined;
-  /** Logs failed TLS handshakes. */
+  /** Logs failed TLS handshakes, and that connections are refused. */
   readonly log: Logger;
+  /** The limit on the process's descriptors, or 0 for none. Defaults to its `ulimit -n`. */
+  readonly descriptorsMax?: number;
 }
 
 /** A client that takes longer to complete the handshake is disconnected. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** For the process's own files, and its connections to NATS. */
+const OWN_DESCRIPTORS = 256;
 
-export function openTcp({ tls, log }: TcpOptions): Tcp & { close(): void } {
+/**
+ * Returns how many connections all listeners may have together. Anybody can connect, and a coord
+ * that cannot open its next log file stops, and the scheduler with it. So we leave the descriptors
+ * that HTTP may take (http/http.ts), and those for the process's own work.
+ */
+function getConnectionsMax(descriptorsMax: number): number {
+  if (descriptorsMax === 0) return Number.POSITIVE_INFINITY;
+  const forHttp = Math.min(limits.httpConnections, descriptorsMax / 2);
+  return Math.floor(descriptorsMax - forHttp - Math.min(OWN_DESCRIPTORS, descriptorsMax / 4));
+}
+
+export function openTcp(options: TcpOptions): Tcp & { close(): void } {
+  const { tls, log, descriptorsMax = openFilesMax() } = options;
+  const connectionsMax = getConnectionsMax(descriptorsMax);
+  let connections = 0;
+  let hasWarned = false;
   const sockets = new Set<Socket>();
   const closers = new Set<() => void>();
   const track = (socket: Socket) => {
     sockets.add(socket);
     socket.once('close', () => sockets.delete(socket));
+  };
+  /** Counts a new connection, or closes it and returns false. */
+  const admit = (socket: Socket) => {
+    if (connections >= connectionsMax) {
+      if (!hasWarned)
+        log.warn('refusing connections: close some, or raise "ulimit -n"', { connectionsMax });
+      hasWarned = true;
+      socket.destroy();
+      return false;
+    }
+    connections += 1;
+    socket.once('close', () => {
+      connections -= 1;
+      if (connections < connectionsMax / 2) hasWarned = false;
+    });
+    track(socket);
+    return true;
   };
   return {
     listen(address, accept, failed) {
@@ -35,23 +73,19 @@ export function openTcp({ tls, log }: TcpOptions): Tcp & { close(): void } {
         address.tls === undefined
           ? undefined
           : createSecureServer(address, tls, log, track, accepted);
-      const open = (plain: (socket: Socket) => void) =>
-        createServer({ noDelay: true, keepAlive: true }, (socket) => {
-          track(socket);
-          plain(socket);
-        });
-      const server =
-        address.tls === 'offered'
-          ? open((socket) => detectTls(socket, tls as ClientTls, secure as Server, accepted))
-          : (secure ?? open(accepted));
+      const server = createServer({ noDelay: true, keepAlive: true }, (socket) => {
+        if (!admit(socket)) return;
+        if (secure === undefined) accepted(socket);
+        else if (address.tls === 'offered') detectTls(socket, tls as ClientTls, secure, accepted);
+        else secure.emit('connection', socket);
+      });
       server.on('error', (error) => failed(error.message));
       server.listen({ port, host, backlog });
       const close = () => {
         closers.delete(close);
         server.close();
-        // With optional TLS the secure server does not listen itself, but it must still unsubscribe
-        // from key renewals.
-        if (secure !== server) secure?.close();
+        // The secure server does not listen itself, but it must still unsubscribe from key renewals.
+        secure?.close();
       };
       closers.add(close);
       return { close };
@@ -85,7 +119,6 @@ function createSecureServer(
     const { remoteAddress: address } = socket;
     log.info('TLS refused', { address, port, reason });
   };
-  server.on('connection', track);
   server.on('tlsClientError', (error, socket) => {
     // For an untrusted certificate the error only says that the connection closed; the socket has
     // the cause.
