@@ -1,6 +1,7 @@
 /** Runs each fetch job in its own process, so that it can be killed wherever it hangs. */
 
 import { fork } from 'node:child_process';
+import { type Holder, OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
@@ -24,34 +25,53 @@ export interface RunOptions {
   readonly began?: (index: number) => void;
 }
 
+/** A download from a slow server keeps its worker for up to `--fetch-seconds`. */
+const workerLimit = new SharedLimit({
+  what: 'fetches on this agent',
+  limit: limits.concurrentFetches,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'wait',
+});
+
 export class WorkerPool {
-  private readonly waiting = new Set<() => void>();
-  private running = 0;
+  /** In the order of their arrival. */
+  private readonly waiting = new Map<() => void, Holder>();
+  private readonly running = new OwnerCounts();
+  private readonly runJob: typeof runInWorker;
+
+  constructor(runJob = runInWorker) {
+    this.runJob = runJob;
+  }
 
   /**
    * Settles once the process has exited. Rejects with the worker's error, or with the abort reason.
    */
   async run(job: Job, run: RunOptions): Promise<void> {
-    await this.acquireSlot(run.signal);
+    // The agent does not know the grants of a task's owner, so the share is that of its account.
+    const holder: Holder =
+      job.user === undefined
+        ? { name: '', allowance: 'all' }
+        : { name: String(job.user.uid), allowance: 'share' };
+    await this.acquireSlot(holder, run.signal);
     try {
-      await runInWorker(job, run);
+      await this.runJob(job, run);
     } finally {
-      this.running -= 1;
-      const [next] = this.waiting;
-      next?.();
+      this.running.add(holder.name, -1);
+      for (const [begin, next] of this.waiting)
+        if (workerLimit.hasRoom(this.running, next)) begin();
     }
   }
 
-  private acquireSlot(signal: AbortSignal): Promise<void> {
+  private acquireSlot(holder: Holder, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const begin = () => {
         this.waiting.delete(begin);
-        this.running += 1;
+        this.running.add(holder.name, 1);
         resolve();
       };
-      if (this.running < limits.concurrentFetches) return begin();
-      this.waiting.add(begin);
+      if (workerLimit.hasRoom(this.running, holder)) return begin();
+      this.waiting.set(begin, holder);
       signal.addEventListener('abort', () => this.waiting.delete(begin) && reject(signal.reason));
     });
   }
