@@ -206,6 +206,31 @@ describe('a new leader', () => {
     expect(second!.inFlightMax).toBeLessThanOrEqual(48);
   });
 
+  test("reads only a part of the clients' znodes, and all that it publishes", () => {
+    const { cluster, registry, scope, lead, open, write, read } = setUp();
+    for (const path of ['/config', '/config/topics']) write('create', { path });
+    for (const key of ['a', 'topics/a']) registry.publishConfig(key, 'old');
+    cluster.run(1000);
+    scope.end();
+    const { client } = open('other');
+    for (const parent of ['/config', '/config/topics'])
+      for (let batch = 0; batch < 40; batch++) {
+        const paths = Array.from({ length: 500 }, (_, at) => `${parent}/b${batch}-${at}`);
+        let isCreated = false;
+        const operations = paths.map((path) => ({ op: 'create' as const, path }));
+        client.request('multi', { operations }, ({ ok }) => {
+          isCreated = ok;
+        });
+        cluster.until('the znodes exist', () => isCreated);
+      }
+    const next = lead();
+    const keys = ['a', 'topics/a', 'z'];
+    for (const key of keys) next.registry.publishConfig(key, 'new');
+    cluster.until('all is written', () => read('/config/z').data === 'new', 60_000);
+    expect(keys.map((key) => read(`/config/${key}`).data)).toEqual(['new', 'new', 'new']);
+    expect(next.traffic.names.length).toBeLessThan(11_000);
+  });
+
   test('deletes leftovers, and no znode of a client', () => {
     const { cluster, registry, scope, lead, open, write, children } = setUp();
     new Registration(open('other'), 'old', { id: 'own' });

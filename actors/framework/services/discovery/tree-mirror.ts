@@ -121,7 +121,8 @@ export class TreeMirror {
   private scan(): void {
     const { root } = this.layout;
     this.isBusy = true;
-    scanTree(this.deps, root, (result) => {
+    const wantedPaths = this.desired.values().flatMap((render) => render(new Map()).keys());
+    scanTree(this.deps, { root, wantedPaths }, (result) => {
       if (result.ok) {
         this.tree = result.value;
         this.foreignPaths = [...this.tree].flatMap(([path, { data }]) =>

@@ -10,6 +10,11 @@ import { parentPath } from '#protocol/znodes/paths.ts';
 import type { StatBody, ZnodeReplies, ZnodeRequest } from '#protocol/znodes/znode-api.ts';
 
 const CONCURRENT_READS_MAX = 16;
+/**
+ * Clients may keep millions of znodes in a public subtree, and the master would run out of memory
+ * reading them. A scan looks at about this many, at about 2 KiB each.
+ */
+const FOREIGN_ZNODES_MAX = 10_000;
 
 export interface KnownZnode {
   /** Undefined for a foreign znode. */
@@ -33,14 +38,28 @@ export function addZnode(tree: KnownTree, path: string, data: string | undefined
   tree.get(parentPath(path))?.children.add(path);
 }
 
-/** Calls `done` once. */
+export interface ScanRequest {
+  readonly root: string;
+  /** The paths that the system is going to write. They and their ancestors are always read. */
+  readonly wantedPaths: Iterable<string>;
+}
+
+/**
+ * Calls `done` once. Among very many foreign znodes, the result lacks some that are not wanted. The
+ * caller meets a foreign one as if it had been created after the scan; one of the system's is stale,
+ * and stays until a later scan finds it.
+ */
 export function scanTree(
   { client, acl }: { readonly client: CoordClient; readonly acl: readonly AclEntry[] },
-  root: string,
+  { root, wantedPaths }: ScanRequest,
   done: (result: Result<KnownTree>) => void,
 ): void {
   const tree: KnownTree = new Map();
-  const queue: (() => void)[] = [];
+  const wantedChildren = groupByParent(wantedPaths);
+  const withForeignChild = new Set<string>();
+  let foreignBudget = FOREIGN_ZNODES_MAX;
+  /** A stack, so that the scan finishes a page of children before it asks for the next. */
+  const steps: (() => void)[] = [];
   let inFlight = 0;
   let error: MesozooError | undefined;
 
@@ -49,46 +68,95 @@ export function scanTree(
     request: ZnodeRequest<Name>,
     handler: (reply: ZnodeReplies[Name]) => void,
   ): void {
-    const onReply = (result: Result<ZnodeReplies[Name]>) => {
+    inFlight += 1;
+    client.request(name, request, (result) => {
       inFlight -= 1;
       if (result.ok) handler(result.value);
-      else if (result.error.code === 'NO_AUTH') addZnode(tree, request.path!, undefined);
+      else if (result.error.code === 'NO_AUTH') addForeign(request.path!);
       else if (result.error.code !== 'NO_NODE') error = result.error;
-      sendQueued();
-    };
-    queue.push(() => client.request(name, request, onReply));
-  }
-
-  function sendQueued(): void {
-    for (; !error && inFlight < CONCURRENT_READS_MAX && queue.length > 0; inFlight++)
-      queue.pop()!();
-    if (inFlight === 0) done(error ? { ok: false, error } : { ok: true, value: tree });
-  }
-
-  function visit(path: string): void {
-    read('acl.get', { path }, (reply) => {
-      const add = (data?: string) => {
-        addZnode(tree, path, data);
-        const { numChildren, dataLength, ephemeralOwner } = reply.stat;
-        if (data === undefined) tree.get(path)!.stat = reply.stat;
-        if (numChildren > 0) visitChildren({ path });
-        else if (data === undefined && dataLength === 0 && !ephemeralOwner)
-          tree.get(path)!.vacantVersion = reply.stat.version;
-      };
-      if (formatAcl(reply.acl) !== formatAcl(acl)) add();
-      else read('get', { path }, ({ data }) => add(Buffer.from(data ?? '').toString()));
+      runSteps();
     });
   }
 
-  function visitChildren(request: ZnodeRequest<'children'>): void {
+  function runSteps(): void {
+    while (!error && inFlight < CONCURRENT_READS_MAX && steps.length > 0) steps.pop()!();
+    if (inFlight === 0) done(error ? { ok: false, error } : { ok: true, value: tree });
+  }
+
+  function addForeign(path: string): KnownZnode {
+    foreignBudget -= 1;
+    withForeignChild.add(parentPath(path));
+    addZnode(tree, path, undefined);
+    return tree.get(path)!;
+  }
+
+  /** Without a budget, a directory is read up to its first foreign child, which keeps it alive. */
+  function exploreIn(directory: string, step: () => void): void {
+    steps.push(() => {
+      if (foreignBudget > 0 || !withForeignChild.has(directory)) step();
+    });
+  }
+
+  function visit(path: string): void {
+    read('acl.get', { path }, ({ acl: found, stat }) => {
+      if (formatAcl(found) === formatAcl(acl)) visitOwn(path, stat);
+      else visitForeign(path, stat);
+    });
+  }
+
+  function visitOwn(path: string, { numChildren }: StatBody): void {
+    read('get', { path }, ({ data }) => {
+      addZnode(tree, path, Buffer.from(data ?? '').toString());
+      if (numChildren === 0) return;
+      steps.push(() => listChildren({ path }));
+      visitWantedChildren(path);
+    });
+  }
+
+  function visitForeign(path: string, stat: StatBody): void {
+    const znode = addForeign(path);
+    znode.stat = stat;
+    if (stat.numChildren === 0) {
+      if (stat.dataLength === 0 && !stat.ephemeralOwner) znode.vacantVersion = stat.version;
+      return;
+    }
+    // A shared root counts as foreign, but has the system's znodes. Any other directory is paid for
+    // in advance, or a chain of large ones would fill `steps` with names.
+    const price = path === root ? 0 : stat.numChildren;
+    if (price <= foreignBudget) {
+      foreignBudget -= price;
+      steps.push(() => listChildren({ path }));
+    }
+    visitWantedChildren(path);
+  }
+
+  function visitWantedChildren(path: string): void {
+    for (const child of wantedChildren.get(path) ?? []) steps.push(() => visit(child));
+  }
+
+  function listChildren(request: { path: string; after?: string | undefined }): void {
+    const { path } = request;
     read('children', request, ({ children, more }) => {
-      for (const name of children) visit(`${request.path}/${name}`);
-      if (more) visitChildren({ ...request, after: children.at(-1) });
+      if (more) exploreIn(path, () => listChildren({ path, after: children.at(-1) }));
+      for (const name of children) {
+        const child = `${path}/${name}`;
+        if (!wantedChildren.get(path)?.has(child)) exploreIn(path, () => visit(child));
+      }
     });
   }
 
   read('sync', { path: '/' }, () => visit(root));
-  sendQueued();
+}
+
+/** Returns the paths and their ancestors, by parent. */
+function groupByParent(paths: Iterable<string>): Map<string, Set<string>> {
+  const byParent = new Map<string, Set<string>>();
+  for (const leaf of paths)
+    for (let path = leaf; path !== '/'; path = parentPath(path)) {
+      const parent = parentPath(path);
+      byParent.set(parent, (byParent.get(parent) ?? new Set<string>()).add(path));
+    }
+  return byParent;
 }
 
 function formatAcl(acl: readonly AclEntry[]): string {
