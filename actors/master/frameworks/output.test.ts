@@ -67,7 +67,7 @@ test('without an agent id, the error says what to specify', () => {
     'not registered',
   );
   expect(read(cluster, framework, { ...status, task_id: { value: 't2' } })).toBe(
-    'agent a1 has no output of task t2',
+    'agent a1 has no output of task t2: it has been deleted, or its file belongs to another account',
   );
 });
 

@@ -228,7 +228,7 @@ function getTaskId({ attemptId, external }: RelayTarget): string {
 }
 
 function describeNoOutput(target: RelayTarget): MesozooError {
-  const message = `agent ${target.agentId} has no output of task ${getTaskId(target)}`;
+  const message = `agent ${target.agentId} has no output of task ${getTaskId(target)}: it has been deleted, or its file belongs to another account`;
   return new MesozooError('NO_OUTPUT', message);
 }
 

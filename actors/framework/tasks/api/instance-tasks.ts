@@ -28,8 +28,7 @@ export function createInstanceTasks(
       return { resources: resources as ResourceRequest, unnamed: demand.unnamed };
     },
     toResourceRequest: (request, owner) => toResourceRequest({ request, owner }),
-    submit: (template, owner, usesReserve = true) =>
-      submit({ ...template, owner, usesReserve }).id,
+    submit: (template, owner, usesReserve = true) => submit({ ...template, owner, usesReserve }).id,
     get(taskId) {
       const task = find(taskId);
       if (task === undefined) return undefined;
