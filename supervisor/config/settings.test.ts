@@ -4,13 +4,7 @@ import { join, resolve } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { createClusterRecord, DataDirectory } from './data-directory.ts';
 import { isEmpty } from './replacement.ts';
-import {
-  buildUpArguments,
-  changeSettings,
-  readSettingsFile,
-  SETTINGS_FILE,
-  writeSettingsFile,
-} from './settings.ts';
+import { changeSettings, readSettingsFile, SETTINGS_FILE, writeSettingsFile } from './settings.ts';
 
 let data: DataDirectory;
 beforeEach(() => {
@@ -37,7 +31,6 @@ test('settings that release 1.3 would refuse stay out of its file until the upgr
   data.write('cluster.json', { ...createClusterRecord([1]), version: '1.3.0' });
   writeSettingsFile(data, settings);
   expect([data.read(SETTINGS_FILE), readSettingsFile(data)]).toEqual([{ masters: 1 }, settings]);
-  expect(buildUpArguments(data, settings).join()).not.toMatch(/zookeeper|znode/);
   data.write('cluster.json', createClusterRecord([1]));
   writeSettingsFile(data, changeSettings(settings, { unset: 'zookeeper-login' }));
   expect(data.read(SETTINGS_FILE)).toEqual({ masters: 1, 'znode-data-mib': 64 });
@@ -61,11 +54,4 @@ test.each([
   data.writeText(SETTINGS_FILE, text);
   const pattern = `^(?!.*hidden)${data.resolve(SETTINGS_FILE)} is invalid .*${reason}.*correct it`;
   expect(() => readSettingsFile(data)).toThrow(new RegExp(pattern));
-});
-
-test('an unattended start has the settings as options only while a rollback is possible', () => {
-  data.write('cluster.json', { ...createClusterRecord([1]), version: '1.2.0' });
-  expect(buildUpArguments(data, { portOffset: 100 }).slice(-2)).toEqual(['--port-offset', '100']);
-  data.raiseVersion('1.3.0');
-  expect(buildUpArguments(data, { portOffset: 100 })).not.toContain('--port-offset');
 });

@@ -145,7 +145,7 @@ export class ObstacleTracker implements LaunchObstacles {
   query(requestId: string, agentId: AgentId, markerFile?: string): void {
     const request = this.requests.get(requestId);
     if (request === undefined) return;
-    // An agent of release 1.2 requires a path.
+    // The message requires a path, even for a prerequisite that has none, such as an account.
     const { kind, account, isUid, path = '' } = request.entry.prerequisite;
     const probe = { requestId, kind, account, isUid, path, markerFile };
     this.deps.messenger.send(agentId, { type: 'probeDirectory', ...probe });

@@ -18,7 +18,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { isSender } from '#protocol/tasks/notification-senders.ts';
-import { refuseNewParameters } from '#protocol/tasks/spec/docker-parameters.ts';
 import { normalizeDependencies, type TaskRequest } from '#protocol/tasks/task-request.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import { type RecordedChanges, toMemoryChange } from '../model/default-memory.ts';
@@ -57,11 +56,6 @@ export class Admission {
     if (isSender(request)) {
       if (applies('noSender')) throw createFixedSenderError(request);
       this.requireRoomForSender(owner);
-    }
-    if (applies('image') && request.container !== undefined) {
-      const version = deps.serviceHost.getClusterVersion();
-      const refusal = refuseNewParameters(request.container.parameters, version);
-      if (refusal) throw refusal;
     }
     if (owner !== LOCAL_USER) this.authorizeOwner(candidate, applies);
     this.authorizeCaller(caller ?? deps.getCaller(owner), request.queue, applies);
