@@ -8,7 +8,7 @@ import { root } from '../cli/launcher/install.mjs';
 
 export const programs = {
   generate: {
-    docs: 'protocol/tools/write-reference.ts',
+    docs: 'scripts/write-reference.ts',
     charts: 'machines/tools/charts.ts',
     screenshots: 'tests/screenshots.ts',
   },

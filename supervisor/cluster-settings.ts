@@ -4,17 +4,19 @@ import type { ClusterOptions } from './cluster/cluster-options.ts';
 import type { DataDirectory } from './config/data-directory.ts';
 import { readExternalNats } from './config/external-nats.ts';
 import { buildKeyringEnv } from './config/keyring.ts';
-import { buildChildEnv, type UpOptions } from './config/options.ts';
+import type { UpOptions } from './config/options.ts';
+import { buildChildEnv } from './config/settings-table.ts';
 import { getTlsPaths, readAgentOnlyEnv } from './hosts/model/enrollment.ts';
 
 export function buildClusterOptions(data: DataDirectory, options: UpOptions) {
-  const { masters, agents, portOffset, logLevel } = options;
+  const { masters, agents, portOffset, dnsPort, logLevel } = options;
   return {
     data,
     external: readExternalNats(data, options.nats),
     masters,
     agents,
     portOffset,
+    dnsPort,
     // `mesozoo/testing` reserves a range for each agent.
     taskPorts: process.env.MESOZOO_TASK_PORTS?.split(','),
     logLevel,

@@ -16,9 +16,11 @@ import { readClientAddress } from '#supervisor/config/external-nats.ts';
 import {
   type RawOptions,
   resolveDataDirectory,
+  toOptionName,
   type UpOptions,
 } from '#supervisor/config/options.ts';
 import { resumeReplacement } from '#supervisor/config/replacement.ts';
+import { type Setting, settingRows } from '#supervisor/config/settings-table.ts';
 import { findOtherHost } from '#supervisor/core/default-data.ts';
 import { describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
 import { Supervisor } from '#supervisor/supervisor.ts';
@@ -65,37 +67,16 @@ export function addUp(program: Command): void {
     .description('start a cluster on this host and run the example job')
     .option('--no-example', 'do not run the example job')
     .option(...DATA_OPTION)
-    .option('--coords <n>', 'number of quorum members; first start only (default: 3)')
-    .option('--masters <n>', 'number of masters: one leader, the others standby (default: 2)')
-    .option(
-      '--agents <n>',
-      'number of agents that share this host, for testing failures (default: 1)',
-    );
-  addHostOptions(up)
-    .option(
-      '--server <addresses>',
-      'tell this host where the hosts with a coord or master have moved: ADDRESS, or NAME=ADDRESS,…',
-    )
-    .option(
-      '--nats <url>',
-      'use an external NATS server or cluster; see docs/guides/existing-nats.md',
-    )
+    .option('--coords <n>', 'number of quorum members; first start only (default: 3)');
+  addSettings(up, 'processes');
+  addHostOptions(up).option(
+    '--server <addresses>',
+    'tell this host where the hosts with a coord or master have moved: ADDRESS, or NAME=ADDRESS,…',
+  );
+  addSettings(up, 'nats')
     .option('--context <context>', 'use the external NATS server and the login of this context')
-    .option('--config <file>', 'configuration file with that context (MESOZOO_CONFIG)')
-    .option('--zoo-cfg <file>', "settings for ZooKeeper clients, in ZooKeeper's zoo.cfg format")
-    .option(
-      '--zookeeper-login <mode>',
-      'required closes the ZooKeeper port of every coord to clients without a login (default: optional)',
-    )
-    .option(
-      '--znode-data-mib <n>',
-      "limit on the size of all clients' znodes (default: what the smallest coord can hold, at most 1024)",
-    )
-    .option('--credentials <file>', "credentials for the Mesos HTTP APIs, in Mesos' format")
-    .option(
-      '--anonymous <mode>',
-      'on gives clients without credentials, and so every account of this host, full access; auto means off (default: MESOZOO_ANONYMOUS, or off)',
-    )
+    .option('--config <file>', 'configuration file with that context (MESOZOO_CONFIG)');
+  addSettings(up, 'clients')
     .option(
       '--detach',
       'run in the background and return when the cluster is ready; stop it with "mesozoo down"',
@@ -112,55 +93,17 @@ export function addUp(program: Command): void {
     });
 }
 
+function addSettings(command: Command, section: Setting['section']): Command {
+  for (const row of settingRows.filter((each) => each.section === section)) {
+    const option = new Option(`--${toOptionName(row.key)} <${row.argument}>`, row.help);
+    command.addOption(option.hideHelp(row.isHidden === true));
+  }
+  return command;
+}
+
 /** Adds the options that `up` and `join` share. */
 export function addHostOptions(command: Command): Command {
-  return command
-    .option(
-      '--address <address>',
-      'address at which other hosts reach this one (default: detected)',
-    )
-    .option(
-      '--isolation <mode>',
-      'enforce resource limits of tasks: required, none, or auto to enforce what is possible (default: auto)',
-    )
-    .option(
-      '--docker-socket <path>',
-      'socket of the Docker engine, or "off" (default: as for the docker command)',
-    )
-    .addOption(new Option('--container-mounts <directories>', 'has no effect').hideHelp())
-    .option(
-      '--resources <amounts>',
-      'custom resources of each agent on this host, such as licence:3;token:1',
-    )
-    .option(
-      '--attributes <values>',
-      'attributes of the agents on this host, for constraints, such as rack:r1;ssd:yes',
-    )
-    .option(
-      '--health-check <program>',
-      'absolute path of a program that checks this host; while it fails, no task starts here',
-    )
-    .option(
-      '--agent-remove-seconds <n>',
-      "how long this host's masters wait for an unreachable agent (default: 300; for services 30)",
-    )
-    .option(
-      '--warning-seconds-max <n>',
-      "longest time that this host's masters leave a preempted or drained task after its warning (default: 300)",
-    )
-    .option(
-      '--proxy-host <address>',
-      'address of the service proxy and its DNS server; 0.0.0.0 admits other hosts (default: 127.0.0.1)',
-    )
-    .option(
-      '--dns-port <n>',
-      'port of the DNS server for services, or 0 for none (default: MESOZOO_DNS_PORT, or 8600)',
-    )
-    .option(
-      '--port-offset <n>',
-      'add this number to every port, to run several clusters on one host',
-    )
-    .option('--log-level <level>', 'debug, info, warn or error (default: info)')
+  return addSettings(command, 'host')
     .option(
       '--unset <names>',
       'return saved settings to their defaults, such as health-check,log-level',

@@ -1,4 +1,4 @@
-/** The entry point of `npm run generate -- docs`. */
+/** Writes the files that follow from protocol/, for `npm run generate -- docs`. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { formatStandaloneNatsConfig } from '../nats/nats-config.ts';
 import { referencePages } from './reference.ts';

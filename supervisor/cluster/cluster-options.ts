@@ -26,6 +26,8 @@ export interface ClusterOptions {
   readonly portOffset: number;
   /** Overrides the default port plus offset. */
   readonly natsPort?: number;
+  /** Overrides the default port plus offset. 0 disables the DNS server. */
+  readonly dnsPort?: number | undefined;
   /** One port range (`31000-32000`) for all agents or one for each, instead of the default shares. */
   readonly taskPorts?: string | readonly string[] | undefined;
   /** A nats-server to run, or the URL of an external one. */

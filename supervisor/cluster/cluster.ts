@@ -264,8 +264,7 @@ export class Cluster {
   }
 
   get dnsPort(): number {
-    const { env, portOffset } = this.options;
-    return Number(env?.MESOZOO_DNS_PORT ?? ports.dns + portOffset);
+    return this.options.dnsPort ?? ports.dns + this.options.portOffset;
   }
 
   get memberHosts(): MemberHosts {

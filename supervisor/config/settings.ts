@@ -9,19 +9,18 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import { HOSTNAME_FILE, readOwner } from '../core/default-data.ts';
 import type { DataDirectory } from './data-directory.ts';
-import { parseUpOptions, type RawOptions, settingKeys, toOptionName } from './options.ts';
+import { parseUpOptions, type RawOptions, toOptionName } from './options.ts';
+import { findSetting, settingRows } from './settings-table.ts';
 
 export const SETTINGS_FILE = 'settings.json';
-/** Has the settings of `KEYS_SINCE_1_4` for as long as a rollback to release 1.3 is possible. */
+/** Has the settings with `since: '1.4'` for as long as a rollback to release 1.3 is possible. */
 const NEWER_SETTINGS_FILE = 'settings-1.4.json';
 
 /** Only the settings that somebody has written, validated, and with the keys of `UpOptions`. */
 export type Settings = RawOptions;
 
 const settingsFile = z.record(z.string(), z.union([z.string(), z.number()]));
-const PATH_KEYS = ['zooCfg', 'credentials', 'dockerSocket', 'healthCheck'];
-/** The settings that release 1.3 would refuse, in `settings.json` or in a handover. */
-const KEYS_SINCE_1_4 = ['zookeeperLogin', 'znodeDataMib'];
+const settingKeys = settingRows.map(({ key }) => key);
 
 /** Returns undefined if there is no file. Throws WRONG_DATA_DIRECTORY. */
 export function readSettingsFile(data: DataDirectory): Settings | undefined {
@@ -61,7 +60,7 @@ export function writeSettingsFile(data: DataDirectory, settings: Settings): void
 export function splitSettings(settings: Settings): { known: Settings; newer: Settings } {
   const pick = (isNewer: boolean) =>
     Object.fromEntries(
-      Object.entries(settings).filter(([key]) => KEYS_SINCE_1_4.includes(key) === isNewer),
+      Object.entries(settings).filter(([key]) => (findSetting(key)?.since === '1.4') === isNewer),
     );
   return { known: pick(false), newer: pick(true) };
 }
@@ -74,8 +73,10 @@ export function claimForThisHost(data: DataDirectory): void {
 /** Returns the settings among the options, with paths resolved in `directory`. Throws BAD_ARGUMENT. */
 export function pickSettings(options: RawOptions, directory = '.'): Settings {
   const keys = settingKeys.filter((key) => options[key] !== undefined);
+  // `off` is no path, but the value with which `--docker-socket` disables Docker. An empty value
+  // would become `directory` itself, instead of being refused.
   const toAbsolute = (key: string, value: unknown) =>
-    PATH_KEYS.includes(key) && typeof value === 'string' && !['', 'off'].includes(value)
+    findSetting(key)?.isPath && typeof value === 'string' && !['', 'off'].includes(value)
       ? resolve(directory, value.replace(/^file:\/\//, ''))
       : value;
   const parsed = parseUpOptions(

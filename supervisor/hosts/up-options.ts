@@ -4,11 +4,11 @@ import type { DataDirectory } from '../config/data-directory.ts';
 import {
   parseUpOptions,
   type RawOptions,
-  settingKeys,
   toOptionName,
   type UpOptions,
 } from '../config/options.ts';
 import { readSettingsFile, type Settings } from '../config/settings.ts';
+import { findSetting, readFallbackVariables } from '../config/settings-table.ts';
 import { readEnrollment } from './model/enrollment.ts';
 
 /** Throws WRONG_DATA_DIRECTORY. */
@@ -31,15 +31,10 @@ export function resolveUpOptions(
 ): UpOptions {
   const enrollment = readEnrollment(data);
   if (enrollment?.hasLeft) throw createLeftError(data);
-  // The children read the variables of the other settings themselves.
-  const { MESOZOO_ANONYMOUS: anonymous, MESOZOO_DNS_PORT: dnsPort } = process.env;
-  const forOneStart = Object.entries(rawOptions).filter(
-    ([key]) => !settingKeys.some((each) => each === key),
-  );
+  const forOneStart = Object.entries(rawOptions).filter(([key]) => !findSetting(key));
   const options = parseUpOptions({
     ...Object.fromEntries(forOneStart),
-    anonymous,
-    dnsPort,
+    ...readFallbackVariables(process.env),
     ...settings,
   });
   if (enrollment === undefined || enrollment.servers.length === 0) return options;
