@@ -27,22 +27,19 @@ import { Cluster } from './cluster/cluster.ts';
 import { ClusterMonitor } from './cluster/monitor.ts';
 import { formatExit } from './cluster/status-text.ts';
 import { watchCoords } from './cluster/watch-coords.ts';
-import { buildClusterOptions } from './cluster-settings.ts';
 import { applySecretOverrides, type DataDirectory, type Secrets } from './config/data-directory.ts';
 import { readExternalNats } from './config/external-nats.ts';
 import { getKeyring } from './config/keyring.ts';
 import { assertClientPortsFree } from './config/member-ports.ts';
 import type { UpOptions } from './config/options.ts';
-import type { Settings } from './config/settings.ts';
 import { readZooCfgFile } from './config/zoo-cfg-file.ts';
 import { SupervisorInspection } from './core/inspection.ts';
 import { formatPath } from './core/paths.ts';
 import type { Reporter } from './core/reporter.ts';
 import type { TaskStopPolicy } from './core/stop-policy.ts';
 import { reportFailure } from './failure.ts';
-import { LocalHost } from './hosts/local-host.ts';
+import { LocalHost, type PreparedRole } from './hosts/local-host.ts';
 import type { ClientContexts } from './hosts/model/enrollment.ts';
-import { createLeftError } from './hosts/up-options.ts';
 import { LoginManager, openEarlySocket, writeHttpLoginFiles } from './logins/login-manager.ts';
 import { closeSession } from './nats/close-session.ts';
 import { stayConnected } from './nats/connect.ts';
@@ -50,6 +47,8 @@ import { assertPortFree, ensureNatsServer } from './nats/nats-server.ts';
 import { awaitSoleCluster } from './nats/other-clusters.ts';
 import { buildServersSection, openServerLogins, type ServerLogins } from './nats/server-logins.ts';
 import { openTreeSession, type TreeSession } from './nats/tree-session.ts';
+import { buildClusterOptions } from './start/cluster-settings.ts';
+import { createLeftError, type StartPlan } from './start/plan.ts';
 import { onStopSignal, onUncaught } from './stop-signals.ts';
 import { fallBack, handover } from './upgrade/handover.ts';
 import { HostUpgrader } from './upgrade/host-upgrader.ts';
@@ -58,12 +57,10 @@ import { prepareStartedFile } from './upgrade/replace-children.ts';
 const POLL_MS = 60;
 
 export interface SupervisorDeps {
-  readonly options: UpOptions;
+  readonly plan: StartPlan;
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly contexts: ClientContexts;
-  /** What the supervisor hands to its successor in an upgrade. */
-  readonly settings: Settings;
 }
 
 /** The started cluster, as passed to the `onReady` callback. */
@@ -71,14 +68,13 @@ export interface ReadyCluster {
   readonly cluster: Cluster;
   /** Undefined unless the supervisor runs its own nats-server. */
   readonly logins: LoginManager | undefined;
-  /** Undefined unless this host has joined another host's cluster. */
-  readonly joinedAs: LocalHost['joinedAs'];
   /** Settles when the supervisor is asked to stop; the callback should then return promptly. */
   readonly stopRequested: Promise<void>;
   isStopping(): boolean;
 }
 
 export class Supervisor {
+  private readonly plan: StartPlan;
   private readonly options: UpOptions;
   private readonly data: DataDirectory;
   private readonly reporter: Reporter;
@@ -104,13 +100,15 @@ export class Supervisor {
   /** Stops the supervisor with an error. */
   private fail!: (error: Error) => void;
 
-  constructor({ options, data, reporter, contexts, settings }: SupervisorDeps) {
+  constructor({ plan, data, reporter, contexts }: SupervisorDeps) {
+    const { options, settings } = plan;
+    this.plan = plan;
     this.options = options;
     this.data = data;
     this.reporter = reporter;
     this.recorder = new ProcessRecorder(data, reporter, options.portOffset);
     this.follower = new ShutdownFollower(data, reporter);
-    this.host = new LocalHost({ options, data, reporter, contexts });
+    this.host = new LocalHost({ plan, data, reporter, contexts });
     this.upgrader = new HostUpgrader({
       data,
       reporter,
@@ -142,7 +140,6 @@ export class Supervisor {
         await onReady({
           cluster: this.cluster!,
           logins: this.logins,
-          joinedAs: this.host.joinedAs,
           stopRequested,
           isStopping: () => this.isStopping,
         });
@@ -170,6 +167,7 @@ export class Supervisor {
    */
   private async start(): Promise<void> {
     const { options, data, reporter, host } = this;
+    const { role } = this.plan;
     const zooCfg = options.zooCfg === undefined ? undefined : readZooCfgFile(options.zooCfg);
     for (const warning of zooCfg?.warnings ?? []) reporter.progress(warning);
     // Refuses the data of another release before anything is written.
@@ -179,15 +177,15 @@ export class Supervisor {
     if (this.isStopping) return;
     startLogRotation(data);
     host.open();
-    const socket = host.natsUrl === undefined ? await openEarlySocket(data, options) : undefined;
+    const socket = role.kind === 'ownNats' ? await openEarlySocket(data, options) : undefined;
     const record = data.openCluster(options.coords);
     // An agent-only host has neither the cluster's secrets nor a NATS server.
     const secrets =
-      host.natsUrl === undefined ? applySecretOverrides(data.loadSecrets()) : undefined;
+      role.kind !== 'agentOnly' ? applySecretOverrides(data.loadSecrets()) : undefined;
     if (handover === undefined) await stopPreviousRun(data, reporter, this.recorder);
     if (this.isStopping) return;
     await cleanUpRetiredAgents(reporter, data, options.agents);
-    const url = host.natsUrl ?? options.nats;
+    const url = role.kind === 'agentOnly' ? host.serverUrls : options.nats;
     const server =
       url === undefined
         ? await ensureNatsServer((step) => reporter.progress(`${step} …`))
@@ -216,12 +214,14 @@ export class Supervisor {
           this.connection && closeSession(this.connection.transport, session),
       },
     );
+    let prepared: PreparedRole = { kind: 'agentOnly' };
     if (server !== undefined && secrets !== undefined) {
       if (handover === undefined) await assertPortFree(cluster.natsPort);
       await cluster.configureNats('servers', buildServersSection(this.serverLogins!));
       const { anonymous } = options;
       this.logins = new LoginManager({ data, cluster, secrets, reporter, anonymous });
       await this.logins.open(socket);
+      prepared = { kind: 'ownNats', secrets, server, logins: this.logins };
     } else if (secrets !== undefined) {
       // Check the external NATS server first; otherwise the children would wait for it
       // indefinitely.
@@ -229,8 +229,9 @@ export class Supervisor {
       const refusal = checkPayloadLimit(this.connection.transport.maxPayloadBytes);
       if (refusal !== undefined) throw refusal;
       writeHttpLoginFiles(data, secrets, cluster.httpPorts.masters[0]);
+      prepared = { kind: 'externalNats', secrets };
     }
-    await host.prepare(cluster, server, secrets, this.logins, handover !== undefined);
+    await host.prepare(cluster, prepared);
     if (handover === undefined)
       await assertClientPortsFree(cluster.memberPorts, cluster.memberHosts);
     if (this.isStopping) return;
@@ -252,7 +253,7 @@ export class Supervisor {
   private onConnected(connection: ConnectedTransport, secrets: Secrets): void {
     this.connection = connection;
     const { transport } = connection;
-    this.inspection.attach(transport, this.host.joinedAs?.name);
+    this.inspection.attach(transport, this.plan.joinedAs);
     this.monitor?.setTransport(transport);
     this.monitor ??= new ClusterMonitor(
       {
@@ -292,7 +293,7 @@ export class Supervisor {
       this.failStartup = reject;
     });
     const ready =
-      this.host.joinedAs === undefined
+      this.plan.joinedAs === undefined
         ? this.monitor?.waitUntilReady()
         : this.host.waitUntilReady();
     await Promise.race([ready, failed]);
@@ -319,7 +320,7 @@ export class Supervisor {
     this.reporter.error(formatExit(exit));
     const code = exit.hasUnsupportedFormat ? 'UNSUPPORTED_FORMAT' : 'WRONG_DATA_DIRECTORY';
     // A running first host may have the whole quorum, so it loses only that child.
-    if (exit.isDuplicate && (this.failStartup ?? this.host.joinedAs) !== undefined)
+    if (exit.isDuplicate && (this.failStartup ?? this.plan.joinedAs) !== undefined)
       this.fail(
         new MesozooError(
           'DUPLICATE_IDENTITY',

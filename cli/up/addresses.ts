@@ -7,7 +7,8 @@ import { writeSettingsFile } from '#supervisor/config/settings.ts';
 import { writeMovedServers } from '#supervisor/hosts/address/moved-servers.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { getListenAddress, isLoopback } from '#supervisor/hosts/model/ports.ts';
-import { isRunning, type StartPlan } from './settings.ts';
+import type { StartPlan } from '#supervisor/start/plan.ts';
+import { isRunning } from './settings.ts';
 
 /** Resolves with true if the running supervisor does all that was asked. Rejects with BAD_ARGUMENT. */
 export async function changeAddresses(data: DataDirectory, plan: StartPlan): Promise<boolean> {

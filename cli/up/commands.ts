@@ -23,6 +23,7 @@ import { resumeReplacement } from '#supervisor/config/replacement.ts';
 import { type Setting, settingRows } from '#supervisor/config/settings-table.ts';
 import { findOtherHost } from '#supervisor/core/default-data.ts';
 import { describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
+import { planStart } from '#supervisor/start/plan.ts';
 import { Supervisor } from '#supervisor/supervisor.ts';
 import { handover } from '#supervisor/upgrade/handover.ts';
 import { DATA_OPTION } from '../core/options.ts';
@@ -41,7 +42,6 @@ import {
   assertUsableFiles,
   isRunning,
   isUnitStart,
-  planStart,
   printSettings,
   saveSettings,
 } from './settings.ts';
@@ -129,7 +129,12 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
   await resumeReplacement(data);
   // Refuses the data of another release before its settings are read.
   await exitOnError(() => assertSupportedData(data));
-  const plan = planStart(data, rawOptions);
+  const plan = planStart(data, {
+    rawOptions,
+    env: process.env,
+    handover,
+    isUnitStart: () => isUnitStart(data),
+  });
   const { options, settings, saved } = plan;
   if (!isDetached() && handover === undefined && (await changeAddresses(data, plan)))
     return createStdoutTerminal().success('address', 'the running host applies the change');
@@ -174,13 +179,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
   );
   printSettings(data, plan, terminal);
   await enterServerScope(data, options);
-  const supervisor = new Supervisor({
-    options,
-    data,
-    reporter: terminal,
-    contexts: clientContexts,
-    settings,
-  });
+  const supervisor = new Supervisor({ plan, data, reporter: terminal, contexts: clientContexts });
   const exitCode = await supervisor.run(async (ready) => {
     keepLogin?.();
     saveSettings(data, plan, terminal);
@@ -190,7 +189,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
         ready.stopRequested,
       ]);
     if (ready.isStopping()) return;
-    if (handover === undefined) printSummary({ terminal, options, data, command }, ready);
+    if (handover === undefined) printSummary({ terminal, options, data, command }, plan, ready);
     writeReadyFile(data);
     notifyParentReady();
     await removeShutdownUnit(data, terminal);

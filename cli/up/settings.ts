@@ -1,19 +1,12 @@
-/** Decides which settings a start has, prints them, and saves them once it is ready. */
+/** Checks and prints the settings of a start, and saves them once it is ready. */
 import { accessSync, constants, existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { readCredentials } from '#runtime/auth/credentials.ts';
 import { readUnitArguments } from '#supervisor/boot/at-boot.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
-import type { RawOptions, UpOptions } from '#supervisor/config/options.ts';
-import {
-  changeSettings,
-  readSettingsFile,
-  SETTINGS_FILE,
-  type Settings,
-  splitSettings,
-  writeSettingsFile,
-} from '#supervisor/config/settings.ts';
+import type { UpOptions } from '#supervisor/config/options.ts';
+import { SETTINGS_FILE, type Settings, writeSettingsFile } from '#supervisor/config/settings.ts';
 import { readZooCfgFile } from '#supervisor/config/zoo-cfg-file.ts';
 import {
   findDefaultData,
@@ -25,39 +18,8 @@ import { isAlive } from '#supervisor/core/process-identity.ts';
 import type { Reporter } from '#supervisor/core/reporter.ts';
 import { describeOpenAccess, describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
-import { readSettings, resolveUpOptions } from '#supervisor/hosts/up-options.ts';
+import type { StartPlan } from '#supervisor/start/plan.ts';
 import { handover } from '#supervisor/upgrade/handover.ts';
-
-export interface StartPlan {
-  /** The settings before this command. */
-  readonly saved: Settings;
-  readonly settings: Settings;
-  readonly hasChanges: boolean;
-  /** Whether the systemd unit has options that contradict the settings. */
-  readonly isUnitOutdated?: boolean;
-  readonly options: UpOptions;
-}
-
-/** Writes nothing. Throws BAD_ARGUMENT and WRONG_DATA_DIRECTORY. */
-export function planStart(data: DataDirectory, rawOptions: RawOptions): StartPlan {
-  const chosen = chooseSettings(data, rawOptions);
-  return { ...chosen, options: resolveUpOptions(data, chosen.settings, rawOptions) };
-}
-
-function chooseSettings(data: DataDirectory, rawOptions: RawOptions): Omit<StartPlan, 'options'> {
-  if (handover !== undefined) {
-    const settings = { ...handover.settings, ...splitSettings(readSettingsFile(data) ?? {}).newer };
-    return { saved: settings, settings, hasChanges: false };
-  }
-  const saved = readSettings(data);
-  const settings = changeSettings(saved, rawOptions);
-  const hasChanges = !isDeepStrictEqual(settings, saved);
-  // A unit that was written before the cluster version 1.3 has the settings of that time as options,
-  // and no upgrade replaces it. They would undo later changes at every boot.
-  if (hasChanges && isUnitStart(data))
-    return { saved, settings: saved, hasChanges: false, isUnitOutdated: true };
-  return { saved, settings, hasChanges };
-}
 
 /** Whether this process has the command line of the unit that `--at-boot` wrote. */
 export function isUnitStart(data: DataDirectory): boolean {

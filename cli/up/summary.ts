@@ -16,7 +16,9 @@ import type { UpOptions } from '#supervisor/config/options.ts';
 import { findDefaultData } from '#supervisor/core/default-data.ts';
 import { EXTERNAL_NATS_FILE, formatPath, getCommandName } from '#supervisor/core/paths.ts';
 import { describeClosedSandboxes } from '#supervisor/diagnostics/settings-checks.ts';
+import type { Role } from '#supervisor/hosts/model/role.ts';
 import { formatWebUiUrl, loginFiles, readLocalLogin } from '#supervisor/logins/login-files.ts';
+import type { StartPlan } from '#supervisor/start/plan.ts';
 import type { ReadyCluster } from '#supervisor/supervisor.ts';
 import { SLURM_PATH_HINT } from '../slurm/links.ts';
 import type { CommandLocation } from './command-link.ts';
@@ -30,10 +32,10 @@ export interface SummaryDeps {
   readonly command: CommandLocation | undefined;
 }
 
-export function printSummary(deps: SummaryDeps, ready: ReadyCluster): void {
+export function printSummary(deps: SummaryDeps, plan: StartPlan, ready: ReadyCluster): void {
   warnOfClosedSandboxes(deps);
   deps.terminal.line();
-  if (ready.joinedAs !== undefined) printJoinedSummary(deps, ready.joinedAs);
+  if (plan.joinedAs !== undefined) printJoinedSummary(deps, plan.joinedAs, plan.role);
   else {
     printAddresses(deps, ready);
     printNextSteps(deps, ready.cluster);
@@ -138,13 +140,14 @@ function formatConnectionOptions(data: DataDirectory, options: UpOptions, url: s
 
 function printJoinedSummary(
   { terminal, data, command }: SummaryDeps,
-  { name, isAgentOnly }: NonNullable<ReadyCluster['joinedAs']>,
+  name: string,
+  role: Role,
 ): void {
   const dataOption = data.path === findDefaultData() ? '' : ` --data ${formatPath(data.path)}`;
   terminal.line(`This host has joined as ${terminal.bold(name)} and is ready to run tasks.`);
   terminal.line(`Logs: ${formatPath(data.resolve('logs'))}/`);
   printCommands(terminal, command);
-  if (isAgentOnly)
+  if (role.kind === 'agentOnly')
     terminal.line('Logins: "mesozoo whoami" tells each account its user, or how to log in here.');
   terminal.line(
     terminal.dim(

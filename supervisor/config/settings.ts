@@ -42,6 +42,15 @@ export function readSettingsFile(data: DataDirectory): Settings | undefined {
   }
 }
 
+/** Throws WRONG_DATA_DIRECTORY. */
+export function readSettings(data: DataDirectory): Settings {
+  return readSettingsFile(data) ?? {};
+}
+
+export function readSavedAddress(data: DataDirectory): string | undefined {
+  return readSettings(data).address as string | undefined;
+}
+
 export function writeSettingsFile(data: DataDirectory, settings: Settings): void {
   const write = (name: string, some: Settings) =>
     data.write(

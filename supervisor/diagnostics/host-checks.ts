@@ -10,10 +10,10 @@ import { Systemd } from '../boot/systemd.ts';
 import { readCrashReason } from '../children/log-file.ts';
 import { findChildren } from '../children/orphans.ts';
 import { type DataDirectory, SECRETS_REMEDY } from '../config/data-directory.ts';
+import { readSettings } from '../config/settings.ts';
 import { formatPath } from '../core/paths.ts';
 import { isAlive } from '../core/process-identity.ts';
-import { readEnrollment } from '../hosts/model/enrollment.ts';
-import { readSettings } from '../hosts/up-options.ts';
+import { isAgentOnly, readEnrollment } from '../hosts/model/enrollment.ts';
 import { describeMultiHostRisk, findNatsServer, probeNatsServer } from '../nats/nats-server.ts';
 import { collectFindings, error, type Finding, ok, type Verdicts, warning } from './finding.ts';
 import { checkPorts } from './port-checks.ts';
@@ -53,7 +53,7 @@ function* checkVersions(data: DataDirectory): Verdicts {
   yield ok(`mesozoo ${version}, Node ${process.versions.node}, nats-server ${nats}`);
   findProgram('perl');
   const enrollment = readEnrollment(data);
-  if (!enrollment?.servers.length || enrollment.hostSecret !== undefined) return;
+  if (!enrollment?.servers.length || isAgentOnly(enrollment)) return;
   // The running server may be older than the installed one.
   const running = findChildren(data).find(({ name }) => name === 'nats');
   const server = (running && probeNatsServer(`/proc/${running.pid}/exe`)) ?? installed;
@@ -66,7 +66,7 @@ function* checkData(data: DataDirectory): Verdicts {
   if (cluster === undefined)
     return yield warning(`there is no cluster in ${data.path}: name its directory with --data DIR`);
   const { length } = data.readCoords().present;
-  if (readEnrollment(data)?.hostSecret === undefined) {
+  if (!isAgentOnly(readEnrollment(data))) {
     const path = data.resolve('secrets.json');
     if (!existsSync(path)) return yield error(`${path} is missing: ${SECRETS_REMEDY}`);
     data.loadSecrets();

@@ -6,9 +6,9 @@ import { type ChildRecord, type DataDirectory, listNumbers } from '../config/dat
 import { getHttpPort } from '../config/http-ports.ts';
 import { getMemberPorts, LOOPBACK } from '../config/member-ports.ts';
 import { probePort } from '../config/port-probe.ts';
-import { readEnrollment } from '../hosts/model/enrollment.ts';
+import { readSettings } from '../config/settings.ts';
+import { isAgentOnly, readEnrollment } from '../hosts/model/enrollment.ts';
 import { getHostPorts } from '../hosts/model/ports.ts';
-import { readSettings } from '../hosts/up-options.ts';
 import { error, ok, type Verdicts } from './finding.ts';
 
 const REMEDY =
@@ -67,7 +67,7 @@ function listNeededPorts(
     const [, kind, number] = /^(master|agent)-(\d+)$/.exec(name) ?? [];
     return kind ? [getHttpPort(kind as 'master' | 'agent', Number(number), offset)] : [];
   });
-  if (enrollment?.hostSecret !== undefined) return httpPorts;
+  if (isAgentOnly(enrollment)) return httpPorts;
   const coords = data.exists() ? data.readCoords().present : listNumbers(3);
   return [
     ...(hasExternalNats || nats ? [] : [ports.nats + offset]),

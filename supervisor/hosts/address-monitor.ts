@@ -8,6 +8,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { findLocalIp, isLocalIp } from '#runtime/net/local-address.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { readSavedAddress } from '../config/settings.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { detectAddress, findInterface } from './address/detection.ts';
@@ -15,9 +16,8 @@ import { mergeServers, takeMovedServers } from './address/moved-servers.ts';
 import { isNeededByOthers } from './child-arguments.ts';
 import type { HostStatus } from './join/api.ts';
 import type { JoinApiClient } from './join/client.ts';
-import type { ClientContexts, Enrollment } from './model/enrollment.ts';
+import { type ClientContexts, type Enrollment, isAgentOnly } from './model/enrollment.ts';
 import { getListenAddress, isLoopback } from './model/ports.ts';
-import { readSavedAddress } from './up-options.ts';
 
 const CHECK_INTERVAL_MS = 3_000;
 /** The first statements fail while the agent restarts. */
@@ -99,7 +99,7 @@ export class AddressMonitor {
       previous.some((known) => known.id === id && known.address !== address),
     );
     // The agent of an agent-only host has the servers in its arguments.
-    if (hasServerMoved && this.local.hostSecret !== undefined) void cluster.restart('agent');
+    if (hasServerMoved && isAgentOnly(this.local)) void cluster.restart('agent');
     await contexts.update(this.local).catch((error: Error) => reporter.error(error.message));
   }
 
@@ -117,7 +117,7 @@ export class AddressMonitor {
     enroll({ ...local, address, networkInterface });
     if (isSame) return;
     reporter.success('address', `${address}, instead of ${local.address}`);
-    if (local.hostSecret === undefined && local.servers.length === 1)
+    if (!isAgentOnly(local) && local.servers.length === 1)
       reporter.progress(
         `on each host that has lost this one, run "mesozoo up --server ${address}"`,
       );
@@ -147,10 +147,9 @@ export class AddressMonitor {
     const { loadJoinClient, reporter, signal } = this.deps;
     const { local } = this;
     const { address, ip } = this.applied!;
-    const route =
-      local.hostSecret === undefined
-        ? { server: { ...local, address: isLoopback(address) ? address : '127.0.0.1' } }
-        : { localAddress: isLocalIp(ip) ? ip : undefined };
+    const route = !isAgentOnly(local)
+      ? { server: { ...local, address: isLoopback(address) ? address : '127.0.0.1' } }
+      : { localAddress: isLocalIp(ip) ? ip : undefined };
     const client = await loadJoinClient();
     try {
       await client.call('address', { address, agentIp: ip }, { ...route, signal });

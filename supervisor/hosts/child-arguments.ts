@@ -1,6 +1,6 @@
 /** The arguments that a master or agent needs in a multi-host cluster. */
 import { isIP } from 'node:net';
-import type { Enrollment } from './model/enrollment.ts';
+import { type Enrollment, isAgentOnly } from './model/enrollment.ts';
 import { formatHostPort, formatNatsUrls, getListenAddress } from './model/ports.ts';
 
 /**
@@ -16,7 +16,7 @@ export function buildChildArguments(
   const account = kind === 'master' ? enrollment?.joined?.account : undefined;
   const accountArguments = account === undefined ? [] : ['--account', account];
   if (enrollment === undefined || !isNeededByOthers(kind, enrollment)) return accountArguments;
-  const { address, id, joined, hostSecret, servers } = enrollment;
+  const { address, id, joined, servers } = enrollment;
   const listenArguments = process.env.MESOZOO_HTTP_HOST
     ? []
     : ['--http-host', getListenAddress(address)];
@@ -33,7 +33,7 @@ export function buildChildArguments(
     ...(isIP(address) ? ['--ip', address] : []),
     ...['--url', `http://${formatHostPort(address, port)}`],
     ...(joined === undefined ? [] : ['--name', id]),
-    ...(hostSecret === undefined ? [] : ['--nats', formatNatsUrls(servers)]),
+    ...(isAgentOnly(enrollment) ? ['--nats', formatNatsUrls(servers)] : []),
   ];
 }
 

@@ -21,7 +21,7 @@ import { encodePublicKey } from '#runtime/net/tls/host-key.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
-import { writeSettingsFile } from '../config/settings.ts';
+import { readSavedAddress, readSettings, writeSettingsFile } from '../config/settings.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LoginManager } from '../logins/login-manager.ts';
@@ -59,7 +59,6 @@ import {
 import { buildRotationView, removeHostAndRotate } from './rotation/progress.ts';
 import { Rotator, type RotatorDeps } from './rotation/rotator.ts';
 import { RouteMonitor } from './route-monitor.ts';
-import { readSavedAddress, readSettings } from './up-options.ts';
 
 export interface HostControllerDeps
   extends Pick<RotatorDeps, 'secrets' | 'applySecrets' | 'fetchKeyring'> {

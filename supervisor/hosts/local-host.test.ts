@@ -21,6 +21,13 @@ const createServer = (id: string) => ({
   publicKey: 'k'.repeat(43),
 });
 
+const plan = {
+  role: { kind: 'ownNats' },
+  joinedAs: 'second',
+  handover: undefined,
+  options: {} as UpOptions,
+} as const;
+
 test.each([[['first', 'second']], [['second']]])(
   "with servers %j, a joined master runs the tasks of local under the first host's account, and passes that account on",
   (servers) => {
@@ -41,12 +48,10 @@ test.each([[['first', 'second']], [['second']]])(
       },
     };
     writeEnrollment(data, enrollment);
-    const host = new LocalHost({
-      options: {} as UpOptions,
-      data,
-      reporter: {} as Reporter,
-      contexts: {} as ClientContexts,
-    });
+    const deps = { data, reporter: {} as Reporter, contexts: {} as ClientContexts };
+    const beforeJoin = new LocalHost({ ...deps, plan: { ...plan, joinedAs: undefined } });
+    expect(() => beforeJoin.open()).toThrow('during this start');
+    const host = new LocalHost({ ...deps, plan });
     host.open();
     expect(host.getExtraArguments('master', 5050).join(' ')).toContain('--account anna');
     expect(host.getExtraArguments('agent', 5051)).not.toContain('--account');

@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { createConnection } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
@@ -34,6 +35,7 @@ import {
 } from './model/enrollment.ts';
 import { formatNatsUrls } from './model/ports.ts';
 import { isAgentOnHost } from './model/registry.ts';
+import { chooseRole, getJoinedName, type Role } from './model/role.ts';
 import { getHostKey } from './model/upgrade-record.ts';
 import { registerStandalone, type StandaloneDeps } from './registry/standalone.ts';
 import { serveHostRequests } from './requests.ts';
@@ -43,8 +45,27 @@ const POLL_MS = 100;
 /** If joining takes longer than this, the supervisor reports what it is waiting for. */
 const SLOW_START_MS = 10_000;
 
-export interface LocalHostDeps {
+/** The part of the start plan that concerns the membership. */
+export interface HostPlan {
+  readonly role: Role;
+  readonly joinedAs: string | undefined;
+  readonly handover: object | undefined;
   readonly options: UpOptions;
+}
+
+/** A `Role` with what the start has loaded and opened for it. */
+export type PreparedRole =
+  | {
+      readonly kind: 'ownNats';
+      readonly secrets: Secrets;
+      readonly server: NatsServer;
+      readonly logins: LoginManager;
+    }
+  | { readonly kind: 'externalNats'; readonly secrets: Secrets }
+  | { readonly kind: 'agentOnly' };
+
+export interface LocalHostDeps {
+  readonly plan: HostPlan;
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly contexts: ClientContexts;
@@ -57,18 +78,19 @@ export class LocalHost {
   onOrder: ((orderId: string | undefined) => void) | undefined;
   /** Set by `prepare` on a host with a coord or master, and replaced by a rotation. */
   secrets: Secrets | undefined;
+  private readonly plan: HostPlan;
   private readonly options: UpOptions;
   private readonly data: DataDirectory;
   private readonly reporter: Reporter;
   private readonly contexts: ClientContexts;
   private readonly stopping = new AbortController();
+  /** Undefined on a standalone host, which enrolls while it runs, at its first invitation. */
   private enrollment: Enrollment | undefined;
   private resolveLeft!: () => void;
   /** As the cluster has last reported it. */
   private membership: HostStatus['state'] = 'joined';
   private cluster: Cluster | undefined;
-  private server: NatsServer | undefined;
-  private logins: LoginManager | undefined;
+  private role: PreparedRole | undefined;
   private loginRelay: LoginRelay | undefined;
   private onRotationStep: ((step: string | undefined) => void) | undefined;
   private controller: Promise<HostController> | undefined;
@@ -79,8 +101,9 @@ export class LocalHost {
   private standalone: Reconciler | undefined;
   private statusWatcher: Promise<StatusWatcher> | undefined;
 
-  constructor({ options, data, reporter, contexts }: LocalHostDeps) {
-    this.options = options;
+  constructor({ plan, data, reporter, contexts }: LocalHostDeps) {
+    this.plan = plan;
+    this.options = plan.options;
     this.data = data;
     this.reporter = reporter;
     this.contexts = contexts;
@@ -101,19 +124,22 @@ export class LocalHost {
   /** Reads the enrollment; the data directory must be locked. Throws WRONG_DATA_DIRECTORY. */
   open(): void {
     this.enrollment = readEnrollment(this.data);
+    // The plan was made before the lock. If `mesozoo join` has completed in between, the plan would
+    // start a cluster of its own, with new secrets, in the directory of a joined host.
+    const role = chooseRole(this.enrollment, this.options.nats);
+    const joinedAs = getJoinedName(this.enrollment);
+    if (!isDeepStrictEqual(role, this.plan.role) || joinedAs !== this.plan.joinedAs)
+      throw new MesozooError(
+        'WRONG_DATA_DIRECTORY',
+        `another command has changed the membership of the host in ${this.data.path} during this start: start again`,
+      );
     const joined = this.enrollment?.joined;
     if (joined !== undefined) this.data.initJoinedCluster(joined.clusterId, joined.coords);
   }
 
-  /** Undefined unless this host has joined a cluster that another host bootstrapped. */
-  get joinedAs() {
-    const { enrollment, natsUrl } = this;
-    return enrollment?.joined && { name: enrollment.name, isAgentOnly: natsUrl !== undefined };
-  }
-
-  /** On an agent-only host, the URLs of the cluster's NATS servers; otherwise undefined. */
-  get natsUrl(): string | undefined {
-    return this.enrollment?.hostSecret && formatNatsUrls(this.enrollment.servers);
+  /** The URLs of the NATS servers of an enrolled host's cluster, as far as it knows them. */
+  get serverUrls(): string {
+    return formatNatsUrls(this.enrollment!.servers);
   }
 
   get hasLeft(): boolean {
@@ -134,21 +160,10 @@ export class LocalHost {
     return buildChildArguments(this.enrollment, kind, port);
   }
 
-  /**
-   * Called before the children start. An agent-only host has neither `server` nor `secrets`.
-   * Rejects with MISSING_PROGRAM.
-   */
-  async prepare(
-    cluster: Cluster,
-    server?: NatsServer,
-    secrets?: Secrets,
-    logins?: LoginManager,
-    isHandover = false,
-  ): Promise<void> {
+  /** Called before the children start. Rejects with MISSING_PROGRAM. */
+  async prepare(cluster: Cluster, role: PreparedRole): Promise<void> {
     this.cluster = cluster;
-    this.server = server;
-    this.secrets = secrets;
-    this.logins = logins;
+    this.role = role;
     const shared = {
       data: this.data,
       cluster,
@@ -169,18 +184,19 @@ export class LocalHost {
       saveKeyring: (keyring) =>
         this.enroll({ ...this.enrollment!, hostSecret: keyring.current, keyring }),
     });
-    if (this.natsUrl !== undefined) this.loginRelay = new LoginRelay(shared);
+    if (role.kind === 'agentOnly') this.loginRelay = new LoginRelay(shared);
+    else this.secrets = role.secrets;
     this.addresses = new AddressMonitor({
       ...shared,
       reporter: this.reporter,
       contexts: this.contexts,
       writtenAddress: this.options.address,
-      isHandover,
+      isHandover: this.plan.handover !== undefined,
       enroll: (enrollment) => this.enroll(enrollment),
       configure: async () => {
         void this.statusWatcher?.then((watcher) => watcher.endPolls?.());
         // An agent-only host renews when its status has the new address.
-        if (secrets !== undefined) await this.certificates!.renew();
+        if (role.kind !== 'agentOnly') await this.certificates!.renew();
         await this.configureRoutes();
       },
     });
@@ -200,6 +216,8 @@ export class LocalHost {
     void this.controller?.then((controller) => controller.stop());
     this.controller = undefined;
     const controller = () => (this.controller ??= this.loadController(tree));
+    // An enrolled host must serve joins, and a standalone one with a keyring may have a rotation to
+    // finish. Neither can wait for a request to load the controller.
     if (this.enrollment !== undefined || this.secrets?.keyring) void controller();
     serveHostRequests({
       transport: tree.ports.transport,
@@ -207,7 +225,7 @@ export class LocalHost {
       enrollment: () => this.enrollment,
       hasController: () => this.controller !== undefined,
       loadController: controller,
-      requireOwnServer: () => this.requireOwnServer(),
+      requireOwnServer: () => this.requireOwnNats().server,
     });
   }
 
@@ -263,8 +281,8 @@ export class LocalHost {
     }
   }
 
-  private requireOwnServer(): NatsServer {
-    if (this.server !== undefined) return this.server;
+  private requireOwnNats(): Extract<PreparedRole, { kind: 'ownNats' }> {
+    if (this.role?.kind === 'ownNats') return this.role;
     throw new MesozooError(
       'MISSING_PROGRAM',
       'a multi-host cluster requires a locally installed nats-server that "mesozoo up" runs; --nats is not supported',
@@ -274,11 +292,12 @@ export class LocalHost {
   private async loadController(tree: TreeSession): Promise<HostController> {
     const { HostController } = await import('./controller.ts');
     const { data, reporter, options } = this;
+    const { logins } = this.requireOwnNats();
     return new HostController({
       data,
       reporter,
       cluster: this.cluster!,
-      logins: this.logins!,
+      logins,
       tree: tree.client,
       portOffset: options.portOffset,
       masters: options.masters,
@@ -291,7 +310,7 @@ export class LocalHost {
         data.write('secrets.json', secrets);
         this.secrets = secrets;
         await this.certificates!.renewOrReject();
-        await this.logins!.setSecrets(secrets);
+        await logins.setSecrets(secrets);
       },
       fetchKeyring: async (step, server) =>
         (await this.loadJoinClient()).call('keyring', { step }, { server }),
@@ -309,6 +328,8 @@ export class LocalHost {
   private async applyStatus(status: HostStatus): Promise<void> {
     const { state, version, orderId, rotationStep } = status;
     const previous = this.enrollment!;
+    // Statuses come from several join servers and from the own controller, so one may be older than
+    // the last. It would bring back a server that has been removed.
     if (version < previous.version || this.stopping.signal.aborted) return;
     this.applyMembership(state);
     if (state === 'left') return;
@@ -317,6 +338,8 @@ export class LocalHost {
     this.onRotationStep?.(rotationStep);
     await this.certificates?.renew();
     await this.configureRoutes();
+    // A child that started while this host was alone listens only on loopback. Other hosts now need
+    // its HTTP port, which it opens to them only with new arguments (child-arguments.ts).
     for (const kind of ['agent', 'master'] as const)
       if (isNeededByOthers(kind, this.enrollment!) && !isNeededByOthers(kind, previous))
         void this.cluster?.restart(kind);
@@ -335,8 +358,9 @@ export class LocalHost {
 
   private async configureRoutes(): Promise<void> {
     const local = this.enrollment;
-    if (local === undefined || local.servers.length === 0 || this.natsUrl !== undefined) return;
-    this.requireOwnServer();
+    if (local === undefined || local.servers.length === 0) return;
+    if (this.plan.role.kind === 'agentOnly') return;
+    this.requireOwnNats();
     const { RouteManager } = await import('./routes.ts');
     this.routes ??= new RouteManager({
       local: () => this.enrollment!,

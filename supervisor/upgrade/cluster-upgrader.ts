@@ -12,7 +12,7 @@ import { getKeyring } from '../config/keyring.ts';
 import { findLocalCluster } from '../coords/local.ts';
 import { queryCoords } from '../coords/members.ts';
 import type { Reporter } from '../core/reporter.ts';
-import { deriveHostName, readEnrollment } from '../hosts/model/enrollment.ts';
+import { deriveHostName, isAgentOnly, readEnrollment } from '../hosts/model/enrollment.ts';
 import {
   type Action,
   getHostKey,
@@ -65,7 +65,7 @@ export async function withUpgrader<Result>(
     throw refuse(
       `no cluster is running from ${data.path}: start it, or name its directory with --data DIR`,
     );
-  if (readEnrollment(data)?.hostSecret !== undefined)
+  if (isAgentOnly(readEnrollment(data)))
     throw refuse('this host has only an agent: run the command on a host with a coord or master');
   const hasHosts = data.readProcesses().children.some(({ name }) => name === 'nats');
   const secrets = () => applySecretOverrides(data.loadSecrets());

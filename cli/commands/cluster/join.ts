@@ -7,10 +7,10 @@ import { hostName } from '#protocol/cluster/host-api.ts';
 import { parseJoinToken } from '#protocol/cluster/join-token.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
-import { changeSettings, writeSettingsFile } from '#supervisor/config/settings.ts';
+import { changeSettings, readSettings, writeSettingsFile } from '#supervisor/config/settings.ts';
 import { chooseJoinData } from '#supervisor/core/default-data.ts';
 import { enroll } from '#supervisor/hosts/join/enroll.ts';
-import { readSettings, resolveUpOptions } from '#supervisor/hosts/up-options.ts';
+import { planHost } from '#supervisor/start/plan.ts';
 import { resolveConfigPath } from '../../core/config/config-file.ts';
 import { DATA_OPTION } from '../../core/options.ts';
 import { clientContexts } from '../../up/client-contexts.ts';
@@ -72,7 +72,7 @@ async function joinCluster(
   if (isRunning(data) && isUnchanged && !options.atBoot) return;
   if (start) return runUp({ ...upOptions, data: data.path, detach: !foreground });
   // Refuses a change that other hosts depend on.
-  resolveUpOptions(data, settings, upOptions);
+  planHost(data, settings, { rawOptions: upOptions, env: process.env });
   writeSettingsFile(data, settings);
   if (!isUnchanged) terminal.success('settings', 'saved for the next start');
 }

@@ -13,7 +13,7 @@ import { resolveDataDirectory } from '#supervisor/config/options.ts';
 import { JoinApiClient } from '#supervisor/hosts/join/client.ts';
 import { assertNoOriginal } from '#supervisor/hosts/join/identity-claim.ts';
 import { cleanUpAfterLeave } from '#supervisor/hosts/leave-cleanup.ts';
-import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
+import { isAgentOnly, readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions, DATA_OPTION } from '../../core/options.ts';
@@ -87,7 +87,7 @@ async function decommissionThisHost(
   await assertNoOriginal({ data, enrollment, reporter: terminal }, joinClient);
   const reportProgress = onlyChanges(terminal.progress);
   let status = await joinClient.call('leave', { now });
-  if (enrollment.hostSecret === undefined) terminal.progress(ROTATION_NOTICE);
+  if (!isAgentOnly(enrollment)) terminal.progress(ROTATION_NOTICE);
   while (status.state !== 'left') {
     await pause(POLL_INTERVAL_MS);
     try {

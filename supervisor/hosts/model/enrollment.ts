@@ -84,6 +84,11 @@ export function readEnrollment(data: DataDirectory): Enrollment | undefined {
   );
 }
 
+/** For code that has no start plan, such as a command. The supervisor has its `Role`. */
+export function isAgentOnly(enrollment: Enrollment | undefined): boolean {
+  return enrollment?.hostSecret !== undefined;
+}
+
 export function writeEnrollment(data: DataDirectory, enrollment: Enrollment): void {
   data.write(FILE, enrollment);
 }

@@ -1,12 +1,12 @@
 /** The options of the local cluster that follow from the settings and the data directory. */
 
-import type { ClusterOptions } from './cluster/cluster-options.ts';
-import type { DataDirectory } from './config/data-directory.ts';
-import { readExternalNats } from './config/external-nats.ts';
-import { buildKeyringEnv } from './config/keyring.ts';
-import type { UpOptions } from './config/options.ts';
-import { buildChildEnv } from './config/settings-table.ts';
-import { getTlsPaths, readAgentOnlyEnv } from './hosts/model/enrollment.ts';
+import type { ClusterOptions } from '../cluster/cluster-options.ts';
+import type { DataDirectory } from '../config/data-directory.ts';
+import { readExternalNats } from '../config/external-nats.ts';
+import { buildKeyringEnv } from '../config/keyring.ts';
+import type { UpOptions } from '../config/options.ts';
+import { buildChildEnv } from '../config/settings-table.ts';
+import { getTlsPaths, readAgentOnlyEnv } from '../hosts/model/enrollment.ts';
 
 export function buildClusterOptions(data: DataDirectory, options: UpOptions) {
   const { masters, agents, portOffset, dnsPort, logLevel } = options;
