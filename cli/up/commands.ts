@@ -188,7 +188,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
         showExample(readClientAddress(data, ready.cluster.natsUrl), terminal),
         ready.stopRequested,
       ]);
-    if (ready.isStopping()) return;
+    if (ready.stopping.aborted) return;
     if (handover === undefined) printSummary({ terminal, options, data, command }, plan, ready);
     writeReadyFile(data);
     notifyParentReady();

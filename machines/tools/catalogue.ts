@@ -19,6 +19,7 @@ import { subscriptionMachine } from '../scheduling/subscription.ts';
 import { taskMachine } from '../scheduling/task.ts';
 import { childMachine } from '../supervisor/child.ts';
 import { rotationMachine } from '../supervisor/rotation.ts';
+import { supervisorMachine } from '../supervisor/supervisor.ts';
 import { upgradeMachine } from '../supervisor/upgrade.ts';
 import { attemptCharts } from './attempt-charts.ts';
 import { serviceCharts } from './service-charts.ts';
@@ -304,6 +305,32 @@ export const charts: readonly Chart[] = [
     inputs: [undefined],
   },
   ...serviceCharts,
+  {
+    name: 'supervisor',
+    directory: 'supervisor',
+    machine: supervisorMachine,
+    purpose:
+      'The start and the stop of a host’s supervisor: what a signal, an error or a child’s exit means at each moment, and whether tasks keep running.',
+    events: {
+      PREPARED: 'the data directory is locked, and the children have what they need to start',
+      CONNECTED: 'the children are started, and the supervisor has its NATS connection, if any',
+      HANDOVER_RESUMED: 'likewise in an upgrade, with the children of the previous supervisor',
+      CHILDREN_READY: 'the host’s servers are ready, or an upgrade has finished restarting them',
+      NO_OTHER_CLUSTER_FOUND:
+        'the NATS server is the host’s own, or no other cluster answers on it',
+      ANNOUNCED: 'the command has reported that the host is ready',
+      CHILD_EXITED: 'a child has exited unexpectedly',
+      HOST_REMOVED: 'the cluster has removed this host',
+      FAILED: 'a step of the start has failed, or an exception was not caught',
+      STOP_REQUESTED: 'a signal has arrived; `tasks` says whether tasks keep running',
+      STOPPED: 'all children have exited',
+    },
+    samples: {
+      CHILD_EXITED: [{}, { isFatal: true }, { isFatal: true, isDuplicate: true }],
+      STOP_REQUESTED: [{ tasks: 'requeueTasks' }, { tasks: 'keepTasks' }],
+    },
+    inputs: [undefined, { isJoined: true }, { isHandover: true }],
+  },
   {
     name: 'child',
     directory: 'supervisor',

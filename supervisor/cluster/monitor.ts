@@ -25,7 +25,7 @@ export interface ClusterMonitorDeps {
   readonly options: Pick<UpOptions, 'masters' | 'agents'>;
   readonly logsDirectory: string;
   isLocalAgent(agentId: string): boolean;
-  isStopping(): boolean;
+  readonly stopping: AbortSignal;
 }
 
 export class ClusterMonitor {
@@ -52,7 +52,7 @@ export class ClusterMonitor {
   async waitUntilReady(): Promise<void> {
     // Not the supervisor's start, which a download of nats-server may have followed.
     const startedMs = performance.now();
-    const { cluster, reporter, options, logsDirectory, isStopping } = this.deps;
+    const { cluster, reporter, options, logsDirectory, stopping } = this.deps;
     const pending = new Set(['coords', 'masters', 'agents']);
     const complete = (step: string, detail: string | undefined) => {
       if (detail !== undefined && pending.delete(step)) reporter.success(step, detail);
@@ -61,7 +61,7 @@ export class ClusterMonitor {
     let diagnosis: string | undefined;
     for (;;) {
       const state = await this.observe();
-      if (isStopping()) return;
+      if (stopping.aborted) return;
       complete('coords', formatCoords(state, cluster));
       complete('masters', formatMasters(state, options.masters));
       const hasAgents = await this.observer.hasAgents(state, options.agents);
@@ -89,8 +89,8 @@ export class ClusterMonitor {
    * the cluster is ready.
    */
   async recordInitializedCoords(onWriteError: (error: unknown) => void): Promise<void> {
-    const { cluster, isStopping } = this.deps;
-    while (!isStopping()) {
+    const { cluster, stopping } = this.deps;
+    while (!stopping.aborted) {
       try {
         cluster.markInitialized(this.observer.seenCoords);
       } catch (error) {
@@ -109,12 +109,12 @@ export class ClusterMonitor {
   async reportRecovery(): Promise<void> {
     if (this.isAwaitingRecovery) return;
     this.isAwaitingRecovery = true;
-    const { cluster, reporter, options, isStopping } = this.deps;
+    const { cluster, reporter, options, stopping } = this.deps;
     const sinceMs = performance.now();
     const countBeforeExit = cluster.listRunning().length + 1;
     for (;;) {
       await pause(POLL_MS);
-      if (isStopping()) return;
+      if (stopping.aborted) return;
       const state = await this.observe();
       // `cluster.size` shrinks if a coord is removed in the meantime.
       const isComplete =

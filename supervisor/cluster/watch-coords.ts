@@ -9,14 +9,14 @@ export interface WatchCoordsDeps {
   readonly cluster: Cluster;
   readonly reporter: Reporter;
   readonly host: { onCoordsChanged(): void };
-  isStopping(): boolean;
+  readonly stopping: AbortSignal;
 }
 
-export function watchCoords({ data, cluster, reporter, host, isStopping }: WatchCoordsDeps): void {
+export function watchCoords({ data, cluster, reporter, host, stopping }: WatchCoordsDeps): void {
   let lastRun = Promise.resolve();
   let reportedError = '';
   const reconcile = async () => {
-    if (isStopping()) return;
+    if (stopping.aborted) return;
     try {
       await cluster.reconcileCoords(data.readCoords().present);
       host.onCoordsChanged();

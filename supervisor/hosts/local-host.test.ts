@@ -48,7 +48,12 @@ test.each([[['first', 'second']], [['second']]])(
       },
     };
     writeEnrollment(data, enrollment);
-    const deps = { data, reporter: {} as Reporter, contexts: {} as ClientContexts };
+    const deps = {
+      data,
+      reporter: {} as Reporter,
+      contexts: {} as ClientContexts,
+      stopping: new AbortController().signal,
+    };
     const beforeJoin = new LocalHost({ ...deps, plan: { ...plan, joinedAs: undefined } });
     expect(() => beforeJoin.open()).toThrow('during this start');
     const host = new LocalHost({ ...deps, plan });

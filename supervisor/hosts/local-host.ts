@@ -69,6 +69,7 @@ export interface LocalHostDeps {
   readonly data: DataDirectory;
   readonly reporter: Reporter;
   readonly contexts: ClientContexts;
+  readonly stopping: AbortSignal;
 }
 
 export class LocalHost {
@@ -83,7 +84,7 @@ export class LocalHost {
   private readonly data: DataDirectory;
   private readonly reporter: Reporter;
   private readonly contexts: ClientContexts;
-  private readonly stopping = new AbortController();
+  private readonly stopping: AbortSignal;
   /** Undefined on a standalone host, which enrolls while it runs, at its first invitation. */
   private enrollment: Enrollment | undefined;
   private resolveLeft!: () => void;
@@ -101,7 +102,8 @@ export class LocalHost {
   private standalone: Reconciler | undefined;
   private statusWatcher: Promise<StatusWatcher> | undefined;
 
-  constructor({ plan, data, reporter, contexts }: LocalHostDeps) {
+  constructor({ plan, data, reporter, contexts, stopping }: LocalHostDeps) {
+    this.stopping = stopping;
     this.plan = plan;
     this.options = plan.options;
     this.data = data;
@@ -118,7 +120,7 @@ export class LocalHost {
     const enrollment = readEnrollment(data);
     if (enrollment === undefined) return;
     const { claimIdentity } = await import('./join/identity-claim.ts');
-    await claimIdentity({ data, enrollment, reporter, signal: stopping.signal, onRefused });
+    await claimIdentity({ data, enrollment, reporter, signal: stopping, onRefused });
   }
 
   /** Reads the enrollment; the data directory must be locked. Throws WRONG_DATA_DIRECTORY. */
@@ -142,7 +144,7 @@ export class LocalHost {
     return formatNatsUrls(this.enrollment!.servers);
   }
 
-  get hasLeft(): boolean {
+  private get hasLeft(): boolean {
     return this.membership === 'left';
   }
 
@@ -167,7 +169,7 @@ export class LocalHost {
     const shared = {
       data: this.data,
       cluster,
-      signal: this.stopping.signal,
+      signal: this.stopping,
       portOffset: this.options.portOffset,
       enrollment: () => this.enrollment,
       loadJoinClient: () => this.loadJoinClient(),
@@ -232,7 +234,7 @@ export class LocalHost {
   /** Called for each new NATS connection, also to an external server. */
   register(deps: Omit<StandaloneDeps, 'data' | 'options'>): void {
     this.standalone?.stop();
-    if (this.enrollment !== undefined || this.stopping.signal.aborted) return;
+    if (this.enrollment !== undefined || this.stopping.aborted) return;
     this.standalone = registerStandalone({ ...deps, data: this.data, options: this.options });
   }
 
@@ -246,7 +248,7 @@ export class LocalHost {
    * the quorum.
    */
   async waitUntilReady(): Promise<void> {
-    const { signal } = this.stopping;
+    const signal = this.stopping;
     let reportAtMs = performance.now() + SLOW_START_MS;
     while (!signal.aborted) {
       const missing = await this.findMissingStep();
@@ -260,7 +262,6 @@ export class LocalHost {
   }
 
   stop(): void {
-    this.stopping.abort();
     this.standalone?.stop();
     void this.controller?.then((controller) => controller.stop());
   }
@@ -273,7 +274,8 @@ export class LocalHost {
   private async findMissingStep(): Promise<string | undefined> {
     try {
       const joinClient = await this.loadJoinClient();
-      if (!(await joinClient.call('agent', {}, this.stopping)).isRegistered) return 'its agent';
+      const { isRegistered } = await joinClient.call('agent', {}, { signal: this.stopping });
+      if (!isRegistered) return 'its agent';
       return this.data.readCoords().joining === undefined ? undefined : 'its coord to catch up';
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
@@ -330,7 +332,7 @@ export class LocalHost {
     const previous = this.enrollment!;
     // Statuses come from several join servers and from the own controller, so one may be older than
     // the last. It would bring back a server that has been removed.
-    if (version < previous.version || this.stopping.signal.aborted) return;
+    if (version < previous.version || this.stopping.aborted) return;
     this.applyMembership(state);
     if (state === 'left') return;
     await this.addresses!.applyStatus(status);
@@ -366,7 +368,7 @@ export class LocalHost {
       local: () => this.enrollment!,
       tls: getTlsPaths(this.data),
       cluster: this.cluster!,
-      stopping: this.stopping.signal,
+      stopping: this.stopping,
       reportError: (text) => this.reporter.error(text),
     });
     await this.routes.update(this.enrollment!.servers);
@@ -398,7 +400,7 @@ export class LocalHost {
     return new StatusWatcher({
       claimant: describeClaimant(this.data),
       client: await this.loadJoinClient(),
-      signal: this.stopping.signal,
+      signal: this.stopping,
       enrollment: () => this.enrollment!,
       reportError: (text) => this.reporter.error(text),
     });

@@ -24,7 +24,7 @@ import { findOrphans } from '../children/orphans.ts';
 import { type Cluster, ports } from '../cluster/cluster.ts';
 import type { DataDirectory, Secrets } from '../config/data-directory.ts';
 import { getKeyring } from '../config/keyring.ts';
-import { readReplyPrefixes, type UpOptions } from '../config/options.ts';
+import { readReplyPrefixes } from '../config/options.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import {
@@ -325,10 +325,10 @@ function decodeGrants(data: Uint8Array): Grant[] {
  */
 export async function openEarlySocket(
   data: DataDirectory,
-  { nats, portOffset }: UpOptions,
+  portOffset: number,
 ): Promise<LoginSocket | undefined> {
   const hasServer = findOrphans(data.readProcesses()).some(({ name }) => name === 'nats');
-  return hasServer && nats === undefined ? openLoginSocket(ports.nats + portOffset) : undefined;
+  return hasServer ? openLoginSocket(ports.nats + portOffset) : undefined;
 }
 
 /** Throws WRONG_DATA_DIRECTORY. */

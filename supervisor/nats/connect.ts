@@ -69,7 +69,7 @@ export interface ReconnectionDeps {
   readonly login: Login;
   readonly data: DataDirectory;
   readonly reporter: Reporter;
-  isStopping(): boolean;
+  readonly stopping: AbortSignal;
   onReconnected(connection: ConnectedTransport): void;
 }
 
@@ -81,7 +81,7 @@ export function stayConnected(deps: ReconnectionDeps): Promise<ConnectedTranspor
 
 async function reconnect(deps: ReconnectionDeps, error: MesozooError): Promise<void> {
   deps.reporter.error(error.message);
-  while (!deps.isStopping()) {
+  while (!deps.stopping.aborted) {
     try {
       return deps.onReconnected(await stayConnected(deps));
     } catch (refused) {

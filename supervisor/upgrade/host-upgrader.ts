@@ -62,10 +62,7 @@ export class HostUpgrader {
       () => this.reconcile(),
       (text) => deps.reporter.error(text),
     );
-    deps.stopping.addEventListener('abort', () => {
-      endTrial();
-      this.reconciler.stop();
-    });
+    deps.stopping.addEventListener('abort', () => this.reconciler.stop());
     deps.host.onOrder = (orderId) => this.onOrder(orderId);
   }
 
@@ -78,10 +75,9 @@ export class HostUpgrader {
     );
   }
 
-  /** Completes the predecessor's order, if any, and then accepts new ones. */
-  async start(handover: Handover | undefined): Promise<void> {
-    if (handover !== undefined) await this.completeRestart(handover);
-    if (!this.deps.stopping.aborted) this.started.resolve();
+  /** Orders wait for this call, so that none is carried out beside the predecessor's. */
+  acceptOrders(): void {
+    this.started.resolve();
   }
 
   /** A notification may be stale, so it only triggers a linearizable read of the order. */
@@ -181,7 +177,8 @@ export class HostUpgrader {
     });
   }
 
-  private async completeRestart({ orderId, timeoutMs, fallback, error }: Handover): Promise<void> {
+  /** Completes the predecessor's order. A failure becomes its outcome, or returns to that release. */
+  async completeRestart({ orderId, timeoutMs, fallback, error }: Handover): Promise<void> {
     const { data, cluster, observer } = this.deps;
     const errors = error === undefined ? [] : [`returned to ${version}, because ${error}`];
     try {
