@@ -100,7 +100,6 @@ export function createServiceHost(
       port === ownPort ||
       reservedPorts.includes(port) ||
       [...agents.all()].some(({ info }) => info?.port === port),
-    getClusterVersion: () => kernel.clusterVersion.current,
     maySubmit: (user) => users.maySubmitSomewhere(user),
     isImageAllowed: (owner, agentId) => isImageAllowed(kernel, owner, agentId),
     listPermissionConstraints: (owner) => listPermissionConstraints(users, owner),
@@ -138,7 +137,11 @@ function createServiceVolumes({
   };
 }
 
-/** The agent's next ping asks the question, and its pong has the answer. */
+/**
+ * Returns whether the process of a lost attempt is known to have ended. A singleton service asks
+ * until it is, because the agent may only have been cut off, and a replacement would run beside the
+ * old process. Our next ping asks the agent, and its pong has the answer.
+ */
 function confirmEnded(kernel: Kernel, agentId: AgentId, attemptId: AttemptId): boolean {
   if (kernel.maintenance.isGone(agentId)) return true;
   const agent = kernel.agents.get(agentId);

@@ -32,7 +32,10 @@ type Applies = (check: Check) => boolean;
 export class Admission {
   private readonly deps: BundledDeps;
   private readonly taskStore: TaskStore;
-  /** The senders of notifications that have not ended, by owner. */
+  /**
+   * A sender is the small task that calls a task's completion webhook. These are the ones that have
+   * not ended, by owner.
+   */
   private readonly senders = new Map<string, Set<Task>>();
 
   constructor(deps: BundledDeps, taskStore: TaskStore) {
@@ -46,7 +49,7 @@ export class Admission {
    * handler may also call it early, before it stores secrets or probes agents for the request.
    *
    * The owner's current permissions count, even if a schedule or a manager's retry triggers the
-   * task. `caller` is whoever asks, by default the owner. Throws NOT_ALLOWED, NOT_FINALIZED,
+   * task. `caller` is whoever asks, by default the owner. Throws NOT_ALLOWED,
    * BAD_REQUEST, NO_VOLUME, GANG_TOO_LARGE or TOO_MANY_REQUESTS.
    */
   admit(entrance: Entrance, candidate: Candidate, caller?: Caller): RecordedChanges | undefined {
