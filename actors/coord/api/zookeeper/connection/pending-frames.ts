@@ -1,6 +1,11 @@
 /**
  * The frames of one connection that are read but not yet dispatched. They wait for a barrier, a
  * read index, the scheduler, or room for their replies.
+ *
+ * A barrier is a request that blocks all later ones until it is answered, such as `sync`. A read
+ * index is the leader's confirmation of how much of the log this coord must have applied, which a
+ * read needs with `linearizableReads`. The scheduler postpones requests while the tree is locked,
+ * or when the time of the turn (one batch of inputs) is used up.
  */
 import Denque from 'denque';
 import { costsUs } from '#actors/coord/znodes/model/steps.ts';
@@ -28,8 +33,11 @@ export class PendingFrames {
   /** True while a barrier or a read index is pending. */
   private isBlocked = false;
   private isAdvancing = false;
-  /** How many frames the last read index covers. Undefined until its request has been sent. */
-  private confirmedCount: number | undefined = 0;
+  /**
+   * How many of the waiting frames the last read index covers. It covers those that had arrived
+   * when its request was sent, so the number is unknown while that request is `unsent`.
+   */
+  private confirmedCount: number | 'unsent' = 0;
 
   constructor(connection: ClientConnection, consumer: FrameConsumer) {
     this.connection = connection;
@@ -40,7 +48,11 @@ export class PendingFrames {
     return this.frames.length;
   }
 
-  /** Behind a barrier more frames are welcome, because one read index then covers them all. */
+  /**
+   * Whether the connection should stop reading. It normally does as soon as one frame waits. While
+   * we are blocked, it reads on up to `BYTES_MAX`: one read index covers all frames that arrive in
+   * its turn, whereas reading them one by one would cost a round trip to the leader for each.
+   */
   get isFull(): boolean {
     return this.isBlocked ? this.bytes >= BYTES_MAX : !this.frames.isEmpty();
   }
@@ -75,17 +87,18 @@ export class PendingFrames {
     frame.unread(HEADER_BYTES);
     this.bytes += frame.remaining;
     this.frames.unshift(frame);
-    this.confirmedCount = undefined;
+    this.confirmedCount = 'unsent';
     this.connection.markDirty();
     this.connection.options.quorum.readIndex(() => {
-      this.confirmedCount ??= 1;
+      // A leader without peers confirms before our `endTurn`. We then count only this read.
+      if (this.confirmedCount === 'unsent') this.confirmedCount = 1;
       this.unblock();
     });
   }
 
   /** The read index request is sent at the end of the turn, and covers all frames received by then. */
   endTurn(): void {
-    this.confirmedCount ??= this.frames.length;
+    if (this.confirmedCount === 'unsent') this.confirmedCount = this.frames.length;
   }
 
   clear(): void {
@@ -95,13 +108,16 @@ export class PendingFrames {
 
   /** Dispatches as many frames as it may, and sees to it that it is called again for the rest. */
   advance(): void {
+    // Dispatching a frame can end a barrier at once, which calls us again. The running loop
+    // continues.
     if (this.isAdvancing) return;
     this.isAdvancing = true;
     while (this.connection.state === 'open' && !this.isBlocked && this.mayDispatchFirst()) {
       const frame = this.frames.shift()!;
       this.bytes -= frame.remaining;
-      this.isConfirmed = (this.confirmedCount ?? 0) > 0;
-      if (this.isConfirmed) this.confirmedCount! -= 1;
+      const count = this.confirmedCount === 'unsent' ? 0 : this.confirmedCount;
+      this.isConfirmed = count > 0;
+      if (this.isConfirmed) this.confirmedCount = count - 1;
       this.connection.closeOnError(() => this.dispatch(frame));
       this.isConfirmed = false;
     }
@@ -120,11 +136,13 @@ export class PendingFrames {
     const { scheduler } = connection.options.quorum;
     const frame = this.frames.peekFront();
     if (frame === undefined || this.isWaitingForScheduler) return false;
+    // Nothing calls us when these conditions change, so we ask for a flush, which tries again.
     if (!this.consumer.mayDispatch || !connection.mayAnswer()) {
       connection.markDirty();
       return false;
     }
-    // A ping reads no znode, and a late reply would make its client disconnect.
+    // A ping need not wait for the scheduler: it reads no znode, and a late reply would make its
+    // client disconnect.
     if (scheduler.isAvailable || isPing(frame)) return true;
     this.isWaitingForScheduler = true;
     scheduler.whenAvailable(() => {
