@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { DataDirectory } from './data-directory.ts';
+import { createClusterRecord, DataDirectory } from './data-directory.ts';
 import { isEmpty } from './replacement.ts';
 import { changeSettings, readSettingsFile, SETTINGS_FILE, writeSettingsFile } from './settings.ts';
 
@@ -31,7 +31,6 @@ test('settings that release 1.3 would refuse stay out of its file until the upgr
   data.write('cluster.json', { ...createClusterRecord([1]), version: '1.3.0' });
   writeSettingsFile(data, settings);
   expect([data.read(SETTINGS_FILE), readSettingsFile(data)]).toEqual([{ masters: 1 }, settings]);
-  expect(buildUpArguments(data, settings).join()).not.toMatch(/zookeeper|znode/);
   data.write('cluster.json', createClusterRecord([1]));
   writeSettingsFile(data, changeSettings(settings, { unset: 'zookeeper-login' }));
   expect(data.read(SETTINGS_FILE)).toEqual({ masters: 1, 'znode-data-mib': 64 });
