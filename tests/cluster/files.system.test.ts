@@ -2,7 +2,6 @@
  * URI fetching, large output and sandbox disk limits on a real cluster, through the command line.
  */
 import { execFile } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
@@ -11,7 +10,6 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { listSandboxes } from '#runtime/agent/sandbox/layout.ts';
-import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { startCluster, type TestCluster } from './harness.ts';
 
 const MIB = 1024 * 1024;
@@ -78,9 +76,9 @@ describe("a task's files", { timeout: 180_000 }, () => {
     expect(
       await runOk('mesozoo submit --uri tool,as=bin/run,executable --uri znode:/config -- bin/run'),
     ).toBe('open');
-    const system = `system:${new DataDirectory(cluster.directory).loadSecrets().system}`;
-    const id = `system:${createHash('sha1').update(system).digest('base64')}`;
-    const znode = { path: '/closed', acl: [{ permissions: 31, scheme: 'digest', id }] };
+    // No ACL binds the cluster, so the agent could read this znode.
+    const acl = [{ permissions: 31, scheme: 'digest', id: 'ann:hash' }];
+    const znode = { path: '/closed', acl };
     await (await cluster.client()).request('mz.znode.create', JSON.stringify(znode), {
       timeout: 60_000,
     });
