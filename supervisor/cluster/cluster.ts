@@ -168,6 +168,8 @@ export class Cluster {
   /** Restarts all children of one kind, one at a time, with fresh arguments. Tasks keep running. */
   async restart(kind: 'master' | 'agent'): Promise<void> {
     for (const child of this.list(kind)) {
+      // A change of the host's address or role can ask for a restart before `start` or during
+      // `stop`. No child may be started then.
       if (!this.hasStarted || this.isStopping) return;
       await child.stop(stopGraceMs[kind]);
       if (!this.isStopping) child.start();
@@ -219,6 +221,8 @@ export class Cluster {
       await awaitExit(this.options.data, exited, stopGraceMs[kind], () => {
         for (const { child } of children) child.signal('SIGKILL');
       });
+      // An agent that was down, or that we had to kill, has not stopped its tasks, and tasks
+      // outlive their agent. A cleanup agent stops them now, before we stop the masters.
       if (!requeues) continue;
       await cleanUpTasks(
         this.options.data,
@@ -315,9 +319,13 @@ export class Cluster {
     const identity = ['--id', id, '--port', String(port)];
     const extraArguments = this.options.getExtraArguments?.('master', port) ?? [];
     const history = ['--history', this.options.data.resolve(`master-${number}`)];
+    // Users configure clients with the port of master-1, so it should win the first election. When
+    // all masters start together, the others wait until there is a candidate, but at most 5 s, in
+    // case master-1 fails to start. A master that restarts later does not wait.
     const defersElection = this.options.prefersFirstMaster && number > 1 && !this.hasStarted;
     const electionDelay = defersElection ? ['--election-delay-seconds', '5'] : [];
     const portGroups = [this.httpPorts, ...this.memberPorts].flatMap(Object.values);
+    // A coord's optional ports may be undefined, and the DNS port is 0 if DNS is disabled.
     const reserved = [this.natsPort, this.dnsPort, ...portGroups.flat()].filter(Boolean);
     return this.buildNodeCommand('master', this.natsUrl, [
       ...identity,
@@ -342,6 +350,8 @@ export class Cluster {
       ...['--agents-per-host', String(this.options.agents), '--agent-number', String(number)],
       ...(getExtraArguments?.('agent', port) ?? []),
     ]);
+    // On a host that has joined a cluster, the extra arguments have a second `--name`, the host's
+    // id. The last one counts.
     this.processNamesByChild.set(`agent-${number}`, command[command.lastIndexOf('--name') + 1]!);
     return command;
   }
@@ -366,6 +376,8 @@ export class Cluster {
     const password = serverLogins?.[role].password ?? secrets[role];
     return {
       ...env,
+      // With an external NATS server, all roles may share one login, which `address` has. The
+      // process treats the empty value as no password.
       [`MESOZOO_${role.toUpperCase()}_SECRET`]: external?.servers ? '' : password,
       ...(serverLogins && { MESOZOO_NATS_LOGIN: serverLogins[role].user }),
       MESOZOO_SYSTEM_SECRET: secrets.system,

@@ -38,6 +38,11 @@ export class Inbox {
     return this.bytes;
   }
 
+  /**
+   * True when the coords together have forwarded operations faster than the leader can propose
+   * them. `operationsWaiting` and `waitingBytes` limit the queue of one coord, and the inbox holds
+   * twice that for all of them.
+   */
   isFull(): boolean {
     return this.size >= 2 * limits.operationsWaiting || this.bytes >= 2 * limits.waitingBytes;
   }

@@ -320,6 +320,8 @@ export class Scheduler {
 
   private receiveOperation(status: OperationStatus): void {
     this.handlers.operation?.(status);
+    // The master resends a status with a `uuid` until we acknowledge it. One without, such as a
+    // reply to a reconciliation, is sent only once.
     const { operation_id, uuid } = status;
     if (uuid === undefined) return;
     const acknowledge_operation_status = { operation_id, uuid: uuid.value };

@@ -57,6 +57,8 @@ export class DuplicateDetector {
   admit(message: AgentMessages['register']): boolean {
     const { agentId, incarnation, info } = message;
     const agent = this.deps.agents.get(agentId);
+    // No incarnation has registered with this leader yet, so there is none to challenge. The agent
+    // is either unknown, or known only from recovered state such as its launches.
     if (agent?.info === undefined) return !this.awaitsOriginal(message, agent);
     if (agent.incarnation === incarnation || !isConnected(agent)) return true;
     const newcomer = { incarnation: incarnation ?? '', location: formatLocation(info) };

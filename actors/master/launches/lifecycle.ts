@@ -97,6 +97,8 @@ export class LaunchLifecycle {
     const { framework, role, user, kind, priority = 0, resources, loan, requestOrder } = launch;
     const requestId = launch.attemptId as string as RequestId;
     allocator.dequeue(requestId);
+    // The loan is gone once the launch has ended or is promoted. A launch on revocable resources
+    // from an offer has no request, and so no `requestOrder`; it is never promoted.
     if (loan === undefined || requestOrder === undefined || launch.chart.context.killRequested)
       return;
     allocator.enqueue({
@@ -132,6 +134,8 @@ export class LaunchLifecycle {
       this.queuePromotion(launch);
     if (next.isFinal) return;
     this.deps.launches.markDirty(launch);
+    // A launch can be an executor instead of a task. Its framework gets no status updates for it,
+    // and is told only of its exit.
     if (launch.executor !== undefined && next.outerState === 'ended')
       this.deps.statuses.sendExecutorExit(launch, details);
     const isReported = !launch.framework.isTornDown && launch.executor === undefined;
@@ -221,6 +225,7 @@ export class LaunchLifecycle {
     const { clock, launches } = this.deps;
     const executors = [...framework.executors.values()].flatMap((some) => [...some.values()]);
     for (const launch of [...framework.launches.values(), ...executors]) {
+      // The loop spans several turns, so a launch may have ended and been forgotten meanwhile.
       if (launches.get(launch.attemptId) !== launch) continue;
       launch.pending.length = 0;
       if (this.accepts(launch, 'KILL_REQUESTED') && !launch.chart.context.killRequested)

@@ -52,7 +52,9 @@ export class Recovery {
     const { reader } = this;
     const { bundledOwner, recoveredLaunches } = this.deps;
     const read = (data: Uint8Array, hasLaunchesZnode: boolean) => {
-      // The next writes depend on which znodes exist, whatever the record says.
+      // The parent znode of the launches is deleted when a framework completes. The record says so
+      // too, but it may be invalid, and then `decode` replaces it. Later writes create or delete
+      // that znode and would fail on a wrong assumption, so we go by whether it exists.
       const node = { ...this.decode(id, data), isCompleted: !hasLaunchesZnode };
       const framework = this.deps.frameworks.recover(id, node);
       recoveredLaunches.attach(framework);
@@ -91,6 +93,8 @@ export function readLaunches(
   const read: ReadRecord<DecodedLaunch> = (name, keep) => {
     const attemptId = name as AttemptId;
     reader.get(treePaths.launch(frameworkId, attemptId), (data) => {
+      // A standby reads while the leader works, which may have deleted the launch since the
+      // listing.
       if (data === undefined) return;
       try {
         last = decodeLaunch(attemptId, data, last);

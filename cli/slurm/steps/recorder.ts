@@ -81,6 +81,9 @@ async function updateReport(
   job: CurrentJob,
   build: (report: StepReport) => StepRecord,
 ): Promise<StepRecord> {
+  // Steps can run concurrently (`srun work &`), and each srun rewrites the whole report. Without
+  // the lock, two could take the same step id or lose each other's record. We cannot block on the
+  // lock, so we retry after a random pause.
   let lock = await tryLock(job, `report ${job.node}`);
   for (; lock === undefined; lock = await tryLock(job, `report ${job.node}`))
     await pause(Math.random() * PAUSE_MAX_MS);

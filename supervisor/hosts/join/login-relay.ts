@@ -20,6 +20,7 @@ import type { JoinApiClient } from './client.ts';
 export interface LoginRelayDeps {
   readonly data: DataDirectory;
   readonly portOffset: number;
+  /** Always defined here: only an agent-only host has a relay, and such a host has enrolled. */
   enrollment(): Enrollment | undefined;
   loadJoinClient(): Promise<JoinApiClient>;
   reportError(text: string): void;

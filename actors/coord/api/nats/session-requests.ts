@@ -254,6 +254,8 @@ export class SessionRequestHandler {
   private ifSessionExists(id: SessionId, request: PendingRequest, known: () => void): void {
     const isKnown = () => {
       const view = this.quorum.state().session(id);
+      // Each coord has a session of its own, through which clients without a session write. No
+      // client may ping or close that one, so we treat it as unknown.
       return view !== undefined && !view.isMemberSession;
     };
     if (isKnown()) {
@@ -275,6 +277,8 @@ export class SessionRequestHandler {
   ): SessionReplies['ping'] {
     const { zxid } = this.quorum.state();
     const owned = this.sessions.find(id);
+    // Undefined until a majority has confirmed a report of this session by this coord, for example
+    // at the first ping that reaches this coord.
     const confirmedMs = this.quorum.confirmedMs(id);
     return {
       zxid,

@@ -98,6 +98,8 @@ export class TaskDirectories {
     const directory = { path: cwd, account: this.deps.getAccount(owner) };
     this.deps.search.find(directory, cwdMarker, (result) => {
       this.probes.delete(key);
+      // No agent may have found the marker because its host is down or has not answered. We do not
+      // cache that, so the next submission probes again.
       if (result.agents.length > 0) this.known.set(key, { result, usedMs: nowMs });
       for (const each of all) each(result);
     });
@@ -124,6 +126,7 @@ export class TaskDirectories {
     const [numbersByList, numbersByText] = [new Map<object, number>(), new Map<string, number>()];
     for (const task of waiting) {
       const { directoryAgents, directoryMarker } = getSubmittedTask(task);
+      // This task can run on any agent.
       if (directoryAgents === undefined) continue;
       if (!numbersByList.has(directoryAgents)) {
         const text = directoryAgents.join();

@@ -234,6 +234,8 @@ export class PendingRequests {
     if (userQueue === undefined) {
       userQueue = new UserQueue(queue, user, this.deps.ledger.fairShare);
       queue.users.set(user, userQueue);
+      // A user can have requests in several frameworks of a role, with one user queue in each. The
+      // role counts that user once, from the first of these queues until the last is removed.
       if (userQueue.usage.queues.length === 1) queue.roleUsers.count += 1;
     }
     return userQueue;
@@ -244,6 +246,8 @@ export class PendingRequests {
     const { roleUsers } = queue;
     queue.users.delete(usage.user);
     this.deps.ledger.fairShare.removeQueue(usage, userQueue);
+    // The heaps that order the role's users are updated lazily, and may still have this queue. It
+    // is empty now, so updating it takes it out of them.
     userQueue.invalidate();
     roleUsers.flush();
     if (usage.queues.length === 0) roleUsers.count -= 1;

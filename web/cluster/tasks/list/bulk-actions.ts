@@ -46,6 +46,8 @@ async function countAll(search: string): Promise<{ found: number; replies: reado
     } catch (error) {
       const { isTransient, message } = asApiError(error);
       if (isTransient) throw error;
+      // The master refuses this action as a whole, for example a retry of too many tasks. The other
+      // actions may still work, so we disable only this button and show the reason.
       return { count: 0, taskIds: [], skipped: { count: found, reason: message } };
     }
   };
