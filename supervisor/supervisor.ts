@@ -174,6 +174,7 @@ export class Supervisor {
     const seconds = (performance.now() - this.startedMs) / 1000;
     reporter.line(`  Ready after ${seconds.toFixed(1)} s.`);
     await onReady({ cluster, logins: open.logins, stopping, stopRequested: this.stopRequested });
+    // The chart refuses this event if a stop has begun during `onReady`.
     if (!this.lifecycle.trySend({ type: 'ANNOUNCED' })) return;
     startIdleGc();
     void runScheduledBackups(data, reporter, stopping);
@@ -214,6 +215,7 @@ export class Supervisor {
   private async stop(): Promise<void> {
     const { host, open } = this.context;
     host.stop();
+    // There is no cluster if the start has ended before it started any child.
     if (open.cluster !== undefined) await this.stopChildren(open.cluster);
     open.logins?.close();
     await open.connection?.close();

@@ -135,6 +135,7 @@ export class AgentActor implements Actor {
       createHooks: (attempts) => new AttemptHooks(this.buildHooksDeps(), attempts),
       assignResources: (assigned, message) => {
         const task = withAccount(assigned, message, options.account);
+        // A value with `state` is the status that rejects the launch, because of its account.
         return 'state' in task ? task : this.devices.assign(task);
       },
       awaitsReading: () => this.devices.monitor.isStale,
@@ -241,6 +242,8 @@ export class AgentActor implements Actor {
 
   start(): void {
     const { transport } = this.ports;
+    // A sandbox that no recovered attempt uses belongs to an attempt that has ended, or to one
+    // whose journal is lost. The processes of the second kind may still run.
     this.sandboxes.adopt((sandbox) => this.replayed?.attempts.has(sandbox as AttemptId) === true);
     this.sandboxes.killOrphans(this.log);
     // A newcomer's data directory was last used under another boot or path, so it may be a copy

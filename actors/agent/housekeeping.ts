@@ -121,6 +121,8 @@ export class Housekeeping {
     if (this.lending === undefined) lender.observe(usage);
     if (usage.attempts.length > 0) this.deps.uptimeRecord?.save();
     attempts.hooks.custom.checkMemory();
+    // We are not registered with the leader, as at the start or after a failover. `hadUsage` keeps
+    // its value, so that a last report that is due goes out after the registration.
     if (registration.currentMaster === undefined) return;
     // Report once more after the last attempt has ended, so that the master's figures return to
     // zero.

@@ -112,6 +112,8 @@ void runProcess({
     const dockerSocket = chooseEngineSocket(config.data, config.dockerSocket, process.env);
     const processes = new ContainerProcesses(sandboxes, log, cgroups, {
       dockerSocket,
+      // An agent that ran containers at this socket before release 1.3 keeps its engine, even one
+      // that we would now refuse, because its services may have nowhere else to restart.
       acceptsAnyEngine:
         inheritsEngine(config.data, dockerSocket) || config.attributes.docker === 'yes',
     });
@@ -259,6 +261,8 @@ void runProcess({
               ...engine.capabilities,
             ]),
             ...toGpuAttributes(listOwnGpus(), config.attributes),
+            // `nodeName` is set only if the hostname cannot name this agent in a job on several
+            // hosts: several agents share the host, or the name does not resolve to our address.
             ...(nodeName && { nodeName }),
             ...((getBridgeAddress() || !isLoopback(proxyHost)) && { [PROXY_ATTRIBUTE]: 'yes' }),
             ...(proxyHost !== DEFAULT_PROXY_HOST && { [PROXY_HOST_ATTRIBUTE]: proxyHost }),

@@ -81,6 +81,8 @@ export class MessageDispatcher {
 
   private dispatch(message: SingleMasterMessage): void {
     const { log, registration } = this.deps;
+    // The agent has finished its shutdown, or the master has refused it because another process has
+    // its id. In both cases it is about to exit.
     if (registration.lifecycle.isDone() || registration.lifecycle.matches('refused')) return;
     if (registration.passesEpochFence(message))
       (this.handlers[message.type] as (message: MasterMessage) => void)(message);
@@ -126,11 +128,15 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
     kill: ({ attemptId, graceMs, warningMs, cause }) => {
       const attempt = attempts.get(attemptId);
       if (attempt !== undefined) attempt.killCause = cause;
+      // With `warningMs`, the task first gets its warning signal, and that much time before the
+      // kill.
       if (warningMs && attempts.isLive(attemptId))
         attempts.runner.evict(attempt!, graceMs, warningMs);
       else attempts.kill(attemptId, graceMs);
     },
     amend: ({ masterId, attemptId, revision, timeoutMs, isSuspended }) => {
+      // The attempt may have ended, or its launch not have arrived yet. We then do not reply, and
+      // the master repeats the amendment as long as it needs it.
       if (attempts.isLive(attemptId))
         attempts.runner.amend(attempts.get(attemptId)!, { revision, timeoutMs, isSuspended }, () =>
           send(masterId, { type: 'amended', attemptId, revision }),

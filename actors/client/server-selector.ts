@@ -86,6 +86,7 @@ export class ServerSelector {
 
   private beginCheck(servers: ServerPool): void {
     const { transport } = this.ports;
+    // We know only one NATS server, but it may advertise others later.
     if (servers.listOthers().length === 0) {
       this.checkLater();
       return;

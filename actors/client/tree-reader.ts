@@ -114,6 +114,7 @@ export class TreeReader {
     const entries: Entry<Value>[] = [];
     let zxid: number | undefined;
     this.list({ path, ...(before && { changedSince: before.zxid }) }, (page) => {
+      // The parent does not exist. It is not marked as listed, so `evictUnlisted` drops its cache.
       if (page === undefined) return;
       // Children can change between two pages. We keep the first page's zxid, so that the next
       // reader reads again whatever has changed since then.
@@ -202,6 +203,8 @@ export class TreeReader {
       if (result.ok) handler(result.value);
       else if (result.error.code === 'NO_NODE') handler(undefined);
       else {
+        // A read fails, for example, if the quorum has no leader until its deadline. Recovery must
+        // not continue with a part of the tree, so we never skip it.
         this.deps.log.warn('tree read failed; retrying', {
           error: result.error.message,
         });

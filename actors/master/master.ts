@@ -128,6 +128,8 @@ export class MasterActor implements Actor, LeadershipOwner {
     const stopWhenIdle = () => {
       const isIdle =
         leadership?.natsApi.isIdle && this.submissions.isIdle && this.httpServer?.isIdle !== false;
+      // A standby has nothing to wait for. Nor has a leader that was deposed during the wait,
+      // because the end of its leadership has failed its requests.
       const isWaiting = this.leadership !== undefined && this.leadership === leadership && !isIdle;
       if (isWaiting && this.ports.clock.monotonicMs() < untilMs) {
         this.ports.clock.after(SHUTDOWN_POLL_MS, stopWhenIdle);
@@ -233,6 +235,8 @@ export class MasterActor implements Actor, LeadershipOwner {
 
   private openSession(): void {
     const { client } = this;
+    // After we were deposed, the previous session may not be closed yet. We then wait for that, and
+    // open no new one if we are stopped meanwhile.
     if (client.state === 'closed' || client.state === 'expired') client.open();
     else
       client.close(() => {
@@ -366,6 +370,7 @@ export class MasterActor implements Actor, LeadershipOwner {
 
   private resignIfStandbyExists(leadership: Leadership): void {
     leadership.kernel.client.request('exists', { path: treePaths.masters }, (answer) => {
+      // If the read fails, we stay for now. `watchQuorum` asks again while the budget is exhausted.
       const candidates = answer.ok ? (answer.value.stat?.numChildren ?? 0) : 0;
       if (candidates < 2) return;
       this.pauseBudget.onResigned();

@@ -250,6 +250,7 @@ export interface Processes {
   replaceFiles?(sandbox: string, files: readonly FileReplacement[]): string | undefined;
   /** Inspects an image, after a pull if requested. Calls `done` once, also if a pull stalls. */
   fetchImage?(request: ImageRequest, done: (result: ImageResult) => void): void;
+  /** Undefined once the command's main process has exited. */
   usage(identity: ProcessIdentity): ProcessUsage | undefined;
   /**
    * Reads at most `length` bytes from `offset`, and the current size. Undefined if the file does

@@ -18,7 +18,8 @@ export interface ByteChannelOptions {
   readonly direction: 'both' | 'in' | 'out';
   /**
    * If true, our bytes are appended to what earlier senders have sent. Otherwise the bytes that the
-   * peer already has are skipped.
+   * peer already has are skipped. It is set for input to a terminal, and by a client that attaches
+   * to a running task.
    */
   readonly joins?: boolean;
   /** Without `joins`: the peer's offset of our first byte. */

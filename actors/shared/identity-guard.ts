@@ -57,6 +57,7 @@ export class IdentityGuard {
     // Without an answer we start. If the original was only out of reach, the repeated claims settle
     // it.
     const timer = clock.after(ANSWER_TIMEOUT_MS, finish);
+    // The "no responders" reply of NATS has no payload, and so yields no holder.
     const subscription = transport.subscribe(reply, ({ payload }) =>
       finish(unpackChecked(payload, claim)),
     );
@@ -73,6 +74,7 @@ export class IdentityGuard {
   private receive({ payload, reply }: Delivery): void {
     const { transport, subject, runId, cluster, name } = this.deps;
     const other = unpackChecked(payload, claim);
+    // The message is no valid claim, or it is our own, which NATS delivers to us too.
     if (other === undefined || other.runId === runId) return;
     if (reply !== undefined && !isReplySubject(reply, undefined)) return;
     const own = this.updateClaim();

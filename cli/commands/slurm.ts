@@ -96,6 +96,7 @@ async function runSlurmCommand(
     return exitCodes.ok;
   } catch (error) {
     const connection = await connecting?.catch(() => undefined);
+    // There is no text for an error that commander has already printed.
     const text = formatError(error) ?? '';
     const reason = connection ? await abbreviateTaskIds(connection, text) : text;
     const denial = describeDenial(name, error);

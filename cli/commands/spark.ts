@@ -66,6 +66,7 @@ async function submitApplication(
   const settings = resolveSettings(given, context.env, home);
   const isDriverTask = isClusterMode(settings);
   // A driver in cluster mode may run on another host, where a loopback address is of no use.
+  // On an agent-only host, which has a `membership`, no NATS server listens on loopback either.
   const isRemote = isDriverTask || context.connection.membership !== undefined;
   const outside = isRemote && (await readExternalAddress(context.connection));
   const driverAddress = outside
@@ -109,6 +110,7 @@ function replaceProcess(argv: readonly string[], env: NodeJS.ProcessEnv): never 
 /** Returns the master URL, and the variables from which the plug-in reads its credentials. */
 function describeCluster(address: ClusterAddress, login?: Login) {
   const { url, cluster, credentials } = address;
+  // `isOptional` means that a CA is known, but that the address does not ask for TLS.
   const tls = address.tls?.isOptional ? undefined : address.tls;
   if ((credentials && 'file' in credentials) || tls?.cert !== undefined || tls?.handshakeFirst)
     throw new MesozooError(

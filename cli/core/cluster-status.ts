@@ -92,6 +92,8 @@ export async function readMasters(
     candidates.map(async (name): Promise<MasterEntry | undefined> => {
       const znode = `${treePaths.masters}/${name}`;
       const reply = await orUndefined(connection.call('znode.get', { path: znode }, options));
+      // The master's session has ended since the listing, which deletes its znode, or the read has
+      // got no answer.
       if (reply === undefined) return undefined;
       const info = JSON.parse(Buffer.from(decodeReplyData(reply)).toString('utf8')) as MasterInfo;
       const { id, hostname, port, mesozoo_version: version, mesozoo_tls: requiresTls } = info;
@@ -101,6 +103,10 @@ export async function readMasters(
   return masters.filter((master) => master !== undefined);
 }
 
+/**
+ * Resolves with undefined if the request fails, for example while the coords have no quorum or no
+ * master leads. The status must show the remaining parts during such an outage.
+ */
 export async function orUndefined<Value>(reply: Promise<Value>): Promise<Value | undefined> {
   try {
     return await reply;
@@ -125,6 +131,7 @@ export function listProcessReleases({ masters, coords, state }: Processes): Proc
 /** Returns undefined unless a process runs a later minor release than the cluster version. */
 export function describePendingFinalization(processes: Processes): string | undefined {
   const clusterVersion = processes.state?.clusterVersion;
+  // No master has answered, or the leader runs a release that reports no cluster version.
   if (clusterVersion === undefined) return undefined;
   const isLater = ({ version = '' }: ProcessRelease) =>
     isOlderMinorRelease(clusterVersion, version);

@@ -25,6 +25,7 @@ export interface Platform {
   /** Stdin as a stream; undefined unless it is a pipe, socket or file. */
   readonly piped?: InputSource | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Absent only in a test's fake. */
   workingDirectory?(): WorkingDirectory;
   /** The callback receives progress messages for the user, for example while no master leads. */
   connect(

@@ -57,6 +57,7 @@ export async function followChange(
   }
   return runUntilInterrupt(context, `the deployment continues; ${hint}`, async (signal) => {
     const checked = await awaitImageCheck(context, reply, signal);
+    // We have waited for the check of the image, and it has failed.
     if (checked !== reply && checked.imageCheck?.message) {
       context.report(
         `mesozoo: ${name} keeps its image: ${formatMessage(checked.imageCheck.message)}`,
@@ -105,6 +106,7 @@ async function awaitImageCheck(
       context.report(`${name}: ${formatMessage(waitingFor)}`);
     reported = waitingFor;
   }
+  // The polling ends only if the service has been removed, which `followDeployment` then reports.
   return reply;
 }
 
@@ -174,6 +176,8 @@ async function reportFailure(
   else if (state === 'failed' && status.state === 'failed')
     lines.push(`${name} is not restarted; apply a correction, or the same file to try again`);
   else if (state === 'failed') {
+    // `stableVersion` is the last version that was deployed successfully. A service whose first
+    // deployment has failed has none.
     const mayRollBack = (status.stableVersion ?? deployment.version) !== deployment.version;
     const remedy = `mesozoo service ${mayRollBack ? 'rollback' : 'stop'} ${name}`;
     lines.push(

@@ -69,6 +69,7 @@ export function formatIndexes(indexes: readonly number[]): string {
 }
 
 export function formatChange({ field, from, to }: FieldChange): string {
+  // The master lists a change of an encrypted field without its values.
   const values = (from ?? to) === undefined ? 'changed' : `${from ?? 'unset'} → ${to ?? 'unset'}`;
   return sanitize(`${field}: ${values}`);
 }

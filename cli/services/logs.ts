@@ -40,6 +40,7 @@ export async function printLogs(
   const { instance: wanted, tail, follow, previous } = options;
   const select = (status: ServiceStatus) => {
     const shown = wanted === undefined ? listIndexes(status).slice(0, INSTANCES_MAX) : [wanted];
+    // An instance has no `taskId` until its first task is submitted, and so has no output.
     return status.instances.filter(({ index, taskId }) => taskId && shown.includes(index));
   };
   const print = ({ index, version, taskId }: InstanceView | InstanceEnd, how: ReadOptions) =>

@@ -95,6 +95,7 @@ export class ProgressReporter {
   async reportRemoved(name: string): Promise<void> {
     for (const { instance } of this.observations?.values() ?? []) {
       const { index, taskId } = instance;
+      // The instance was still waiting for its task to be submitted, so nothing was killed.
       if (taskId === undefined) continue;
       try {
         const { killedAfterSeconds } = await send(this.context, 'task.get', { taskId });

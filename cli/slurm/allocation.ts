@@ -163,6 +163,7 @@ function mapUniqueHostnames(agents: readonly AgentEntry[]): Map<string, string> 
   const hostnames = new Map<string, string>();
   for (const [hostname, all] of Map.groupBy(agents, (agent) => agent.hostname)) {
     const [first, second] = all.filter(({ state }) => state !== 'gone');
+    // An agent has no `host` if it was started by hand, and not by a host's supervisor.
     if (first?.host === undefined || second !== undefined) continue;
     for (const { agentId } of all) hostnames.set(agentId, hostname);
   }

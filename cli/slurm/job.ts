@@ -194,6 +194,10 @@ export class Job<Task extends JobTask = TaskView> {
     return task.number + 1 + getArrayIndices(array.request.array).positionOf(Number(elements))!;
   }
 
+  /**
+   * Returns what sbatch, srun or salloc has noted at submission. It is undefined if the job lacks
+   * that option, or if no Slurm command has submitted the task.
+   */
   label<Name extends LabelName>(
     this: { readonly task: TaskWith<LabelField<Name>> },
     name: Name,
@@ -212,7 +216,10 @@ export class Job<Task extends JobTask = TaskView> {
     return this.label('command') ?? (command ?? argv?.[0] ?? '').replace(/\p{Cc}/gu, ' ');
   }
 
-  /** The tasks of the user `local` are shown under the caller's Unix account name. */
+  /**
+   * The tasks of the user `local` are shown under the caller's Unix account name. A `redacted` task
+   * is another user's, so it keeps the name `local`.
+   */
   get user(): string {
     const { owner, redacted } = this.task;
     return owner === LOCAL_USER && !redacted ? getOwnUser() : owner;

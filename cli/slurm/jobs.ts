@@ -83,6 +83,7 @@ export async function resolveJobIds(
       [below] = (
         await requestTask(call, 'task.list', { order: 'newest', fromNumber: id.number, limit: 1 })
       ).tasks;
+    // No task has a number this low, so the remaining ids are unknown too.
     if (below === undefined) break;
     const { number, request, array } = below;
     const position = id.number - number - 1;
@@ -155,6 +156,8 @@ async function collectJobs<Task extends JobTask>(
         jobs.push(row);
     } else if (ranges?.includes(undefined) !== false) jobs.push(job);
   }
+  // A row of elements that were cancelled before their creation has the end of its array, and so
+  // none while that array runs. Such a row counts as recent.
   return jobs.filter(
     ({ hasEnded, endMs }) => !hasEnded || (sinceMs !== undefined && (endMs ?? sinceMs) >= sinceMs),
   );

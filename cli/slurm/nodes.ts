@@ -58,6 +58,7 @@ export function sumNodes(nodes: readonly Node[], amount: (node: Node) => number)
 function toNode(agent: AgentEntry) {
   const { agentId, total, available, drain, fault } = agent;
   const { nodeName, [GPU_MODELS_ATTRIBUTE]: _, ...attributes } = agent.attributes;
+  // An agent that is offline may have no known resources. It is then shown with none.
   const [state, gpus] = [toNodeState(agent), total?.gpus ?? 0];
   const usedGpus = gpus - (available?.gpus ?? 0) - (agent.withdrawn?.gpus ?? 0);
   return {

@@ -147,6 +147,8 @@ function buildPrologue(job: JobStart): string {
     script === undefined
       ? '"$@"'
       : `"$${JOB_DIRECTORY_VARIABLE}/slurm_script" "$@"${options.has('input') ? ` <${input}` : ''}`;
+  // `commandsDirectory` is a path on the submitter's host. If the node has mesozoo installed
+  // elsewhere, the script asks that installation for its directory.
   return `${known.join('\n')}
 export ${JOB_DIRECTORY_VARIABLE}="$MESOZOO_SANDBOX/slurm"
 export SLURM_JOB_ID="\${MESOZOO_ELEMENT_NUMBER:-$MESOZOO_TASK_NUMBER}"

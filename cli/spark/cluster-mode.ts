@@ -98,6 +98,7 @@ function withAbsolutePaths(
   const isRelative = (path: string) => path !== '' && !isAbsolute(path) && !URI.test(path);
   // `directory` may be a symbolic link, whose parent is not what `..` means.
   const toPath = (path: string) => (path.includes('..') ? resolve(path) : join(directory, path));
+  // `spark-internal` is no path: it is Spark's name for an application without a file of its own.
   const toAbsolute = (path: string) =>
     isRelative(path) && path !== 'spark-internal' ? toPath(path) : path;
   // In a plain path with a space, Spark would take `#alias` for a part of the name.

@@ -83,6 +83,8 @@ export async function resolveElements(
     runs.push({ run, indices: array && getArrayIndices(array) });
     if (word !== task.name || labels?.retryOf === undefined) break;
     const earlier = await getTask(connection, labels.retryOf.replace(/_\d+$/, ''));
+    // The history may no longer have the earlier run. `retryOf` is only a label, so we also require
+    // falling numbers, which rules out a cycle.
     run = earlier !== undefined && earlier.number < run.number ? earlier : undefined;
   }
   // The retry of a single element is a plain task, which has its index only in its environment.
@@ -245,6 +247,7 @@ async function getTask(connection: Connection, taskId: string): Promise<TaskView
     return await connection.call('task.get', { taskId });
   } catch (error) {
     const code = error instanceof MesozooError && error.code;
+    // BAD_REQUEST means that the word is no valid id. It may still be a name or a prefix.
     if (code === 'NO_TASK' || code === 'BAD_REQUEST') return undefined;
     // A name such as `backup-1767225600` has the form of an id, which the master may look for in a
     // missing part of the history. If a task has that name, the caller meant the name.

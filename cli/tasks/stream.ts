@@ -249,6 +249,7 @@ class TaskStream {
     for (const line of this.lines.get(stream)?.add(fresh) ?? []) this.handlers.line!(stream, line);
   }
 
+  /** Rejects while no output can be read. The stream then stays in `skipped` for the next try. */
   private async skipToTail(stream: Stream): Promise<void> {
     this.offsets[stream] = await this.findTail(stream, this.options.tail!);
     this.skipped.delete(stream);
@@ -263,6 +264,7 @@ class TaskStream {
     for (let end = size - 1; end > earliest; end -= TAIL_BLOCK_BYTES) {
       const start = Math.max(earliest, end - TAIL_BLOCK_BYTES);
       const block = await this.read(stream, start, end - start);
+      // The task has written more since our first read, and the agent has discarded this block.
       if (block.offset > start) return block.offset;
       const at = decodeReplyData(block).findLastIndex(
         (byte) => byte === NEWLINE && --remaining === 0,

@@ -28,6 +28,7 @@ export interface Model {
   readonly lastGoodSample: Sample | undefined;
   /** When the masters stopped responding. */
   readonly unavailableSinceMs: number | undefined;
+  /** Undefined while no master responds, and until there are two samples from the same leader. */
   readonly rates: Rates | undefined;
   readonly view: View;
 }
@@ -131,6 +132,7 @@ function formatQuorum({ coords }: ClusterState, paint: Paint): string {
 }
 
 function formatMasters(sample: Sample, lastGoodSample: Sample | undefined): string {
+  // The list comes from the coords, and is also empty when they do not respond.
   const masters = sample.masters.length > 0 ? sample.masters : (lastGoodSample?.masters ?? []);
   const leader = sample.state?.leader.masterId;
   return masters

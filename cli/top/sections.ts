@@ -229,6 +229,7 @@ export function buildTaskSection(
   paint: Paint,
 ): Section {
   const wide = columns >= 120;
+  // `tasks` is undefined if the master has not answered the listing in time.
   const rows = tasks ?? [];
   const id = fitWidth(rows.map(formatTaskNumber), 4, wide ? 36 : 20);
   const queue = fitWidth(

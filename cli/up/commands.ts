@@ -116,7 +116,12 @@ export function addHostOptions(command: Command): Command {
     .option('--no-link', 'do not link mesozoo and the Slurm commands into a directory on the PATH');
 }
 
-/** `external` is `rawOptions.nats` with its login. */
+/**
+ * `external` is `rawOptions.nats` with its login. Besides the user's own command, two other
+ * processes run this: the background child that `--detach` forks (`isDetached`), and the new
+ * release with which a supervisor replaces itself in an upgrade (`handover`). Both skip the checks
+ * and the saving of the login, which the user's command has done.
+ */
 export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): Promise<void> {
   const data = resolveDataDirectory(rawOptions);
   const owner = findOtherHost(data.path);
@@ -156,6 +161,8 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
       printSettings(data, plan, terminal);
       return printUnitLogins({ terminal, options, data, command });
     }
+    // The unit is written, but systemd is not running, so it starts only at the next boot. A
+    // supervisor that already runs is left alone, and otherwise we start a detached one below.
     if (isRunning(data)) {
       keepLogin?.();
       saveSettings(data, plan, terminal);
@@ -188,6 +195,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
         showExample(readClientAddress(data, ready.cluster.natsUrl), terminal),
         ready.stopRequested,
       ]);
+    // The supervisor has begun to stop, for example at a Ctrl-C during the example job.
     if (ready.stopping.aborted) return;
     if (handover === undefined) printSummary({ terminal, options, data, command }, plan, ready);
     writeReadyFile(data);

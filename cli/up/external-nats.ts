@@ -121,6 +121,8 @@ async function prepareExternalNats(
     );
   await assertNoOtherCluster(data, { servers, client });
   saveSecrets(data);
+  // TLS is optional if only the shell's variables name a CA. The check has shown whether this
+  // server uses TLS, and we save that answer.
   const { isOptional: _, ...settings } = client.tls ?? {};
   const tls = client.tls && report.isEncrypted ? settings : undefined;
   saveExternalNats(data, { servers: servers && { ...servers, tls }, client: { ...client, tls } });
@@ -130,7 +132,10 @@ async function prepareExternalNats(
     if (warning !== undefined) reporter.line(`warning: ${warning}`);
 }
 
-/** The report's warning concerns the clients' login. */
+/**
+ * The report's warning concerns the clients' login. `servers` is undefined if the servers have no
+ * common login, and each uses the password of its role.
+ */
 async function chooseLogins(
   data: DataDirectory,
   address: NatsAddress,

@@ -48,6 +48,8 @@ export function printUnitLogins(deps: SummaryDeps): void {
   printCommands(terminal, deps.command);
   warnOfClosedSandboxes(deps);
   const [login, { natsUrl }] = [readLocalLogin(data), data.readProcesses()];
+  // An agent-only host has no login file. The supervisor records the URL only once its cluster has
+  // started.
   if (login === undefined || natsUrl === undefined) return;
   terminal.line();
   if (options.masters > 0)
@@ -86,6 +88,7 @@ function printNatsLogin({ terminal, data }: SummaryDeps, natsUrl: string): void 
 
 function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): void {
   const { terminal, options, data, command } = deps;
+  // `logins` is undefined on an external NATS server, whose logins the supervisor does not manage.
   const isAnonymous = logins !== undefined && logins.anonymousDisabledReason === undefined;
   const port = cluster.httpPorts.masters[0];
   if (port !== undefined)

@@ -133,6 +133,8 @@ export const attemptMachine = setup({
       on: {
         STARTED: 'terminating',
         LAUNCH_FAILED: 'ended',
+        // A further kill of an attempt that is being killed matters only if its grace period is
+        // shorter. An empty transition, here and below, ignores the event.
         KILL_REQUESTED: [{ guard: 'shortensGrace', actions: 'setGrace' }, {}],
         ABANDONED: { actions: 'markAbandoned' },
       },

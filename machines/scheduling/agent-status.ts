@@ -31,8 +31,11 @@ export const agentStatusMachine = setup({
       | { type: 'CONTACT_LOST' }
       | { type: 'MASS_FAILURE_DETECTED' }
       | { type: 'REMOVAL_DUE' }
+      /** The agent has exited, and has no tasks. */
       | { type: 'LEFT' }
+      /** No task waits for the overdue agent any more, or its host is down for maintenance. */
       | { type: 'REMOVED' }
+      /** An operator has declared that the agent will never return. */
       | { type: 'MARKED_GONE' },
   },
   actions: {

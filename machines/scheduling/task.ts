@@ -24,7 +24,9 @@ export const taskMachine = setup({
     events: {} as
       | { type: 'DEPENDENCIES_FINISHED' }
       | { type: 'DEPENDENCY_FAILED' }
+      /** A user has replaced the `dependsOn` of a waiting task. */
       | { type: 'DEPENDENCIES_CHANGED' }
+      /** No dependency blocks the task, but its begin time is in the future. */
       | { type: 'POSTPONED' }
       | { type: 'BEGIN_REACHED' }
       | { type: 'LAUNCHED' }
@@ -38,6 +40,7 @@ export const taskMachine = setup({
       | { type: 'ATTEMPT_RUNNING' }
       | { type: 'ATTEMPT_FINISHED' }
       | { type: 'ATTEMPT_FAILED' }
+      /** A retry is ruled out, for example by the process's exit code. */
       | { type: 'ATTEMPT_FAILED_PERMANENTLY' }
       | { type: 'ATTEMPT_KILLED' }
       | { type: 'ATTEMPT_LOST' }

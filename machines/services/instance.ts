@@ -34,7 +34,9 @@ export const instanceMachine = setup({
       | { type: 'STABILIZED' }
       | { type: 'AGENT_UNREACHABLE' }
       | { type: 'CRASHED' }
+      /** The program has exited with 0, and the service's `restart` is not `always`. */
       | { type: 'COMPLETED' }
+      /** The program has failed, and the service's `restart` allows no further try. */
       | { type: 'FAILED' }
       | { type: 'TASK_ENDED' }
       | { type: 'BACKOFF_ELAPSED' }

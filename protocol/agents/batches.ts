@@ -38,6 +38,7 @@ export function findDifference<One extends Launch>(
   next: One,
 ): LaunchDifference | undefined {
   const { name, task_id, command } = next.info;
+  // A task may have no command, for example if a custom executor runs it.
   if (!isMap(command)) return undefined;
   const changed = ownNames.filter((field) => !isEqual(command[field], first.info.command?.[field]));
   const own = Object.fromEntries(changed.map((field) => [field, command[field]]));

@@ -334,6 +334,7 @@ const masterMessages = {
   probeDirectory: {
     requestId,
     account: optional(longText),
+    /** `account` is a uid in decimal digits, and not a name. */
     isUid: optional(flag),
     kind: optional(prerequisiteKind),
     path: longText,

@@ -126,6 +126,7 @@ export function decode(bytes: Uint8Array): Decoded {
 function areStringsValid(value: unknown, format: PayloadFormat, payload: Uint8Array): boolean {
   if (format === 'json') return everyString(value, (text) => text.isWellFormed());
   if (everyString(value, (text) => !text.includes('\ufffd'))) return true;
+  // The client may also have sent U+FFFD as a valid character. Only the bytes can tell.
   return findStrings(payload).every((bytes) => decodeUtf8(bytes) !== undefined);
 }
 

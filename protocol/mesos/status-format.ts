@@ -90,6 +90,8 @@ export function toWireStatus(status: TaskStatus, isPartitionAware = false): Wire
   const mappedReason = internalReason && reasons[internalReason];
   const reason = mappedReason === null ? undefined : (mappedReason ?? internalReason);
   const isFromAgent = fields.source === 'SOURCE_EXECUTOR' && AGENT_REASONS.test(reason ?? '');
+  // If the agent has ended the task, as at a memory limit, we keep its message. The exit code or
+  // the signal would not tell the cause.
   const message =
     (isFromAgent ? undefined : formatExitMessage(exit_code, signal)) ?? fields.message;
   const partitionAwareState =

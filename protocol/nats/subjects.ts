@@ -48,7 +48,8 @@ export const ANY_HOST = '_all';
 
 /**
  * Returns the part of an inbox to which the agent of one joined host may publish, or every such
- * agent for the wildcard host name. The caller must append at least one token.
+ * agent for the wildcard host name. The caller must append at least one token. `host` is undefined
+ * if the sender is on no joined host, and may then publish to the whole inbox.
  */
 export function hostWritableInbox(inbox: string, host: string | undefined): string {
   return host === undefined ? inbox : `${inbox}.at.${host}`;

@@ -112,6 +112,7 @@ export function listAutoFields({ request, settings }: WrittenService): string[] 
   const sections = { update, shutdown, healthCheck, readinessCheck: toWrittenReadiness(request) };
   return Object.entries(sections).flatMap(([section, fields = {}]) =>
     Object.entries(fields)
+      // A check's `command` is free text, and may happen to be the word `auto`.
       .filter(([name, value]) => value === AUTO && name !== 'command')
       .map(([name]) => `${section}.${name}`),
   );

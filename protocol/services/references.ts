@@ -33,6 +33,7 @@ export function* listReferences(
 ): Generator<{ path: FieldPath; placeholder: Placeholder; unsafe?: string }> {
   for (const { path, text } of listStrings(spec)) {
     const kind = getTextKind(spec, path);
+    // This field takes only variables, which the command line fills in before it sends the service.
     if (kind === undefined) continue;
     const parts = parseText(text);
     const contexts = kind === 'script' && parts.length > 1 ? listContexts(parts) : [];

@@ -96,6 +96,7 @@ export function formatIncident({ cause: { kind, name }, service }: Incident): st
   if (kind === 'agent') return `agent ${name} is unavailable`;
   if (kind === 'engine') return `agent ${name} has no running Docker engine`;
   if (kind === 'volume') return `volume ${name} is lost or full`;
+  // The dependency has none of the conditions above, and yet its dependents wait for it.
   if (service === undefined) return `service ${name} blocks its dependents`;
   const { isUnschedulable, ready, condition } = service;
   if (isUnschedulable && ready === 0 && condition !== 'crashLoop')

@@ -321,6 +321,8 @@ function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck']
     return serviceReadinessRequest.parse({ ...probe, timeoutSeconds: healthCheck.timeoutSeconds });
   }
   const index = findServedPort(spec);
+  // Either no port receives requests, or a container on a private network publishes several. It may
+  // leave some of those closed, such as a debugger's, so none shows that it is ready.
   if (index === undefined || publishesSeveralPorts(spec)) return undefined;
   return serviceReadinessRequest.parse({ tcp: { port: `PORT${index}` } });
 }

@@ -152,6 +152,8 @@ export const submitRequest = z
     cwdMarker: z
       .string()
       .refine(
+        // If the client cannot create the file, as in a read-only directory, it sends the
+        // directory's fingerprint instead: its inode number and timestamps.
         (marker) => markerFilePattern.test(marker) || directoryFingerprintPattern.test(marker),
         'the name of a file, ".mesozoo-" and 32 hexadecimal digits',
       )

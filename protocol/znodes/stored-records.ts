@@ -113,6 +113,7 @@ export const storedTaskState = record({
       endedAtMs: optional(anyNumber),
     }),
   ),
+  // There is one entry for each rank of the active attempt, and null for a rank that has ended.
   launches: optional(list(check((one) => one === null || anyRecord(one)))),
   history: list(anyRecord),
   ends: optional(list(record({ number: optional(count), outcome: optional(anyRecord) }))),

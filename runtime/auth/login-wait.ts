@@ -95,6 +95,8 @@ export class LoginWait {
   acceptsAnonymous(reason: NoLogin): boolean {
     if (reason === 'notIssued') return true;
     const server = findManagedServer(this.natsPort);
+    // /proc shows no NATS server of a supervisor. If no login socket exists either, we take the
+    // server for an external one. A silent socket means that /proc hides a supervisor.
     if (server === undefined) return reason === 'noSocket';
     // A slow supervisor may be the next release, which may end anonymous access.
     if (server.hasSupervisor && (reason === 'noSocket' || !server.isParentSuspended)) return false;

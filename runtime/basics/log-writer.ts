@@ -105,6 +105,8 @@ export class LogWriter {
         else await this.sendToPipe(this.takeText());
         if (this.reportedLines === this.droppedLines) this.writeError = undefined;
       } catch (error) {
+        // The destination has failed, as on a full disk or a closed pipe. We drop all waiting
+        // lines, and keep trying to write the report of their number.
         const { code } = error as NodeJS.ErrnoException;
         this.recordDropped(takenLines + this.queue.splice(0).length, String(code));
         this.queuedCharacters = 0;

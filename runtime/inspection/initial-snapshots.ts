@@ -43,6 +43,7 @@ export class InitialSnapshotSender {
     this.options = options;
   }
 
+  /** `dropped` counts the events that were lost if the queue of events has overflowed. */
   start(target: Target, dropped = 0): void {
     const existing = this.scans.find(
       (scan) => scan.target.kind === target.kind && scan.target.id === target.id,

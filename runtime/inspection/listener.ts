@@ -96,6 +96,8 @@ export class InspectionListener {
         this.handleEvent(delivery),
       ),
       transport.subscribe(this.inbox, ({ payload, status }) => {
+        // A message with a status comes from NATS itself ("no responders"). `renew` reports that
+        // silence.
         if (status === undefined) this.handleReply(payload);
       }),
     ];

@@ -105,6 +105,7 @@ export class ProcessInspection implements Inspection {
     return {
       // Keep watching the actor, because its final transition is reported after it unregisters.
       unregister: () => {
+        // A successor with the same kind and id may have registered meanwhile.
         if (this.entries.get(sessionId) === entry) this.entries.delete(sessionId);
       },
     };

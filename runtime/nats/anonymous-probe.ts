@@ -24,6 +24,7 @@ export class AnonymousProbe {
   private readonly log: Logger;
   private firstAttempt: Promise<void> | undefined;
   private isConnected = false;
+  /** Infinity before the first attempt, during an attempt, and while the probe is connected. */
   private nextAttemptAtMs = Number.POSITIVE_INFINITY;
 
   /** `server` is the process's own connection, which an anonymous client must be able to hear. */

@@ -182,6 +182,8 @@ export function createConnection(
   notify: (text: string) => void = noop,
 ): Connection {
   const selector = followLeadingMaster(ports);
+  // Our NATS account may not import the subject on which the selector checks for the leader. It
+  // would never get an answer, so this lets its checks become rare.
   selector.mayBeHidden = true;
   const { owner = LOCAL_USER } = ports.transport;
   const subjects = createSubjects(cluster, owner);

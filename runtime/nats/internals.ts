@@ -72,12 +72,16 @@ class SocketTransport extends NodeTransport {
     server: { hostname: string; port: number; tlsName: string },
     options: ConnectionOptions & Partial<SocketOptions>,
   ): Promise<void> {
+    // Only our own connections have `onData`. `tlsName` is empty for a server dialled by IP
+    // address.
     const isOwnByAddress = options.onData !== undefined && server.tlsName === '';
     this.tlsOptions = {
       ...options.tls,
       ...(isOwnByAddress && { checkServerIdentity: createAddressCheck(server.hostname, options) }),
     };
     await super.connect(server, options.isTlsOptional ? { ...options, tls: undefined } : options);
+    // The package has given up this dial, as at its timeout, but the socket has connected after
+    // all.
     if (this.isAbandoned) {
       this.socket?.destroy();
       return;

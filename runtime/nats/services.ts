@@ -73,6 +73,7 @@ export class ServiceRegistry {
     return {
       received: (reply) => this.received(open, reply),
       remove: () => {
+        // A subscription that is drained and then unsubscribed removes its endpoint twice.
         if (!service.endpoints.delete(open)) return;
         if (service.endpoints.size === 0) this.close(service);
       },

@@ -64,6 +64,7 @@ export async function connectUser(options: UserConnectOptions): Promise<Connecte
   if (hasLogin) return connectWith(options, credentials);
   const membership = await findMembership(options);
   const port = membership?.natsPort ?? parseLoopbackPort(options.url);
+  // The server is on another host, where local authentication cannot reach, so we are anonymous.
   if (port === undefined) return connectWith(options, undefined);
   const wait = new LoginWait(port, options);
   for (;;) {
@@ -171,6 +172,8 @@ function connectLocally(
       ? next !== undefined
       : typeof next === 'string' && isLoginPending(port, next);
     if (typeof next !== 'object' || next.password === credentials.password) return;
+    // The account now maps to another user. The connection's inbox and subjects belong to the first
+    // one, so it cannot use this login.
     if (getLoginOwner(next) !== getLoginOwner(login)) return;
     Object.assign(credentials, next);
     renewedAtMs = performance.now();

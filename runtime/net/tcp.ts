@@ -183,6 +183,7 @@ function detectTls(
   socket.once('readable', () => {
     const first = socket.read(1) as Buffer | null;
     socket.setTimeout(0).off('timeout', abort).off('error', abort);
+    // The client has closed the connection without sending a byte.
     if (first === null) {
       socket.destroy();
       return;
@@ -201,6 +202,7 @@ class SocketConnection implements TcpConnection {
   private readonly socket: Socket;
 
   constructor(socket: Socket, subject: string | undefined) {
+    // Node knows no address or port if the client has already reset the connection.
     this.remoteAddress = unmapIpv4(socket.remoteAddress ?? '');
     this.remotePort = socket.remotePort ?? 0;
     this.isSecure = 'encrypted' in socket;

@@ -78,7 +78,7 @@ export class Balancer {
     return this.backends.size === 0;
   }
 
-  /** Without an entry, all backends drain. */
+  /** `entry` is undefined once the service has left the catalog. All backends then drain. */
   update(entry: CatalogEntry | undefined): void {
     this.requestCounts = entry?.countsRequests ? (this.requestCounts ?? new Map()) : undefined;
     this.listed = (entry?.endpoints ?? [])

@@ -49,6 +49,8 @@ export function findRecords(
   const isTarget = selector?.startsWith('ip-') === true;
   const usesIndexes = selector !== undefined;
   if (rest.length === 0) {
+    // An instance has a host name as its address if its agent reports no IP address. It gets no
+    // address record, and its SRV record points to that name.
     const addresses = [...new Set(endpoints.map(({ address }) => address))].filter(isIP);
     const srv = isTarget ? EMPTY : buildSrvRecords(entry, endpoints, undefined, usesIndexes);
     return { ...srv, records: [...addresses.map(buildAddressRecord), ...srv.records] };
@@ -87,6 +89,7 @@ function buildSrvRecords(
   const records = endpoints.flatMap((endpoint): SrvAnswer[] => {
     const { index, address, ports } = endpoint;
     const port = portName === undefined ? ports[0] : getNamedPort(entry, endpoint, portName);
+    // The service has no ports, or this instance runs a version without a port of that name.
     if (port === undefined) return [];
     const isAlone = byIndex.get(index)!.length === 1;
     const label = usesIndexes && isAlone ? index : toAddressLabel(address);

@@ -45,6 +45,7 @@ export class DnsZone {
     const query = decodeQuery(message);
     if (query === undefined) return dns.encode({ ...header, flags: flags | codes.FORMERR });
     const { question, edns } = query;
+    // We know only version 0 of EDNS. A query with a later one gets BADVERS and no answers.
     const found = edns?.ednsVersion ? { flags: codes.NOERROR } : this.lookUp(question);
     const extendedRcode = edns?.ednsVersion ? EXTENDED_BADVERS : 0;
     const options = { type: 'OPT', name: '.', udpPayloadSize: BYTES_MAX.udp, extendedRcode };
@@ -97,6 +98,7 @@ function encodeWithin(bytesMax: number, { answers = [], targets, ...response }: 
   for (const answer of answers) {
     const part = encodeRecord(answer, HEADER_BYTES);
     if (!fits(part)) {
+      // The flag tells a client to ask again over TCP. Over TCP, no larger response is possible.
       if (bytesMax < BYTES_MAX.tcp)
         start.writeUInt16BE(start.readUInt16BE(2) | dns.TRUNCATED_RESPONSE, 2);
       break;

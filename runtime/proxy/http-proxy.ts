@@ -66,6 +66,8 @@ export function createHttpProxy(balancer: Balancer): Server {
     pipelinedCounts.set(socket, (pipelinedCounts.get(socket) ?? 0) + change).get(socket)!;
   const onRequest = (request: IncomingMessage, response: ServerResponse) => {
     const { socket } = request;
+    // The listener has been closed, for example because its port has left the catalog. Open
+    // connections can still send requests, and we end each one after its response.
     if (!server.listening) response.shouldKeepAlive = false;
     const start = () =>
       afterReads(() => {
@@ -159,6 +161,7 @@ class Exchange {
       close: () => this.tunnel?.close(),
     };
     const backend = this.balancer.acquire(flow, this.failed, this.isUpgrade);
+    // No instance is ready, or this request has already failed at each ready one.
     if (backend === undefined) {
       if (mayHold) this.hold(failure);
       else this.fail(502, failure!);

@@ -39,6 +39,7 @@ class ProxyProcess {
   /** Only the first gets the metrics, so that a sum over the agents counts each request once. */
   private readonly metricsReaders = new Set<Socket>();
   private readonly withdrawals = new Map<Socket, Withdrawal>();
+  /** Undefined until an agent's first `apply`. We bind no port before that. */
   private settings: ProxySettings | undefined;
   private isHostStopping = false;
   private readonly startTimer = setTimeout(exit, FIRST_REQUEST_TIMEOUT_MS);
@@ -90,6 +91,8 @@ class ProxyProcess {
     if (request.type === 'stop') exit();
     if (request.type === 'apply') {
       clearTimeout(this.startTimer);
+      // The agent may have disconnected while its request waited in the queue. Its close handler
+      // has then run already, and nothing would remove it again.
       if (!agent.destroyed) this.agents.add(agent);
       if (!agent.destroyed && request.wantsMetrics) this.metricsReaders.add(agent);
       this.catalog = mergeCatalogs(this.catalog, request.catalog);
@@ -118,6 +121,7 @@ class ProxyProcess {
     await this.saveCatalog();
     this.sendStatus();
     const [reader] = this.metricsReaders;
+    // We skip an agent that has not read our earlier messages, so that they do not pile up here.
     if (reader?.writableLength === 0)
       sendMessage<MetricsMessage>(reader, { metrics: this.server.getMetrics() });
   }

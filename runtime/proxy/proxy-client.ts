@@ -55,6 +55,10 @@ export class ProxyClient implements ServiceProxy {
   private catalog = EMPTY_CATALOG;
   private onStatus: ((status: ProxyStatus) => void) | undefined;
   private socket: Socket | undefined;
+  /**
+   * The proxy that we have started, until it exits. While it is still opening its control socket,
+   * we cannot connect, and must not start another.
+   */
   private child: ChildProcess | undefined;
   private loggedErrors = EMPTY_REPORT.errors;
   /** Monotonic time. */

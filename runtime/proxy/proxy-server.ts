@@ -61,6 +61,9 @@ export class ProxyServer {
   /** Resolves when each port is bound or has an error in the report. Connections stay open. */
   async apply(entries: readonly CatalogEntry[], settings: ProxySettings): Promise<void> {
     const { host, dnsPort, bridgeAddress, hostAddress } = settings;
+    // A container with a network of its own cannot reach a proxy on loopback. So the services that
+    // containers refer to also listen at the address of Docker's bridge or, under rootless Docker,
+    // at that of the host.
     const secondHost = bridgeAddress ?? hostAddress;
     const { wanted, zone } = this;
     zone.update(entries);
@@ -144,6 +147,7 @@ export class ProxyServer {
     for (const [key, balancer] of balancers) {
       const entry = entries.get(balancer.traffic.service);
       balancer.update(entry && selectListenerPort(entry, routes.get(balancer)!));
+      // The balancer of a removed service stays while its instances still have connections.
       if (entry !== undefined || !balancer.isEmpty) continue;
       balancers.delete(key);
       routes.delete(balancer);

@@ -68,6 +68,7 @@ type Operation =
 /**
  * Opens the directory, creating it if necessary. Throws MesozooError DISK_FAILED or DISK_FULL. With
  * `awaitSpace`, a write or `replace` that the disk has refused is repeated after each call of it.
+ * The agent passes it, because its tasks can fill the disk that it shares with them.
  */
 export function openFileStorage(
   directory: string,

@@ -67,6 +67,7 @@ export class ComposeVolumes extends DataDirectory {
         `the coords' volumes belong to different clusters (${[...ids].join(', ')}): remove the foreign volume`,
       );
     const coords = listNumbers(globSync(this.resolve('coord-*')).length);
+    // There is no id if no coord has a readable identity file, as in new volumes before a restore.
     return { ...createClusterRecord(coords), clusterId: [...ids][0] ?? '' };
   }
 

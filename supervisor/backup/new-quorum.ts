@@ -85,6 +85,7 @@ export async function writeQuorum(
   lastNumber = Math.max(...coords),
   clusterVersion = version,
 ): Promise<void> {
+  // A tree that is imported from ZooKeeper lacks this znode. The first leading coord creates it.
   const root = image.tree.find(treePaths.root);
   if (root !== undefined) {
     const found = decodeClusterVersion(root.data);
@@ -104,6 +105,7 @@ export async function writeQuorum(
 
 /** Throws WRONG_DATA_DIRECTORY if these secrets would lock the masters out of the tree. */
 export function assertSecretsMatch({ tree }: StateImage, secrets: Secrets, source: string): void {
+  // The znode is missing if the cluster has never had a leader. Any secrets then fit.
   const entries = tree.find(treePaths.root)?.acl.entries;
   const owner = systemAcl(toSystemDigest(() => getKeyring(secrets))).find(
     ({ scheme }) => scheme === 'digest',
@@ -117,6 +119,8 @@ export function assertSecretsMatch({ tree }: StateImage, secrets: Secrets, sourc
 
 /** Tasks and their ends may have been lost, which each consumer of `mz.task.ends` has to learn. */
 export function invalidateEndPositions({ tree, zxid }: StateImage): void {
+  // This znode is created when a leading master first numbers the ends of tasks. Without it, no
+  // consumer has a position.
   const node = tree.find(treePaths.endTerms);
   if (node === undefined) return;
   const data = Buffer.from(node.data)

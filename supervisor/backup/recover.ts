@@ -98,6 +98,7 @@ function findLastWrite({ tree }: StateImage): number {
  * host that finds itself removed stops. Agent-only hosts stay.
  */
 function removeOtherServers({ tree, zxid }: StateImage, local: Enrollment | undefined) {
+  // This host has never issued an invitation, or no other host has joined it.
   if (local === undefined || local.servers.length === 0) return { removedHosts: [] };
   const node = tree.find(treePaths.hostRegistry);
   const registry = node && parseRegistry(node.data, node.version);

@@ -147,15 +147,18 @@ export class Child {
     child.once('exit', (code, signal) => {
       if (this.process === child) this.onExit(signal ?? `exit code ${code}`, code ?? undefined);
     });
+    // The spawn has failed, for example for a missing program. The `error` event follows.
     if (child.pid === undefined) return;
     // nats-server cannot do this itself, and the others start faster on a busy host.
     raisePriority(child.pid);
     const startedAt = readStartTime(child.pid);
+    // The process has exited already. The `exit` event follows.
     if (startedAt === undefined) return;
     this.identity = { pid: child.pid, startedAt };
     this.events.onChange();
   }
 
+  /** `code` is undefined after a signal, after a failed spawn, and for an adopted process. */
   private onExit(status: string, code?: number): void {
     this.process = undefined;
     this.identity = undefined;

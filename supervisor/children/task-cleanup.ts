@@ -116,6 +116,10 @@ export function reportStopped(
   );
 }
 
+/**
+ * An agent that stops in order reports how many tasks it has left running. After a crash there is
+ * no report, and any sandbox may belong to a running task.
+ */
 function mayHaveTasks(data: DataDirectory, name: string): boolean {
   const sandboxes = `${data.resolve(name)}/sandboxes`;
   if (readShutdownReport(data.resolve(name))?.running === 0 || !existsSync(sandboxes)) return false;

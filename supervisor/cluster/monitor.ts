@@ -54,6 +54,7 @@ export class ClusterMonitor {
     const startedMs = performance.now();
     const { cluster, reporter, options, logsDirectory, stopping } = this.deps;
     const pending = new Set(['coords', 'masters', 'agents']);
+    // `detail` is undefined while the coords, or the masters, have no leader.
     const complete = (step: string, detail: string | undefined) => {
       if (detail !== undefined && pending.delete(step)) reporter.success(step, detail);
     };
@@ -107,6 +108,7 @@ export class ClusterMonitor {
    * current leaders.
    */
   async reportRecovery(): Promise<void> {
+    // Another child has exited before, and the wait that began then reports the recovery.
     if (this.isAwaitingRecovery) return;
     this.isAwaitingRecovery = true;
     const { cluster, reporter, options, stopping } = this.deps;

@@ -30,6 +30,8 @@ export class ClusterObserver {
     this.transport = transport;
     this.cluster = cluster;
     transport.subscribe(`${transport.inbox}.observe.*`, ({ subject, payload, status }) => {
+      // A status is NATS' own reply that nobody subscribes to the subject, for example while no
+      // master is the leader. It ends the request without a wait for the timeout.
       const response = status === undefined ? decode(payload).value : undefined;
       if (isCoord(response)) this.seenCoords.add(response.id);
       this.pending.get(subject)?.(response);

@@ -90,6 +90,7 @@ export async function resumeReplacement(data: DataDirectory): Promise<void> {
 export function completeReplacements(directories: readonly DataDirectory[]): string | undefined {
   if (!directories.some((data) => existsSync(data.resolve(COMMITTED)))) return undefined;
   for (const data of directories) {
+    // Only the first directory was renamed at the commit. The others follow here.
     if (existsSync(data.resolve(STAGING)))
       renameSync(data.resolve(STAGING), data.resolve(COMMITTED));
     syncDirectorySync(data.path);
@@ -100,6 +101,7 @@ export function completeReplacements(directories: readonly DataDirectory[]): str
 
 function moveCommitted(data: DataDirectory, kept: string): string | undefined {
   const committed = data.resolve(COMMITTED);
+  // An earlier run has completed this directory, and was interrupted before the others.
   if (!existsSync(committed)) return undefined;
   for (const name of readdirSync(committed)) {
     const [source, target] = [join(committed, name), data.resolve(name)];

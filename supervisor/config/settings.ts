@@ -58,6 +58,7 @@ export function writeSettingsFile(data: DataDirectory, settings: Settings): void
       Object.fromEntries(Object.entries(some).map(([key, value]) => [toOptionName(key), value])),
     );
   const { known, newer } = splitSettings(settings);
+  // A new directory has no cluster yet, and so no release to roll back to.
   const mayRollBack = isOlderMinorRelease(data.readCluster()?.version ?? '', '1.4');
   const isSplit = mayRollBack && Object.keys(newer).length > 0;
   write(SETTINGS_FILE, isSplit ? known : settings);

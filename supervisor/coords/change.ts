@@ -191,6 +191,7 @@ function buildServerLine(
   port: number,
   others: readonly ConfiguredCoord[],
 ): string {
+  // `others` is empty until all members have announced their addresses.
   const [other] = others;
   const host = other?.host ?? LOOPBACK;
   const clientHost = other?.clients?.replace(/:\d+$/, '') ?? host;

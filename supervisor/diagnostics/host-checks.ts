@@ -51,8 +51,10 @@ function* checkVersions(data: DataDirectory): Verdicts {
   const installed = findNatsServer();
   const nats = installed?.version ?? 'not installed';
   yield ok(`mesozoo ${version}, Node ${process.versions.node}, nats-server ${nats}`);
+  // This throws if Perl is missing, which `collectFindings` reports as an error of this check.
   findProgram('perl');
   const enrollment = readEnrollment(data);
+  // The rest concerns only a host that runs NATS in a cluster which a second host has joined.
   if (!enrollment?.servers.length || isAgentOnly(enrollment)) return;
   // The running server may be older than the installed one.
   const running = findChildren(data).find(({ name }) => name === 'nats');
@@ -144,6 +146,7 @@ function* checkLimits(data: DataDirectory): Verdicts {
 
 /** Reports what the agents found at their last start. All agents of a host find the same. */
 function* checkCgroups(data: DataDirectory): Verdicts {
+  // A report is empty if nothing is missing, and undefined if no agent has written it yet.
   const missing = readMissingLimits(data.resolve('agent-1'));
   if (missing === '') yield ok('the memory, cpu and process limits of tasks are enforced');
   else if (missing !== undefined) yield warning(`not enforced for tasks: ${missing}`);

@@ -51,7 +51,10 @@ export class AddressMonitor {
   private savedAddress: string | undefined;
   /** Our address in the registry: undefined until a status arrives, null if we have given it up. */
   private listedAddress: HostStatus['address'];
-  /** What the children have. `ip` differs from an `address` that is a name. */
+  /**
+   * What the children have. `ip` differs from an `address` that is a name. It is undefined until
+   * the first check of the enrolled host, which only records the values.
+   */
   private applied: { address: string; ip: string; interfaces: string } | undefined;
   private failures = 0;
   private timer: NodeJS.Timeout | undefined;
@@ -85,6 +88,7 @@ export class AddressMonitor {
   }
 
   private async reconcile(): Promise<void> {
+    // A standalone host has no `host.json`. It enrolls when it issues its first invitation.
     if (this.deps.enrollment() === undefined) return;
     this.timer ??= setInterval(() => void this.check(), CHECK_INTERVAL_MS).unref();
     await takeMovedServers(this.deps.data, this.local.servers, async (servers) => {

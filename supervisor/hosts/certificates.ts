@@ -43,7 +43,10 @@ export class CertificateRenewer {
   private readonly reconciler: Reconciler;
   /** On an agent-only host, the join server's setting replaces the local one. */
   private lifetimeMs = readLifetimeMs();
-  /** The expiry by this host's clock, which may differ from the issuer's. */
+  /**
+   * The expiry by this host's clock, which may differ from the issuer's. It stays undefined on a
+   * standalone host, which has no enrollment and no certificate of its own.
+   */
   private expiryMs: number | undefined;
   private writtenAuthorityId: string | undefined;
   private timer: NodeJS.Timeout | undefined;

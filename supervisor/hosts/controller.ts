@@ -147,6 +147,7 @@ export class HostController {
     return invited;
   }
 
+  /** The leading master sets `omitsAgents`, because it adds its own view of the agents. */
   async list({ omitsAgents }: { omitsAgents?: true }): Promise<HostReplies['list']> {
     const registry = await this.store.read();
     const { hosts, invitations } = registry;
@@ -240,6 +241,7 @@ export class HostController {
       { ...serverSchema.parse(local), name, isTrusted: true, coords, masters, agents },
     ];
     await this.store.update((registry) =>
+      // A host may have joined with an earlier invitation meanwhile, and must stay listed.
       registry.hasJoined ? registry : { ...registry, hosts, lastCoordNumber: lastNumber },
     );
     this.watch();
@@ -256,6 +258,7 @@ export class HostController {
   }
 
   private async applyRegistry(registry: VersionedRegistry): Promise<void> {
+    // Registries come from the watch and from our own reads and writes, so one may be outdated.
     if (registry.version > this.registry.version) {
       this.registry = registry;
       this.changes.emit('change');
@@ -364,6 +367,10 @@ export class HostController {
     return 'again';
   }
 
+  /**
+   * Returns undefined on a standalone host, before the registry has been read, and after this host
+   * has been removed.
+   */
   private findLocalHost(): Host | undefined {
     return this.registry.hosts.find(({ id }) => id === this.deps.enrollment()?.id);
   }

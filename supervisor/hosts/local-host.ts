@@ -360,6 +360,8 @@ export class LocalHost {
 
   private async configureRoutes(): Promise<void> {
     const local = this.enrollment;
+    // The first host lists no servers until a second one has joined, and needs no routes until
+    // then.
     if (local === undefined || local.servers.length === 0) return;
     if (this.plan.role.kind === 'agentOnly') return;
     this.requireOwnNats();
@@ -391,6 +393,8 @@ export class LocalHost {
   private async dropRemovedServers(): Promise<void> {
     if (!hasOtherServers(this.enrollment)) return;
     const status = await (await this.createStatusWatcher()).fetch();
+    // Without a status, as when the other servers are down, we start with those that we know. If we
+    // have been removed ourselves, `watchStatus` finds that out and stops this host.
     if (status !== undefined && status.state !== 'left') await this.addresses!.applyStatus(status);
   }
 

@@ -160,6 +160,7 @@ function fingerprintFiles(paths: readonly string[]): string {
 
 /** Packs a clone or an installed package. Resolves with the path of the archive, in `work`. */
 export function packInstallation(work: string, source = root): Promise<string> {
+  // Only a clone has a lock file, because npm leaves it out of a package.
   return (existsSync(join(source, 'package-lock.json')) ? npmPack : repackInstalled)(work, source);
 }
 

@@ -58,6 +58,7 @@ export function createMultiplexer(secure: Server, downloads: Downloads): Server 
 }
 
 function admit(socket: Socket, sockets: Set<Socket>): void {
+  // The client may have disconnected while we looked up its invitation.
   if (socket.destroyed) return;
   sockets.add(socket);
   socket.once('close', () => sockets.delete(socket));

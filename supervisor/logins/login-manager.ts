@@ -73,7 +73,10 @@ export class LoginManager {
   private users: Users;
   private tree: TreeSession | undefined;
   private hasReadTree = false;
-  /** These two are undefined until they have been read. */
+  /**
+   * These two are undefined until they have been read. `trust` is set only once a second host has
+   * joined, so a standalone host never has it.
+   */
   private grants: readonly Grant[] | undefined;
   private trust: AccountTrust | undefined;
   private watches: { stop(): void }[] = [];
@@ -111,6 +114,7 @@ export class LoginManager {
       this.scheduleWrite(0);
     });
     const grantsWatch = tree.client.follow('get', treePaths.grants, (result) => {
+      // After an error such as an expired session, we keep the known grants. The watch goes on.
       if (!result.ok && result.error.code !== 'NO_NODE') return;
       this.grants = result.ok && result.value.kind === 'get' ? decodeGrants(result.value.data) : [];
       this.scheduleWrite(0);
@@ -147,6 +151,8 @@ export class LoginManager {
     if (user !== undefined)
       return deriveVouchedLogin(this.digest().current, [host.id, nonce], [owner, user]);
     if (!this.users.has(owner)) await this.addUser(owner);
+    // The user exists now. We repeat all checks, because the facts may have changed while we
+    // waited.
     return this.vouch(host, account, requestedOwner);
   }
 

@@ -45,6 +45,7 @@ export async function importZooKeeper(
   return whileStopped(data, async () => {
     const { zxid, present, lastNumber } = planQuorum(data, image, options);
     const replaced = await replaceEntries(data, async (staging) => {
+      // This generates the secrets of a new cluster. An existing one keeps its own.
       if (!data.exists()) staging.loadSecrets();
       await writeQuorum(
         staging,

@@ -72,6 +72,8 @@ export class ZooKeeperReader {
       get(opcodes.getAcl),
       get(opcodes.getChildren),
     ]);
+    // A string is `missing` or `unreadable`. Any of the three requests can yield one, because the
+    // znode may be deleted, or its ACL changed, between them.
     if (typeof node === 'string') return node;
     if (typeof acl === 'string') return acl;
     if (typeof children === 'string') return children;

@@ -51,8 +51,11 @@ export class ZooKeeperState {
   /** Adds a node of a snapshot. Throws BAD_ZOOKEEPER_DATA. */
   restore(record: NodeRecord): void {
     const { path } = record;
+    // This znode lists ZooKeeper's servers. The new quorum lists its own coords there.
     if (path === CONFIG_PATH) return;
     this.fuzzyZxid = Math.max(this.fuzzyZxid, record.mzxid, record.pzxid);
+    // Built-in znodes such as `/zookeeper` were created by no transaction. Our empty tree has them
+    // already, so we only take over their fields.
     if (record.czxid === 0 && isProtected(path)) {
       const { data, acl, mzxid, pzxid, mtimeMs, version, aversion, creates } = record;
       this.update(path, { data, acl, mzxid, pzxid, mtimeMs, version, aversion, creates });

@@ -33,6 +33,8 @@ export async function connectSupervisor(
   data: DataDirectory,
   onClosed: (error: MesozooError) => void,
 ): Promise<ConnectedTransport> {
+  // This is defined with `--nats`, if logins were saved for that server. Its `servers` is one login
+  // that all roles share, instead of the roles' passwords in the cluster's secrets.
   const external = readExternalNats(data, url);
   const address = chooseMasterAddress(
     external ?? { client: readAddress(url, 'MESOZOO_NATS') },

@@ -73,11 +73,15 @@ export class NatsServers {
     for (const [name, section] of this.pendingSections) configuration.set(name, section);
     this.pendingSections.clear();
     if (configuration.revision === this.appliedRevision) return;
+    // If a write below fails, the files may match no revision, so the next call must not be
+    // skipped.
     this.appliedRevision = undefined;
     if (isRunning() && this.outer !== undefined && hasReloadFaults(server))
       await this.endRevokedSubscriptions();
     configuration.write();
     this.appliedRevision = configuration.revision;
+    // Sections are also set while the start is being prepared. No server needs a reload then, and
+    // the cluster starts the outer one with its other children.
     if (!isRunning()) return void this.addOuter();
     const needsRestart = configuration.outer !== undefined && !this.innerHasRoutes;
     if (needsRestart) await this.restart(this.inner);

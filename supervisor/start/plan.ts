@@ -96,6 +96,8 @@ export function planHost(
   });
   const role = chooseRole(enrollment, options.nats);
   const joinedAs = getJoinedName(enrollment);
+  // No setting is fixed until a second host has joined. Before that, the first host lists no
+  // servers, even if it has enrolled to issue an invitation.
   if (enrollment === undefined || enrollment.servers.length === 0)
     return { role, joinedAs, options };
   const fixed = listFixedSettings(enrollment, role);

@@ -50,6 +50,7 @@ export interface HostUpgraderDeps {
   readonly settings: Settings;
   readonly stopping: AbortSignal;
   cluster(): Cluster;
+  /** Returns undefined on an agent-only host, whose supervisor has no NATS connection. */
   observer(): ClusterObserver | undefined;
 }
 
@@ -130,6 +131,8 @@ export class HostUpgrader {
       case 'stage':
         return this.stage(action.release);
       case 'upgrade':
+        // We already run the new release if an upgrade is repeated for children that still run the
+        // old one. The link must then keep pointing to the old release.
         if (version !== action.release.version) writeReleaseLink(data, 'previous', ownRoot);
         return this.restart(order, realpathSync(getReleasePath(data, action.release.digest)));
       case 'rollback': {

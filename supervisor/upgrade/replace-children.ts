@@ -47,6 +47,9 @@ export async function replaceChildren(
     !name.startsWith('coord') || observer!.areServing([Number(name.split('-')[1])]);
   for (const kind of serverKinds) {
     const state = await observer?.observe();
+    // An adopted child is a process that the previous supervisor has started. Any other child was
+    // down at the handover or has exited since. We start it from this release anyway, so it needs
+    // no stop, but it too must become ready.
     const outdated = cluster.list(kind).filter((child) => !child.isAdopted || isOutdated(child));
     if (kind === 'agent') await awaitRegistrations(deps, outdated);
     // Children that are not serving go first, because stopping a healthy coord beside a failed one

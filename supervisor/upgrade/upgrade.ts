@@ -75,6 +75,8 @@ export async function upgradeCluster(
 export async function rollBackUpgrade(upgrader: ClusterUpgrader): Promise<string> {
   assertHasHosts(upgrader);
   const release = (await sendEvent(upgrader, 'ROLLBACK_REQUESTED')).target!;
+  // A host reports MIXED if its supervisor and some of its children run different releases, as
+  // after an interrupted restart.
   const hosts = (await upgrader.queryHosts()).filter(
     ({ version }) => version === release.version || version === MIXED,
   );
@@ -89,7 +91,9 @@ export async function rollBackUpgrade(upgrader: ClusterUpgrader): Promise<string
 /**
  * Ends the time in which a rollback is possible, and lets the cluster write the new formats. After
  * an upgrade by hand, where the operator has restarted the processes and no upgrade is recorded, it
- * finalizes the release of this command.
+ * finalizes the release of this command. With `--nats` and under Docker Compose, no supervisor
+ * takes orders, so we record the version in the local directory ourselves. The volumes of Docker
+ * Compose have no file for it.
  */
 export async function finalizeUpgrade(
   upgrader: ClusterUpgrader,

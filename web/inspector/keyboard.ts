@@ -130,6 +130,8 @@ function openAtCursor(open: (sessionId: string) => void): void {
   const isListed = store.list.value.rows.some(
     (row) => row.row === 'actor' && row.actor.sessionId === store.cursor.value,
   );
+  // There is no cursor yet, or its actor has left the list, for example through the filter. We take
+  // the first listed actor instead.
   if (!isListed) {
     store.cursor.value = undefined;
     moveCursor(1);

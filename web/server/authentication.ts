@@ -55,6 +55,7 @@ export function authenticate(
     if (credentials === undefined)
       return socket.close(closeCodes.malformed, 'expected a handshake');
     const owner = await checkCredentials(deps, credentials.authorization);
+    // The client may have disconnected, or the timeout may have ended, during the check.
     if (owner === undefined || socket.readyState !== socket.OPEN) return;
     timeout.cancel();
     onAuthenticated({

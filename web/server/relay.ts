@@ -67,6 +67,8 @@ export class Relay {
     if (this.inFlight >= limits.webUiRequestsInFlight)
       return this.send(request.id, serializeError('TOO_MANY_REQUESTS'));
     this.inFlight += 1;
+    // The user may have been removed since the handshake, or have a new password. The check then
+    // closes the socket, so no reply is needed.
     if (await this.deps.principal.reauthenticate())
       this.send(request.id, await this.forward(request));
     this.inFlight -= 1;

@@ -41,6 +41,7 @@ export function executorRoute(service: ExecutorService, settings: HttpSettings):
     settings.credentials !== undefined || getAnonymousAccess(settings) === 'none';
   const handle = (request: HttpRequest, reply: HttpReply) => {
     const call = readCall('executor.Call', request, reply);
+    // `readCall` and `negotiateMediaType` return undefined after they have replied with an error.
     if (call === undefined) return;
     const error = validateCall(call);
     if (error !== undefined) return reply(invalid(error));
@@ -64,6 +65,10 @@ export function executorRoute(service: ExecutorService, settings: HttpSettings):
   return { path: EXECUTOR_PATH, isOpen: true, handle };
 }
 
+/**
+ * An executor that sends no token is trusted if it calls from this host, and the agent's HTTP API
+ * neither has passwords nor refuses anonymous clients (`isLocked`).
+ */
 function getCaller({ headers, connection }: HttpRequest, isLocked: boolean): ExecutorCredentials {
   const token = /^Bearer +(.+)/i.exec(headers.get('authorization') ?? '')?.[1];
   const isHere = connection?.peerAddress === connection?.ownAddress;

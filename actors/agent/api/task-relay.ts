@@ -117,6 +117,8 @@ export class TaskRelay {
 function toResponse(outcome: Outcome): HttpResponse {
   if (outcome.kind === 'reply') return toJsonResponse(200, outcome.value);
   if (outcome.kind === 'error') return toErrorResponse(outcome.error);
+  // After a timeout the leader may have handled the request. The other case is that no master
+  // listens on the subject, as during a failover.
   const code = outcome.kind === 'timeout' ? 'TIMEOUT' : 'UNAVAILABLE';
   return toErrorResponse(new MesozooError(code, NO_LEADER));
 }

@@ -33,6 +33,7 @@ export function fetchInputs(
   const user = getTaskAccount(attempt.task!);
   const fetch = { attemptId, info, user, diskMiB, timeoutMs: getTimeoutMs(info) };
   attempt.transfer = files.fetchUris(fetch, (failure) => {
+    // A kill may have arrived too late to cancel the fetch. The command must not start then.
     if (failure === undefined && attempt.stopping === undefined) next();
     else failed(failure ?? { failure: 'it was killed' });
   });
@@ -73,6 +74,9 @@ export function storeResults(
   const { output, working_directory: directory, artifacts: declared } = attempt.task!.info.command!;
   const artifacts = isTaskRequest(attempt) ? declared : undefined;
   const status = statusNow();
+  // Artifacts are stored only if the command has ended by itself: nobody has stopped it, and it was
+  // not lost, as in a reboot. Any other end needs work only if the task has asked for a report of
+  // the cause in its output file (`endReport`).
   const isOwnEnd = attempt.stopping === undefined && status.state !== 'TASK_LOST';
   const causes = output?.endReport && findEndCauses(attempt, status);
   if (files === undefined || (output ?? artifacts) === undefined || !(isOwnEnd || causes)) {
@@ -90,6 +94,7 @@ export function storeResults(
     artifacts: isOwnEnd ? artifacts : undefined,
   };
   attempt.transfer = files.finalize(exit, (failure) => {
+    // A kill cancels the transfer. We then report the kill, and not the missing results.
     if (failure === undefined || attempt.stopping !== undefined) done(statusNow());
     else
       done({

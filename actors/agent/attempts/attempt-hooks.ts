@@ -43,6 +43,7 @@ export class AttemptHooks {
   readonly volumes: VolumeManager;
   readonly groups: TaskGroups;
   readonly custom: CustomExecutors;
+  /** Undefined if the agent runs with `--http off`. */
   private readonly http: HttpSettings | undefined;
 
   constructor(
@@ -91,6 +92,9 @@ export class AttemptHooks {
     task: AssignedTask,
     { volumes, membership, program }: MasterMessages['launch'],
   ): AssignedTask {
+    // `membership` is set for a task that runs under an executor of its framework, and `program`
+    // for the launch of a custom executor itself. A submitted task has neither, and no framework
+    // id.
     if (membership?.isCustom) return toCustomTask({ ...task, membership });
     let decorated = membership === undefined ? task : { ...task, membership };
     const frameworkId = task.origin?.framework?.id?.value;

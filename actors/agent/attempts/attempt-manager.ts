@@ -156,6 +156,8 @@ export class AttemptManager implements AttemptLookup {
       return;
     }
     if (this.isFull(attemptId)) return;
+    // A tombstone is the id of an attempt that has ended and was removed, or that the master has
+    // abandoned before its launch arrived. A late copy of the launch must not run it.
     if (this.tombstones.has(attemptId)) {
       this.reject(attemptId, alreadyLaunched);
       return;
@@ -227,6 +229,7 @@ export class AttemptManager implements AttemptLookup {
   /** Does nothing while an attempt that the master has given up still has the cpus. */
   promote(attemptId: AttemptId): void {
     const attempt = this.attempts.get(attemptId);
+    // The master repeats `promote`, so it can arrive after the attempt was evicted or has ended.
     if (attempt === undefined || attempt.stopping !== undefined) return;
     if (!contains(this.available, attempt.resources) || !this.revocable.remove(attempt)) return;
     attempt.isPromoted = true;
@@ -249,6 +252,7 @@ export class AttemptManager implements AttemptLookup {
   abandon(attemptId: AttemptId): void {
     const attempt = this.attempts.get(attemptId);
     if (attempt === undefined) {
+      // Its launch may still be on its way, and must be refused when it arrives.
       this.tombstones.add(attemptId);
       return;
     }
@@ -297,6 +301,8 @@ export class AttemptManager implements AttemptLookup {
 
   /** Must be called before the journal's commit. */
   endTurn(): void {
+    // If we have lost contact with the master meanwhile, we drop the launch. The master sends it
+    // again after our registration, unless it has given the launch up.
     for (const launch of this.revocable.takeWaiting())
       if (this.deps.mayLaunch()) this.launch(launch);
     this.launchQueue.advance();
@@ -386,6 +392,7 @@ export class AttemptManager implements AttemptLookup {
     attempt.deadline?.cancel();
     if (!this.revocable.remove(attempt))
       this.allocated = subtractResources(this.allocated, resources);
+    // `end` is unset if the attempt was stopped while it waited for its launch.
     const status = attempt.end ?? getNeverStartedStatus(attempt);
     const isRoutine = task?.info.series !== undefined && status.state === 'TASK_FINISHED';
     if (task?.executor === 'process' && !isRoutine)
@@ -424,6 +431,7 @@ export class AttemptManager implements AttemptLookup {
   private checkLaunch(task: AssignedTask, mustWait: boolean): Status | undefined {
     const { info } = task;
     if (this.leaving) return rejectedAtShutdown;
+    // The leader adds the values of `secrets_id` to the launch, unless no running master has them.
     if (info.command?.secrets_id && !info.command.secrets) return secretsLost;
     const requested = fromMesos(info.resources);
     if (task.revocable) {

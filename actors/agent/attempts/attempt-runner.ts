@@ -135,6 +135,7 @@ export class AttemptRunner implements AttemptControl {
       handlers,
     );
     if (command !== undefined) return command;
+    // This is the task of a custom executor, which has no process of its own to enter.
     const failure = 'its executor does not support exec';
     this.deps.clock.after(0, () => handlers.ended({ failure }));
     return { ...NULL_PIPE, resize: () => undefined, signal: () => undefined };
@@ -186,6 +187,8 @@ export class AttemptRunner implements AttemptControl {
     if (!isRevocable(attempt)) this.launchedAtMs.set(attempt, this.deps.clock.monotonicMs());
     const preparation = new Preparation(this.deps, attempt.task!, (status) => {
       this.preparations.delete(attempt);
+      // A kill during the launch cancels it, which then fails. We report the kill, not that
+      // failure.
       attempt.end = attempt.stopping === undefined ? status : getNeverStartedStatus(attempt);
       // The verdict of a shutdown is for a command that may have started.
       if (attempt.stopping?.cause === 'agentShutdown') attempt.end = rejectedAtShutdown;
@@ -247,10 +250,12 @@ export class AttemptRunner implements AttemptControl {
    * amendment repeats its signal, because the agent may have crashed before it sent the first.
    */
   amend(attempt: Attempt, amendment: Amendment, saved: () => void): void {
+    // The master repeats an amendment until we confirm it, so an old one can follow a newer one.
     if (amendment.revision < (attempt.amendment?.revision ?? 0)) return;
     const limitMs = getLimitMs(attempt);
     attempt.amendment = amendment;
     this.deps.journal.add({ kind: 'amended', attemptId: attempt.attemptId, amendment }, saved);
+    // An attempt that is still launching gets its deadline from `watch`, when it has started.
     if (attempt.started === undefined || attempt.stopping !== undefined) return;
     if (amendment.timeoutMs !== limitMs) this.deadlines.arm(attempt);
     if (amendment.isSuspended !== undefined)
@@ -289,6 +294,7 @@ export class AttemptRunner implements AttemptControl {
     const { failsOnOom } = attempt.task!.info.command!;
     // A function, because a kill that arrives while the results are stored changes the status.
     const statusNow = () => {
+      // The task of a custom executor has no process, and its executor supplies the status.
       if (reported !== undefined) return reported;
       const status = toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom);
       return isRevocable(attempt)

@@ -61,6 +61,8 @@ export class Preparation {
 
   /** Ends the launch with this status, unless its command has started. */
   giveUp(rejection = rejectedAtShutdown): void {
+    // Only a submitted task has prerequisites, such as its working directory. A framework's task
+    // has none: as in Mesos, its launch succeeds or fails, and is never turned into a rejection.
     if (this.task.prerequisites === undefined) return;
     this.rejection = rejection;
     // A failed launch waits only for its probe. Any other is asked to fail, and `onFailed` ends it.
@@ -79,6 +81,7 @@ export class Preparation {
 
   private probe(done: (obstacle?: Obstacle) => void): void {
     probePrerequisites(this.deps.processes, this.task, (obstacle) => {
+      // The command may have started, or the launch ended, while the probe ran.
       if (this.onEnded !== undefined) done(obstacle);
     });
   }

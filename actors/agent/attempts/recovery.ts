@@ -36,6 +36,7 @@ export function recoverAttempts(
   for (const checkpoint of [...checkpoints].sort((a, b) => rank(a) - rank(b))) {
     const { attemptId, task, updates, lastUpdate } = checkpoint;
     deps.updates.restore(attemptId, updates, lastUpdate);
+    // `task` is undefined if the launch was rejected. Only its terminal update is left to deliver.
     if (task === undefined || hasEnded(checkpoint)) recoverEnded(checkpoint, deps);
     else recoverLive(checkpoint, task, deps);
   }
@@ -59,6 +60,7 @@ function recoverLive(
   deps: RecoveryDeps,
 ): void {
   const { attemptId, stopping, lastUpdate } = checkpoint;
+  // The agent may have crashed after it started the process, and before it checkpointed that.
   const started = checkpoint.started ?? deps.runner.findStarted(task);
   const attempt = deps.admit(attemptId, task, started === undefined ? undefined : 'running');
   attempt.stopping = stopping && { ...stopping, saved: true };
@@ -72,6 +74,7 @@ function recoverLive(
   if (started !== undefined) {
     if (isInSeries) deps.series.adopt(attempt);
     deps.runner.watch(attempt);
+    // The crash came before the update TASK_RUNNING was checkpointed.
     if (lastUpdate === undefined || lastUpdate.state === 'TASK_STARTING')
       deps.report(attempt, deps.runner.getRunningStatus(attempt));
   } else if (stopping === undefined && isInSeries) {

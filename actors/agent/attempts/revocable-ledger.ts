@@ -72,6 +72,8 @@ export class RevocableLedger {
     if (this.attempts.size === 0 && this.waiting.size === 0) return false;
     // An attempt in a series gets the resources of its predecessor.
     const needs = info.series === undefined ? withoutCpus(fromMesos(info.resources)) : NOTHING;
+    // A launch must not overtake the first attempt of its series (short tasks that run one after
+    // another in one allocation), or its custom executor, if that one waits here.
     const predecessors = [info.series as AttemptId | undefined, launch.membership?.executor];
     const isBehind = predecessors.some((attemptId) => attemptId && this.waiting.has(attemptId));
     this.waiting.delete(launch.attemptId);

@@ -97,11 +97,13 @@ export class TaskGroups {
     const { attempts, updates, custom } = this.deps;
     const { executor, isCustom, group = [] } = task!.membership!;
     if (isCustom) {
+      // This is defined once the executor has ended, which ends all of its tasks.
       const end = custom.getOrphanedTaskStatus(executor);
       // Once an executor has received a group, it handles the group's failures itself.
       if (end !== undefined || custom.wasDelivered(executor, attemptId)) return end;
     }
     for (const otherId of group) {
+      // A member has no update before it starts, and none after it has ended and been removed.
       const { state, message } = updates.last(otherId) ?? {};
       if (state !== 'TASK_FAILED' && state !== 'TASK_KILLED' && state !== 'TASK_LOST') continue;
       const other = attempts.get(otherId);

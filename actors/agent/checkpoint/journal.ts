@@ -58,6 +58,8 @@ export class Journal {
     this.compactAtBytes = this.options.compactBytes;
     if (file === undefined) return replay([]);
     const content = this.storage.read(JOURNAL_FILE);
+    // A crash during an append leaves an incomplete last record, the torn tail, which nobody was
+    // told is durable. Anything else that is unreadable is damage, and we recover what is left.
     const frames = readFrames(content);
     const records = frames.payloads.flatMap((payload) => decodeRecord(payload) ?? []);
     if (frames.corruptBytes > 0 || records.length < frames.payloads.length)

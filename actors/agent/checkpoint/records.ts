@@ -92,6 +92,7 @@ export function replay(records: Iterable<JournalRecord>): Replayed {
       case 'similar': {
         const { attemptId, to } = record;
         const first = attempts.get(to)?.task;
+        // The record that it refers to may have been corrupt. This attempt is then lost too.
         if (first !== undefined)
           attempts.set(attemptId, { attemptId, task: applyDifference(first, record), updates: [] });
         break;

@@ -99,6 +99,8 @@ export class AttemptChecks {
 
   private get results(): CheckResults {
     const { readiness, failure } = this;
+    // `failures` is undefined without a health check, and until the check has passed once or has
+    // failed after its grace period.
     const failures = (this.health?.snapshot().context as HealthContext | undefined)?.failures;
     return {
       ...(failures !== undefined && { failures }),

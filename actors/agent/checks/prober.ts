@@ -85,6 +85,7 @@ export class Prober {
     };
     const running = this.start(toMesosProbe(this.check), done);
     this.running = running;
+    // As in Mesos, a timeout of 0 means that the check may take any time.
     if (seconds === 0) return;
     const dueMs = clock.monotonicMs() + toTimerMs(seconds);
     this.timer = clock.after(toTimerMs(seconds), () =>

@@ -160,6 +160,7 @@ export class AttachManager {
     const known = this.inputs.get(attemptId);
     if (known !== undefined) return known;
     const attempt = attempts.running(attemptId);
+    // The attempt has ended since the client attached, or was launched with an empty stdin.
     if (attempt?.task === undefined || getInputKind(attempt.task.info) === undefined)
       return undefined;
     const input: Input = { state: 'open' };
@@ -176,6 +177,7 @@ export class AttachManager {
     channel.pipe = pipe;
     channel.received = pipe?.earlierBytes ?? 0;
     input.needsReplay = pipe?.earlierBytes !== undefined;
+    // An earlier agent process has written to this stdin, and has left no record of how much.
     if (channel.pipe === undefined) input.state = 'lost';
     else input.channel = channel;
     this.timer ??= this.deps.clock.after(ATTACH_HEARTBEAT_MS, () => this.tickInputs());
@@ -187,6 +189,8 @@ export class AttachManager {
     for (const channel of client.channels.values()) channel.destroy();
     const input = this.inputs.get(client.attemptId);
     if (input?.writer === client) input.writer = undefined;
+    // The attempt's output is polled at the fast rate as long as any client with a terminal
+    // remains.
     for (const { attemptId, size } of this.clients)
       if (attemptId === client.attemptId && size !== undefined) return;
     this.deps.output.stopInteractive(client.attemptId);

@@ -135,6 +135,8 @@ export class AttachSession {
 
   private onHeartbeat(message: AttachedClientMessages['clientHeartbeat']): void {
     const { inbox, size, interrupts, survivesPartitions = false, resumption } = message;
+    // The client names the subject to which we publish. Any other than a reply subject would let it
+    // send messages with the agent's permissions.
     if (!isInbox(inbox, this.deps.transport.replyPrefixes)) return;
     const isFirst = this.inbox === undefined;
     this.inbox = inbox;

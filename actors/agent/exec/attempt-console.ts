@@ -48,6 +48,8 @@ export class AttemptConsole extends Console {
     const nothing = () => undefined;
     const handlers = { data: nothing, ended: nothing, drained, closed: drained };
     this.keyboard ??= this.deps.processes.openInput(this.attemptId, handlers);
+    // The pipe cannot be opened if the command has no input. What the client writes is then
+    // dropped.
     return this.keyboard ?? NULL_PIPE;
   }
 
@@ -70,6 +72,7 @@ export class AttemptConsole extends Console {
         this.offsets.delete(reader);
         reader.ended();
       }
+    // While all readers are full we stop polling. A reader that has room again calls `flow`.
     if ([...this.offsets.keys()].some((reader) => !reader.isFull()))
       this.timer = this.deps.clock.after(POLL_MS, () => this.flow());
   }
@@ -93,6 +96,7 @@ export class AttemptConsole extends Console {
     super.finish(end);
   }
 
+  /** Returns 0 while the output file does not exist, as before the command has started. */
   private size(): number {
     return this.deps.output.getSize(this.attemptId, 'stdout') ?? 0;
   }

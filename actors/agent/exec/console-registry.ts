@@ -103,6 +103,8 @@ export class ConsoleRegistry {
     const attemptId = this.findAttemptId(id.parent);
     const attempt = attemptId && attempts.running(attemptId);
     if (!attempt || above?.console.end !== undefined) return undefined;
+    // A sender is a task that the cluster runs to deliver a notification. It is outside the limits
+    // of its owner's roles, so nobody may run other commands in it.
     if (isSenderTask(attempt.task!)) throw createSenderAccessError(attempt.attemptId);
     const account = attempt.task!.info.command!.user ?? ownAccount;
     if ((command.user ?? account) !== account)
@@ -138,6 +140,7 @@ export class ConsoleRegistry {
     const { attempts, execs } = this.deps;
     const nested = this.nested.get(formatContainerId(id));
     const attempt = nested && attempts.running(nested.attemptId);
+    // A session has no directory. If the task has ended, the directory goes with its sandbox.
     if (attempt && nested.directory) {
       const argv = ['/bin/sh', '-c', REMOVE, nested.directory];
       // A user whose share is used up can still clean up.
@@ -157,6 +160,7 @@ export class ConsoleRegistry {
     this.nested.delete(name);
   }
 
+  /** Skips the tasks of custom executors, which have no process of their own. */
   private getRecord(id: ContainerId): AttemptRecord | undefined {
     const name = formatContainerId(id);
     return this.deps.history

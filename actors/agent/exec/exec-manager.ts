@@ -56,6 +56,7 @@ export class ExecManager {
     const tooMany = buffered
       ? openLimit.findRefusal(countByUser(this.open), holder)
       : streamedLimit.findRefusal(countByUser(this.streamed), holder);
+    // An empty reply tells the master that the attempt has not started yet, or has ended.
     if (attempt === undefined) reply({});
     // During an upgrade, a master of release 1.3 still passes such a request on.
     else if (isSenderTask(attempt.task!))
@@ -150,6 +151,10 @@ export class ExecManager {
   }
 }
 
+/**
+ * `user` is absent for `local`. `allowance` is absent if a master of release 1.3 has sent the
+ * message, because that release does not divide the limits among users.
+ */
 function getHolder({ user, allowance = 'all' }: ExecMessage): Holder {
   return { name: user?.name ?? LOCAL_USER, allowance };
 }

@@ -56,6 +56,7 @@ export class ExecSessions {
    */
   begin(user: SessionUser, revoke: ExecSession['revoke']): () => void {
     const session = { user, revoke };
+    // `local` is the cluster's built-in user, which cannot be removed or lose a permission.
     if (user.name !== LOCAL_USER) this.open.add(session);
     this.scheduleReauthorization();
     return () => void this.open.delete(session);

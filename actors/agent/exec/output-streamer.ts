@@ -68,6 +68,8 @@ export class OutputStreamer {
     const attemptId = this.options.find(requested);
     const bounded = Math.min(length, limits.outputChunkBytes);
     const piece = this.options.processes.readOutput(attemptId, stream, offset, bounded);
+    // There is no piece if the file does not exist: the attempt is unknown or has not started, or
+    // its sandbox was removed. `from` is set if rotation has dropped the bytes at `offset`.
     const from = piece?.from ?? offset;
     if (stream !== 'report') this.options.rotation?.read(attemptId, stream, from);
     this.options.onRead(attemptId);
@@ -143,6 +145,7 @@ export class OutputStreamer {
       this.interactiveTimer = undefined;
       for (const attemptId of this.interactive) {
         const followed = this.followed.get(attemptId);
+        // An attached terminal gets its output as a follower, whose lease may not have begun yet.
         if (followed !== undefined) this.poll(attemptId, followed);
       }
       this.armInteractive();

@@ -25,6 +25,7 @@ export class StreamedExec {
   readonly session: AttachSession;
   /** The output channels whose window is full. */
   private readonly full = new Set<number>();
+  /** Undefined before the first heartbeat, and if the task had ended by then. */
   private command: ExecProcess | undefined;
   private end: ExecExit | undefined;
   private isResumable = false;
@@ -67,6 +68,7 @@ export class StreamedExec {
   private start({ attempts }: StreamedExecDeps, spec: ExecSpec, hasInput: boolean): void {
     const { session } = this;
     const attempt = attempts.running(session.attemptId);
+    // The task has ended between the master's request and the client's first heartbeat.
     if (attempt === undefined) {
       this.end = { failure: 'the task has ended' };
       return;

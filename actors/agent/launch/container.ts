@@ -127,10 +127,13 @@ export function resolveAddress(
   // behind it.
   if (container.address !== undefined)
     return { host: container.address, port: published?.port ?? port, sandbox: container.sandbox };
+  // We know no address of the container, and the port is not bound on the host either: it is not
+  // published, or a service uses it only within its private network.
   if (published === undefined || published.isUnbound) return undefined;
   return { host: published.hostAddress ?? '127.0.0.1', port: published.hostPort };
 }
 
+/** Returns undefined for a task without an image: only an engine's container has an id. */
 export function getContainerStatus({ container }: ProcessIdentity): StatusUpdate['container'] {
   const { id, network = 'host', address } = container ?? {};
   return id === undefined ? undefined : { id, network, ...(address !== undefined && { address }) };
@@ -147,6 +150,7 @@ function buildCommand({ command, container }: TaskInfo): {
   const entrypoint = container?.docker?.parameters?.findLast(
     ({ key }) => key === 'entrypoint',
   )?.value;
+  // The task names no program, so the image's entry point runs.
   if (!value) return { argv: rest, entrypoint };
   if (shell) {
     const line = umask === undefined || entrypoint ? value : `umask ${umask}; ${value}`;

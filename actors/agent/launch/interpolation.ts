@@ -51,6 +51,8 @@ export function buildInterpolatedSpec(
       host,
       attachment,
     );
+  // `sealed` is data that the master has encrypted for the agents. Only a service's task has
+  // `references` in it, and the text of any other task is left as it is.
   if (references === undefined) return { spec: build(task), exec };
   const secretValues = secrets === undefined ? {} : seal.unseal(secrets)!.variables;
   const interpolator = new Interpolator(task.info, host, references, secretValues);
@@ -185,6 +187,8 @@ class Interpolator {
     const { proxyHost = '127.0.0.1', ip = '127.0.0.1', bridgeAddress } = this.host;
     const { network = 'HOST', image } = this.info.container?.docker ?? {};
     const isSeparate = network !== 'HOST' || (image !== undefined && hasRootlessDocker(this.host));
+    // `bridgeAddress` is where such containers reach a proxy that otherwise listens on loopback. It
+    // is undefined if the agent has found none, as while the engine is not running.
     if (isSeparate && bridgeAddress !== undefined) return bridgeAddress;
     if (proxyHost !== '0.0.0.0' && proxyHost !== '::') return proxyHost;
     if (network === 'HOST') return '127.0.0.1';

@@ -69,6 +69,8 @@ export class TaskParser {
   parse({ attemptId, info }: Launch): ReturnType<typeof parseTask> {
     const received = { attemptId, info };
     const own = this.last && findDifference(this.last.received, received);
+    // `own` is undefined for the first launch, and for one that differs from the last in more than
+    // its name, its id and a few fields of its command. Such a launch is validated in full.
     const read = own && difference.safeParse(own.info);
     if (read?.success) {
       const similar = applyDifference(this.last!.parsed, { attemptId, info: read.data }).info;

@@ -52,6 +52,7 @@ export function buildRedirectionLines({ stdout, stderr }: OutputFiles, account: 
   return [stdout, stderr].flatMap((file, at) => {
     if (file === undefined) return [];
     const path = finishPattern(file.path, account);
+    // Both streams go to one file, which the line for stdout has opened already.
     if (at === 1 && file.path === stdout?.path) return ['exec 2>&1'];
     const name = quoteShellWord(path);
     const directory = quoteShellWord(path.slice(0, path.lastIndexOf('/') + 1) || '.');

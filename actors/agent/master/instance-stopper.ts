@@ -67,6 +67,8 @@ export class InstanceStopper {
     this.beganAtMs = deps.clock.monotonicMs();
     const leaseEndMs = this.beganAtMs + (deps.asksMaster ? SHUTDOWN_LEASE_MS : 0);
     this.entries = attempts.map((attempt) => ({ ...getInstance(attempt)!, attempt, leaseEndMs }));
+    // An agent without instances skips the catalog and the slow query for the init system's
+    // deadline.
     const catalog = attempts.length > 0 ? deps.host?.readCatalog() : undefined;
     this.settings = new Map(catalog?.map(({ name, stop }) => [name, stop]));
     const leftMs = catalog === undefined ? Infinity : deps.host!.readTimeLeftMs();
@@ -97,6 +99,8 @@ export class InstanceStopper {
   run(): void {
     const { clock, host, registration } = this.deps;
     const live = this.listLive();
+    // The message lists the remaining instances, so the master gets a new one whenever that
+    // changes.
     if (live.length !== this.announcedCount) registration.announceDraining();
     this.announcedCount = live.length;
     const peers = live.length > 0 ? host?.readPeers() : undefined;

@@ -109,6 +109,8 @@ export class AgentPresence {
   private seekLater(): void {
     const { clock, registration } = this.deps;
     const isRegistered = () => registration.lifecycle.matches('registered');
+    // A registered agent need not ask: a new leader announces itself, and missed pings end the
+    // registration, which calls `changed`.
     if (isRegistered()) return;
     this.seeking ??= clock.after(SEEK_MS, () => {
       this.seeking = undefined;

@@ -363,6 +363,10 @@ export class Registration {
     }
   }
 
+  /**
+   * Stores the version to which the cluster's upgrade was finalized, unless we have it or a later
+   * one. A message without a version stands for the oldest.
+   */
   private raiseClusterVersion(clusterVersion = OLDEST_CLUSTER_VERSION): void {
     const { clusterVersion: known = OLDEST_CLUSTER_VERSION } = this.identity;
     if (!isOlderMinorRelease(known, clusterVersion)) return;
@@ -375,6 +379,8 @@ export class Registration {
 
   private onEpochStored({ epoch, abandon, serial, round }: MasterMessages['registered']): void {
     const { leader } = this;
+    // A newer leader was detected while this epoch was being written, and we register with that
+    // one.
     if (leader?.epoch !== epoch) return;
     if (this.lifecycle.matches('registering')) {
       // This is a late reply to an earlier registration. Launches that the master has abandoned

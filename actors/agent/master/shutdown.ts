@@ -97,6 +97,8 @@ export class Shutdown {
 
   endTurn(): void {
     const { attempts, updates, clock, timing } = this.deps;
+    // We wait for all live attempts to end. With `keep`, we wait only for those that are being
+    // launched or killed, and leave the running ones to the next agent process.
     for (const attempt of attempts.live())
       if (this.tasks !== 'keep' || !isUnderWay(attempt)) return;
     if (updates.openCount === 0) this.finish('all updates are acknowledged');
@@ -126,6 +128,7 @@ export class Shutdown {
 
   private finish(reason: string): void {
     const { registration, log, updates } = this.deps;
+    // The timers are never cancelled, so one may fire after the shutdown has finished.
     if (!registration.lifecycle.matches('leaving')) return;
     log.info('agent shutting down', {
       reason,

@@ -61,6 +61,7 @@ export interface Attempt {
   allowed?: Allowance | undefined;
   started?: StartRecord | undefined;
   amendment?: Amendment | undefined;
+  /** Set once an attempt that was launched on borrowed cpus (revocable) has got cpus of its own. */
   isPromoted?: boolean | undefined;
   /** Set once the warning signal was sent: the time limit at that moment, or 0 without one. */
   warnedLimitMs?: number | undefined;
@@ -157,6 +158,7 @@ export function toTerminalStatus(
   memMiBSeen = 0,
   failsOnOom = false,
 ): Status {
+  // A process has vanished if it left no exit record, as after a reboot. Its usage is unknown then.
   const { cpuSeconds, memBytesMax = 0, limitation } = end.kind === 'vanished' ? {} : end;
   // The kernel reports the peak of the largest process. The peak of all processes together is known
   // only from samples.
@@ -175,6 +177,8 @@ export function toTerminalStatus(
   // The kernel may have killed only a child of the task for lack of memory. The task may then hang
   // until a timeout or a user ends it, so the message of such an end names the memory kill too.
   const explain = (message = '') => withMemoryKill(message, memoryKill);
+  // A verdict is the status that the agent chose when it stopped the attempt for a reason of its
+  // own, such as a failed health check.
   if (stopping?.verdict !== undefined)
     return {
       ...stopping.verdict,

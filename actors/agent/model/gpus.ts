@@ -136,6 +136,7 @@ export function assignGpus(
  * have its container.
  */
 export function withGpus(spec: LaunchSpec, gpus: AssignedGpus | undefined): LaunchSpec {
+  // The host has no GPUs, so there is nothing to hide.
   if (gpus === undefined) return spec;
   const ids = gpus.assigned.map(({ id }) => id).join(',');
   return {

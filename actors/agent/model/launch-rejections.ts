@@ -48,6 +48,10 @@ export const alreadyLaunched: Status = {
   message: 'The attempt had already ended when the launch arrived',
 };
 
+/**
+ * The journal has the rejection of a launch, but the agent crashed before its update was on disk.
+ * The original reason is lost.
+ */
 export const lostBeforeReport: Status = {
   state: 'TASK_LOST',
   reason: 'REASON_AGENT_RESTARTED',

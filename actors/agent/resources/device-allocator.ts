@@ -94,6 +94,8 @@ export class DeviceAllocator {
     const { attempts, registration } = this.deps;
     const launches = [...this.waiting.values()];
     this.waiting.clear();
+    // If we have lost contact with the master meanwhile, it may have given these launches up. So we
+    // drop them, and it resends those that it still wants after our registration.
     if (registration.mayLaunch()) for (const message of launches) attempts.launch(message);
   }
 
@@ -141,10 +143,13 @@ export class DeviceAllocator {
     const count = Math.floor(requested.gpus);
     const free = count === 0 ? [] : this.getUnallocatedGpus().filter((gpu) => this.isUsable(gpu));
     const chosen = chooseGpus(free, requested);
+    // There is no list before the first reading, or if the operator has only declared the GPUs.
     const listedIds = this.monitor.reading?.gpus?.samples.keys();
     if (chosen !== undefined)
       return { ...task, gpus: assignGpus(gpus, chosen, listedIds && [...listedIds]) };
     if (this.monitor.fault !== undefined) return this.reject(this.monitor.fault.reason);
+    // No GPU has failed or is used outside the cluster, so other tasks hold the requested ones. The
+    // master can count a model as free although it is not (see `listUncountedModels`).
     if (this.busyGpus.size === 0) return this.reject('other tasks have the GPUs of this model');
     const users = Array.from(this.busyGpus, ([id, pid]) => `${id} by process ${pid}`).join(', ');
     return this.reject(

@@ -24,6 +24,10 @@ export interface HostMonitorDeps {
 }
 
 export class HostMonitor {
+  /**
+   * Undefined until the first reading is complete, and always on a host with neither a health check
+   * nor `nvidia-smi`. Its `gpus` is absent if the operator has only declared the GPUs.
+   */
   reading: HostReading | undefined;
   fault: AgentFault | undefined;
   private readonly deps: HostMonitorDeps;
@@ -59,6 +63,8 @@ export class HostMonitor {
    * several hosts, the part on the bad host may hang until another part fails, and is then killed.
    */
   onEnded({ task, started }: Attempt, { state }: Status): void {
+    // An attempt without `task` was rejected before its launch, which says nothing new about the
+    // host.
     if (task === undefined || state === 'TASK_FINISHED') return;
     if (started !== undefined || state === 'TASK_FAILED') this.invalidate();
   }
@@ -79,6 +85,7 @@ export class HostMonitor {
       this.timer = clock.after(intervalMs, () => this.read());
       this.updateFault();
       this.deps.onReading();
+      // A task has failed while this reading ran, so the reading may predate the cause.
       if (this.isStale) this.read();
     });
     return true;

@@ -128,6 +128,8 @@ export class Lender {
     this.lastHost = { atMs, idleCpuSeconds };
     if (isShortOfMemory) return { whyNotLending: SHORT_OF_MEMORY };
     if (atMs < this.pausedUntilMs) return { whyNotLending: AFTER_STARVATION };
+    // The host's idle time is a counter, so the first sample gives no rate. That is also the first
+    // after a time without allocated cpus.
     const idleCpus =
       before === undefined || atMs === before.atMs
         ? 0
@@ -146,6 +148,7 @@ export class Lender {
   }
 
   private isStarved(lending: Lending, attempt: Attempt, measured: Measured | undefined): boolean {
+    // An attempt has no sample while it is being launched, and once its processes have exited.
     if (measured === undefined || attempt.stopping !== undefined) return false;
     const { clock, starvationMs } = this.deps;
     const { cpuSeconds, cpus = 0 } = measured;

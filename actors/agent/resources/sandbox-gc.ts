@@ -74,6 +74,7 @@ export class SandboxGarbageCollector {
     const { processes } = this;
     for (const sandbox of this.unchecked.splice(-CHECKED_AT_ONCE)) {
       const identity = processes.find(sandbox);
+      // This is the usual case: nothing was started in the sandbox, or its processes have exited.
       if (identity === undefined || processes.usage(identity) === undefined) continue;
       log.warn('killing orphan process', { sandbox, process: identity });
       processes.signal(identity, 'SIGKILL');
@@ -110,6 +111,7 @@ export class SandboxGarbageCollector {
   /** Records that a client is reading the sandbox's output. */
   markRead(sandbox: string): void {
     const kept = this.ended.get(sandbox);
+    // Only ended attempts are listed here, and the client may be reading one that still runs.
     if (kept === undefined) return;
     kept.readAtMs = this.clock.monotonicMs();
     // Measure again: output that was retained for this reader is discarded as it is read.
@@ -152,6 +154,7 @@ export class SandboxGarbageCollector {
     this.measureAtMs = Number.POSITIVE_INFINITY;
     this.processes.measureSandboxes(names, (sizes) => {
       for (const sandbox of names) {
+        // The sandbox was removed while the measurement ran.
         if (!this.unmeasured.delete(sandbox)) continue;
         const bytes = sizes.get(sandbox) ?? 0;
         const kept = this.ended.get(sandbox)!;

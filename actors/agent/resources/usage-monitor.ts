@@ -40,6 +40,8 @@ export class UsageMonitor {
 
   /** Counts the time since the attempt's last sample, which is all that a short attempt has. */
   onEnded(attempt: Attempt, { used }: Status): void {
+    // The usage is unknown if the attempt never ran, left no exit record, or has no process of its
+    // own, like the task of a custom executor.
     if (used === undefined || attempt.started === undefined) return;
     const before = this.findBaseline(attempt, this.cpuSeconds, this.lastSampleMs);
     const seconds = Math.max(0, used.cpuSeconds - (before ?? used.cpuSeconds));

@@ -125,11 +125,15 @@ export class StatusUpdateManager {
   acknowledge(attemptId: AttemptId, number: number): void {
     const queue = this.queues.get(attemptId);
     const first = queue?.unacknowledged[0];
+    // We retry updates, so an acknowledgement may be a duplicate. It may also come for an attempt
+    // that was abandoned or removed since.
     if (queue === undefined || first === undefined || first.number > number) return;
     queue.unacknowledged = queue.unacknowledged.filter((update) => update.number > number);
     queue.retryDelayMs = this.deps.timing.updateRetryMinMs;
     const isLast = queue.unacknowledged.length === 0;
     if (isLast) this.open.delete(attemptId);
+    // The last acknowledgement needs no record: the attempt is removed, and the journal records
+    // that.
     if (isLast && queue.last !== undefined && isFinal(queue.last.state))
       this.deps.onAcknowledged(attemptId);
     else this.deps.journal.add({ kind: 'acknowledged', attemptId, number });
@@ -161,8 +165,11 @@ export class StatusUpdateManager {
   /** Resends immediately, because a message from the master shows that it has missed an update. */
   resend(attemptId: AttemptId): void {
     const queue = this.queues.get(attemptId);
+    // An attempt has no queue before its first update, and after it was abandoned.
     if (queue === undefined) return;
     const waiting = this.unacknowledged(attemptId);
+    // All updates may be acknowledged already, as when the master's message was a late duplicate.
+    // We then repeat the last one. An update that is not durable yet goes out after its checkpoint.
     if (waiting.length > 0) this.sendAll(waiting);
     else if (queue.last !== undefined && queue.last.number <= queue.savedUpTo)
       this.deps.send([queue.last]);

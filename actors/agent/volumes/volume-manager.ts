@@ -23,6 +23,9 @@ const PAUSE_FACTOR = 20;
 export interface VolumeManagerDeps {
   readonly clock: Clock;
   readonly log: Logger;
+  /**
+   * The agent process always has this port. Without it, as in a test, a launch with volumes fails.
+   */
   readonly directories: VolumeDirectories | undefined;
   readonly stop: AttemptControl['stop'];
 }
@@ -63,6 +66,7 @@ export class VolumeManager {
     this.awaitingSizes = [];
     const usage = Object.keys(sizesMiB).flatMap((id) => {
       const usedMiB = this.usageMiB.get(id);
+      // We have not measured this volume since our start, for example because no task uses it.
       if (usedMiB === undefined) this.unmeasured.add(id);
       return usedMiB === undefined ? [] : [[id, usedMiB] as const];
     });
@@ -110,6 +114,7 @@ export class VolumeManager {
    * database servers must not use one directory meanwhile.
    */
   private hasAbandonedPredecessor(attempt: Attempt): boolean {
+    // An attempt that was abandoned during its launch (`cancelling`) may still start a process.
     const abandoned = [...this.users]
       .filter((one) => one.stopping?.cause === 'abandoned' && isLive(one))
       .filter((one) => one.started !== undefined || one.lifecycle.matches('cancelling'));

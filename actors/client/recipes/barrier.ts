@@ -42,6 +42,8 @@ export class Barrier {
   /** Calls `passed` once the barrier znode does not exist, unless stopped first. */
   wait(passed: () => void): { stop(): void } {
     const following = this.deps.client.follow('exists', this.path, (result) => {
+      // An error, such as the expiry of the session, does not show that the barrier is lifted. If
+      // the client opens a new session, the watch continues there.
       if (!result.ok || result.value.kind !== 'exists' || result.value.exists) return;
       following.stop();
       passed();
@@ -132,6 +134,7 @@ export class DoubleBarrier {
     this.members((members) => {
       if (members.length < this.options.members) return;
       requestWithRetry(this.deps, 'create', { path: this.readyPath, ephemeral: true }, (result) => {
+        // Several members may find the group complete, and only the first creates `ready`.
         if (!result.ok && result.error.code !== 'NODE_EXISTS') this.settle(result.error);
       });
     });
@@ -147,6 +150,7 @@ export class DoubleBarrier {
       const { member } = this.options;
       const lowest = members[0];
       const highest = members.at(-1);
+      // The list is empty once all members, including this one, have left.
       if (lowest === undefined || highest === undefined) this.settle(undefined);
       else if (lowest === member && highest === member)
         deleteNode(this.deps, this.readyPath, () =>
@@ -167,6 +171,8 @@ export class DoubleBarrier {
 
   private members(handler: (names: readonly string[]) => void): void {
     listChildren(this.deps, this.options.path, (names) => {
+      // The call was withdrawn or has ended, for example with the session, while we listed the
+      // members.
       if (this.done === undefined) return;
       if (names.ok) handler(names.value.filter((name) => name !== READY).sort());
       else this.settle(names.error);

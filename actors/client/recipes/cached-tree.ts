@@ -106,6 +106,7 @@ export class CachedTree {
 
   private handleNode(entry: Entry, result: Result<FollowResult>): void {
     const before = entry.node;
+    // The znode was deleted or does not exist yet, or its ACL does not let us read it.
     if (!result.ok || result.value.kind !== 'get') {
       this.clearNode(entry);
       return;

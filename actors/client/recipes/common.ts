@@ -27,6 +27,8 @@ export function requestWithRetry<Name extends ZnodeRequestName>(
   done: (result: Result<ZnodeReplies[Name]>) => void,
 ): void {
   deps.client.request(name, request, (result) => {
+    // REPLY_EXPIRED answers a resent write that was applied, but whose reply the quorum no longer
+    // stores. Repeating the request tells us the result.
     const shouldRetry =
       !result.ok &&
       (isTransient(result.error) || result.error.code === 'REPLY_EXPIRED') &&

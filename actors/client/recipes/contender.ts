@@ -152,6 +152,9 @@ export class Contender implements ContenderHandle {
 
   private createNode(): void {
     const { parent, data, acl } = this.options;
+    // The chart can be done before any of the replies below arrives, because the session may expire
+    // or be closed meanwhile. If `leave` is called meanwhile, the chart waits in `cancelling` until
+    // we know whether a znode was created.
     const request = {
       path: `${parent}/${this.prefix}`,
       ephemeral: true,
@@ -231,6 +234,7 @@ export class Contender implements ContenderHandle {
     const { path } = this.node!;
     this.stopWatching();
     listChildren(this.deps, parent, (names) => {
+      // The contender has left or lost its session while the listing was in flight.
       if (this.chart.state !== 'waiting') return;
       if (!names.ok) {
         this.lose(names.error);

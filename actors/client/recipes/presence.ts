@@ -115,6 +115,7 @@ export class Presence {
    */
   private retry(): void {
     const { state } = this.deps.client;
+    // Without a session a create cannot succeed. The next `connected` starts one.
     if (state === 'closed' || state === 'expired') return;
     this.retryTimer = this.deps.clock.after(RETRY_MS, () => this.create());
   }

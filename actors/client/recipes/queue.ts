@@ -140,6 +140,8 @@ class Consumer {
       if (state === 'closed') this.settle({ ok: false, error: sessionClosedError() });
     });
     this.following = deps.client.follow('children', path, (result) => {
+      // An error means, for example, that the queue's znode does not exist before the first `put`,
+      // or that the session has expired. We keep waiting for the next result.
       if (result.ok) this.tryPoll();
     });
   }

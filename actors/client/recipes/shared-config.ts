@@ -40,6 +40,7 @@ export class SharedConfig<Schema extends ConfigSchema> {
   watch(handlers: ConfigHandlers<Schema['_output']>): { stop(): void } {
     return this.deps.client.follow('get', this.path, (result) => {
       if (!result.ok) {
+        // Other errors, such as the expiry of the session, say nothing about the value.
         if (result.error.code === 'NO_NODE') handlers.invalid?.(`${this.path} does not exist`);
         return;
       }

@@ -38,6 +38,10 @@ const TIMER_SLACK_MS = 2;
 const NORMAL_PONG_MS = 100;
 
 export class OwnerConnection {
+  /**
+   * Undefined until the session is open, and after it has ended. While we look for a new owner,
+   * only its `ownerSubject` is undefined.
+   */
   attachment: Attachment | undefined;
   /** When a majority last confirmed the session, on this client's monotonic clock. */
   confirmedMs = Number.NEGATIVE_INFINITY;
@@ -110,6 +114,7 @@ export class OwnerConnection {
   }
 
   handleConnectionChange(connected: boolean): void {
+    // The client is closed, but the transport still tells it of every change.
     if (this.deps.requests() === undefined) return;
     // Events published during a disconnect are lost. Attaching again triggers the check for missed
     // events.
@@ -132,6 +137,8 @@ export class OwnerConnection {
 
   /** Abandons the current owner and starts attaching to another. */
   handleOwnerLost(reason: string): void {
+    // Many requests can report the same loss, and only the first counts. After we have sent a
+    // close, the owner drops the session, which is no loss either.
     if (!this.deps.canSuspend() || this.attachment === undefined) return;
     this.deps.log.info('session suspended', { session: this.attachment.session, reason });
     this.attachment = { ...this.attachment, ownerSubject: undefined };

@@ -97,6 +97,7 @@ export class ReadQueue {
       const next = queue.peekFront();
       if (next === undefined || this.inFlight.size >= READS_IN_FLIGHT_MAX) return;
       if (queue === this.waiting && next.after > this.writesAnsweredUpTo()) return;
+      // There is no subject while the session has no owner. `handleAttached` continues from here.
       if (this.session.subject(next.name) === undefined) return;
       queue.shift();
       this.inFlight.add(next);
@@ -204,6 +205,8 @@ export class ReadQueue {
       return;
     }
     this.session.onReply(outcome.value);
+    // The owner is overloaded or has no quorum at present. `tick` sends the read again, and reports
+    // this error if the deadline passes first.
     if (isTransient(error) && !mayTakeEffect(read)) {
       read.lastError = error;
       read.retryAtMs = this.session.nowMs() + backoffMs(RETRY_MIN_MS, read.attempts);

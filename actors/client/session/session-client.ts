@@ -64,6 +64,7 @@ export class SessionClient implements CoordClient {
   private readonly gracefulClose: GracefulClose;
   private readonly closeCallbacks: (() => void)[] = [];
   private readonly owner: OwnerConnection;
+  /** This and `events` are undefined while the client is closed. Both outlast an expiry. */
   private requests: RequestMultiplexer | undefined;
   private events: Subscription | undefined;
   private eventsTo = '';

@@ -164,6 +164,7 @@ export class WriteQueue {
   private pump(): void {
     for (;;) {
       const next = this.waiting.peekFront();
+      // There is no subject while the session has no owner. `handleAttached` continues from here.
       if (next === undefined || this.session.subject(next.name) === undefined) return;
       const [lowest] = this.inFlight.keys();
       // The window is a range of numbers, because the quorum caches only that many recent replies.
@@ -231,6 +232,7 @@ export class WriteQueue {
     }
     this.session.onReply();
     const nowMs = this.session.nowMs();
+    // The owner has got this write, but an earlier one was lost or refused.
     if (error.code === 'SEQUENCE_GAP') {
       write.retryAtMs = nowMs + GAP_RESEND_MIN_MS;
       if (nowMs - this.gapResentAtMs < GAP_RESEND_MIN_MS) return;
@@ -254,6 +256,7 @@ export class WriteQueue {
   private complete(write: Write, result: Parameters<Settle>[0]): void {
     write.call?.end();
     write.isFillingGap = false;
+    // After `fillGap` the caller gets the original error, and not the result of the empty multi.
     write.result ??= result;
     // Deliver results in order: stop at the first unanswered write.
     for (const [number, next] of this.inFlight) {

@@ -71,7 +71,10 @@ export class RecordStore<Value = object> {
     });
   }
 
-  /** Calls `found` with the name of each child of the root. */
+  /**
+   * Calls `found` with the name of each child of the root. The root may not exist yet, because the
+   * first write creates it.
+   */
   list(reader: RecordReader, found: (name: string) => void): void {
     this.readData(reader, ROOT, (data) => data && reader.children(this.path, found));
   }
@@ -109,6 +112,7 @@ export class RecordStore<Value = object> {
       if (value !== undefined)
         groups.push(this.buildPut(name, JSON.stringify(toStored(value)), acl));
       else if (only === 'puts') continue;
+      // A record that was put and deleted between two calls has no znode to delete.
       else if (this.has(name)) groups.push(this.buildDelete(name));
       this.changes.delete(name);
     }

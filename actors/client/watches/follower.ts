@@ -135,6 +135,8 @@ export class Follower {
       this.reading = false;
       return;
     }
+    // This is a lasting error such as NO_AUTH, since the client retries transient ones itself. The
+    // read has set no watch, so we read again only at the next `refresh`.
     if (error.code !== 'NO_NODE' || this.kind === 'exists') {
       this.reading = false;
       this.notify({ ok: false, error }, error.code);

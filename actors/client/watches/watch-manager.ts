@@ -104,6 +104,7 @@ export class WatchManager {
     // may have used up its one-shot watch for it, and would never notify us again. So we set them
     // anew.
     for (const watch of late) this.resyncWatch(watch);
+    // The event was only for a follower, or its one-shot watch has fired already.
     if (!fired) return;
     const { event: type, path, zxid } = event;
     for (const handler of this.handlers) handler({ type, path, zxid: zxid as never });

@@ -100,6 +100,7 @@ export function toWatch(kind: WatchKind, path: string, result: Result<object>): 
 export function findMissedEvent(watch: Watch, now: Result<object>): EventType | undefined {
   const before = watch.stat;
   const after = now.ok ? (now.value as { stat?: StatBody }).stat : undefined;
+  // The session has ended, or the ACL now denies the read. Neither shows whether the znode changed.
   if (!now.ok && now.error.code !== 'NO_NODE') return undefined;
   if (before === undefined) return after === undefined ? undefined : 'created';
   if (after === undefined) return 'deleted';

@@ -226,6 +226,7 @@ function checksumLine(text: string): string {
   return `crc32 ${crc32(text).toString(16).padStart(8, '0')}`;
 }
 
+/** Returns undefined for a damaged file, which the callers report as LOG_DAMAGED. */
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);

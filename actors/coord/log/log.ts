@@ -60,7 +60,10 @@ export class CoordLog {
   private currentIdentity: Identity;
   private readonly sealed: SegmentSummary[];
   private readonly index: Map<Slot, RecordLocation>;
-  /** The open segment. The file continues with zeros up to `preallocatedTo`. */
+  /**
+   * The open segment. The file continues with zeros up to `preallocatedTo`. Undefined until the
+   * first write of this process, which never appends to a recovered segment.
+   */
   private current:
     | { number: number; bytes: number; preallocatedTo: number; maxSlot: Slot }
     | undefined;

@@ -136,6 +136,7 @@ export function openData(options: OpenOptions): OpenedData {
  */
 function findClusterVersion(identity: Identity, snapshot: ZnodeState): string {
   const inSnapshot = decodeClusterVersion(toImage(snapshot).tree.find(treePaths.root)?.data);
+  // Only a disk that is too old to be upgraded has no version in its identity.
   const { clusterVersion = inSnapshot } = identity;
   return isOlderMinorRelease(clusterVersion, inSnapshot) ? inSnapshot : clusterVersion;
 }
@@ -161,6 +162,8 @@ function findIdentity(options: OpenOptions): FoundIdentity {
     const bootstrap =
       options.bootstrap ??
       (hasBootstrapFile ? decodeBootstrap(storage.read(BOOTSTRAP_FILE)) : undefined);
+    // Only the founding members of a cluster get a bootstrap. Any other empty disk is new or wiped,
+    // and joins. Unless it was given the cluster's id, it learns that from its peers.
     const identity =
       bootstrap === undefined
         ? joiningIdentity(options.clusterId ?? '', member, newDisk(member, random.bytes(8)))

@@ -117,6 +117,8 @@ export function withAddresses(
 ): Servers | undefined {
   const updated = mapAddresses(current, ({ id, address: known }) => {
     const announced = findAddress(id);
+    // `known` is missing until the leader has first proposed the member's address. `announced` is
+    // missing while the member is silent, or if its ZooKeeper port is disabled.
     const address = known && announced ? chooseAddress(known, announced) : (known ?? announced);
     return address && addSource(address);
   });

@@ -193,6 +193,7 @@ export class MembershipManager {
     const { member, paxos, evictStalledMember, allowanceMs } = this.deps;
     if (paxos.status().role !== 'leading') return;
     const own = this.presenceTable.find(member, nowMs);
+    // We count as silent ourselves, because we have just started or were paused for long.
     if (own === undefined) return;
     for (const silent of this.presenceTable.takeSilent(own.lastSeenMs - allowanceMs()))
       evictStalledMember(silent);
@@ -269,6 +270,8 @@ export class MembershipManager {
 
   onConfigurationApplied(slot: Slot, { request, members }: Configuration): void {
     this.unannouncedSlot = slot;
+    // A configuration has no `request` if no client asked for it, as when it admits a disk. A
+    // request is not pending here if another member has received it, or if it has timed out.
     const pending = request === undefined ? undefined : this.pending.get(request);
     if (pending !== undefined) pending.decided = { slot, members };
   }

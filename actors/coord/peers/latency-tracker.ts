@@ -71,6 +71,7 @@ export class LatencyTracker {
 
   recordReply(from: MemberId, round: number, nowMs: number): void {
     const probed = this.rounds.find((one) => one.round === round);
+    // The reply is a duplicate, or so late that its round was dropped, as after a leader change.
     if (probed === undefined || probed.latencyMs.has(from)) return;
     probed.latencyMs.set(from, Math.min(nowMs - probed.sentMs, REPLY_TIMEOUT_MS));
   }

@@ -98,6 +98,7 @@ export class LeadershipTransfer {
   }
 
   private measure({ leader, leaderBallot, configuration }: PaxosStatus, nowMs: number): void {
+    // A follower knows no leader after its start, and during an election.
     if (leader === undefined || nowMs < this.nextProbeMs) return;
     const { member, random, peers } = this.deps;
     this.nextProbeMs =

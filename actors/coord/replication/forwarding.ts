@@ -43,6 +43,7 @@ export class Outbox {
   private readonly messageBytesMax: number;
   private readonly inFlight: InFlightTable<PendingOperation>;
   private streamCount = 0;
+  /** The ballot of the current stream. Undefined until this process has first known a leader. */
   private ballot: Ballot | undefined;
   private lastSequence = 0;
   private lastSequenceSent = 0;

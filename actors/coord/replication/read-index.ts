@@ -109,6 +109,7 @@ export class ReadIndex {
 
   onReply(id: number, slot: Slot): void {
     const batch = this.inFlight.get(id);
+    // A resent request can get two replies, and `resend` drops one whose clients have timed out.
     if (batch === undefined) return;
     this.inFlight.delete(id);
     this.awaitingApply.push({ slot, callbacks: batch.callbacks });

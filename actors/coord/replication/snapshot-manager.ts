@@ -201,6 +201,8 @@ export class SnapshotManager {
       restore: (name, slot) => restoreInSteps(this.deps, name, slot),
       done: (installFetched) => {
         this.fetch = undefined;
+        // The transfer has failed if there is no result: the peer fell silent, had no newer
+        // snapshot, or sent a damaged one.
         if (installFetched !== undefined) this.installFetched(installFetched.state);
       },
     });

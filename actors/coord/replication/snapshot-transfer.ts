@@ -31,6 +31,8 @@ export function* readPieces(
   const requested = files.find(({ slot }) => slot === read.slot);
   const file = requested ?? files[files.length - 1];
   const piece = { type: 'snapshotPiece', from: member } as const;
+  // We had a snapshot when the receiver chose us, but our disk may have been wiped or damaged
+  // since. The empty piece makes the receiver give up.
   if (file === undefined) {
     yield { ...piece, slot: NO_SLOT, offset: 0, size: 0, bytes: new Uint8Array(0) };
     return;
@@ -97,6 +99,7 @@ export class SnapshotFetch {
   }
 
   onPiece(piece: SnapshotPiece): void {
+    // A piece from another member is a late answer to an earlier transfer.
     if (this.ended || this.complete || piece.from !== this.from) return;
     if (piece.slot <= this.options.above) {
       this.fail('the other member has no newer snapshot');
@@ -144,6 +147,7 @@ export class SnapshotFetch {
   private request(offset: number, length: number): void {
     this.requestedUpTo = offset + length;
     const { member } = this.options;
+    // Near the end of the file, everything has been requested already, and we only wait.
     if (length > 0) {
       this.options.send(this.from, {
         type: 'snapshotRead',

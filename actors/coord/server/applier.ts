@@ -78,6 +78,7 @@ export class Applier implements ApplyListener {
     // The snapshot may already contain operations in flight. Resend them all: the state machine
     // detects duplicates.
     const { streamBallot } = this.deps.leaderTracker;
+    // If this process has not known a leader yet, its first stream will carry them.
     if (streamBallot !== undefined) components.outbox.beginStream(streamBallot);
     components.readIndex.onApplied(state.slot);
   }

@@ -296,6 +296,7 @@ export class CoordActor implements Actor {
   private propose({ paxos, leaderTracker, membership, groupCommit }: Running): void {
     // The fence is a new leader's first entry, which is empty. The state machine skips entries of
     // earlier leaders that come after it, so our own operations wait until it is proposed.
+    // Only the leader has `leases`, so a follower proposes nothing.
     const fence = leaderTracker.leases?.fence;
     this.proposeConfiguration(paxos);
     fence?.propose(paxos, this.tree());

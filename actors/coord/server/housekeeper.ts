@@ -134,6 +134,7 @@ export class Housekeeper {
     if (leases === undefined || !leases.fence.isApplied(tree())) return;
     for (const session of components.expiry.collectExpired(tree(), nowMs)) {
       const operation = leases.expire(tree(), session);
+      // This leader has proposed the session's expiry already, and it is not applied yet.
       if (operation === undefined) continue;
       ports.log.info('session expired', { session: session.id });
       components.inbox.push(encodeTagged(operation, components.outbox.takeTag()));

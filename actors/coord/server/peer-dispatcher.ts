@@ -194,6 +194,8 @@ export class PeerDispatcher {
         components.digestCheck.onReport(message);
         return;
       case 'clusterIdReply':
+        // The id is empty only on a disk that has joined the cluster. We ask all peers for it, and
+        // take the first reply.
         if (components.log.identity.clusterId !== '') return;
         components.log.setClusterId(message.clusterId);
         this.filter.setClusterId(message.clusterId);
@@ -215,6 +217,7 @@ export class PeerDispatcher {
   private receiveSessionReport(report: SessionReportMessage): void {
     this.leaderTracker.refresh();
     const { leases } = this.leaderTracker;
+    // We do not lead, although the sender thinks so. It sends the report again to the next leader.
     if (leases === undefined) return;
     const nowMs = this.ports.clock.monotonicMs();
     const { expiry, readIndex, quiescence } = this.components;
@@ -231,6 +234,7 @@ export class PeerDispatcher {
     // then clears the inbox, which must happen before we add these operations.
     this.leaderTracker.refresh();
     const receivedUpTo = this.components.inbox.receive(forward);
+    // The inbox returns a position only if it wants a resend, because an earlier forward was lost.
     if (receivedUpTo === undefined) return;
     this.sendTo(forward.from, {
       type: 'resend',
@@ -242,6 +246,7 @@ export class PeerDispatcher {
 
   private receiveResend(resend: Resend): void {
     const { leader } = this.components.paxos.status();
+    // An election has begun since the request was sent. The next leader gets all our operations.
     if (leader === undefined) return;
     for (const forward of this.components.outbox.resend(resend)) this.sendTo(leader, forward);
   }

@@ -137,6 +137,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     firstId: Math.floor(random.next() * 2 ** 48),
     urgentReportAfterMs: (id) =>
       urgentReportAfterMs(
+        // Our tree lacks a session that has ended, or whose creation we have not applied yet.
         tree().session(id)?.timeoutMs ?? Number.POSITIVE_INFINITY,
         timing.housekeepingMs,
       ),
@@ -248,6 +249,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   };
   const digests = new DigestLog();
   const { tcp, http, gss } = ports;
+  // A coord whose ZooKeeper port is disabled serves clients only over NATS.
   const gateway =
     tcp === undefined || zookeeper === undefined
       ? undefined

@@ -98,6 +98,8 @@ export class SessionExpiry {
   /** Records that a session was active `agoMs` before now. */
   touch(session: SessionId, nowMs: number, agoMs = 0): void {
     const tracked = this.tracked.get(session);
+    // The session has ended, or its expiry is being proposed. Or we have just been elected, and
+    // `trackAll` will give it a full timeout.
     if (tracked === undefined) return;
     const runningMs = this.readRunningTime(nowMs);
     // `agoMs` is real time, and may include our last pause, which running time omits. Subtracting

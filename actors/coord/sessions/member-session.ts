@@ -132,6 +132,8 @@ export class MemberSession {
   }
 
   private onFenced(incarnation: SessionIncarnation): void {
+    // All writes in flight of a fenced incarnation fail. After the first, the session is closed
+    // already, or even open again.
     if (this.incarnation !== incarnation) return;
     this.log.warn('member session lost', { incarnation });
     this.incarnation = undefined;

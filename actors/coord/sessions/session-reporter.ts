@@ -87,6 +87,7 @@ export class SessionReporter {
     const nowMs = deps.clock.monotonicMs();
     // If the map has not grown, the session was already due for the next report.
     if (lastSeen.set(session, nowMs).size === size) return;
+    // A session that has just opened or moved here has no confirmation yet, and is not urgent.
     const silentMs = nowMs - (this.confirmed.get(session) ?? nowMs);
     if (silentMs > deps.urgentReportAfterMs(session)) this.hasUrgentSession = true;
   }
@@ -134,6 +135,7 @@ export class SessionReporter {
    */
   onConfirmed(id: number, doubtful: readonly SessionId[]): void {
     const report = this.unanswered.get(id);
+    // A resent report can get two replies, and a late reply may find its report dropped.
     if (report === undefined) return;
     this.unansweredSends = 0;
     this.unanswered.delete(id);

@@ -143,6 +143,7 @@ export class Quiescence {
   onQuiesce({ from, ballot, intervalMs }: Quiesce): void {
     const { paxos, ticker, timing } = this.deps;
     const { role, leader, leaderBallot } = paxos.status();
+    // The message is from a leader that we do not follow, for example one that has been deposed.
     if (leader !== from || leaderBallot !== ballot) return;
     const { nowMs } = this;
     const isFollower = role === 'following' || role === 'observing';
@@ -164,6 +165,7 @@ export class Quiescence {
     if (round === undefined) return;
     const { member: from, paxos, peers, reports, ticker, timing } = this.deps;
     const { leader, leaderBallot: ballot } = paxos.status();
+    // The leader of this round is gone or replaced, and an election needs regular ticks.
     if (leader === undefined || ballot !== round.ballot) {
       this.unquiesce();
       return;

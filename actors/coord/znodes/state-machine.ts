@@ -132,6 +132,8 @@ class ZnodeStateMachine implements ZnodeState {
     this.configuration = { members, ...(observers !== undefined && { observers }) };
     const zxid = (this.zxid + 1) as Zxid;
     const events: TreeEvent[] = [];
+    // `/zookeeper/config` stays as it is while a member's address is unknown. It also does for a
+    // configuration without a time, such as one that only admits a disk.
     if (!writeConfigNode(this.tree, configuration, zxid, events)) return undefined;
     this.zxid = zxid;
     return { ...NO_SESSION, zxid, result: { kind: 'checked' }, events };

@@ -93,6 +93,8 @@ export class Framework {
     this.scheduler = new Scheduler(this.link, {
       ...options.executors,
       subscribed: () => {
+        // This also runs at each resubscription, as after a leader change. The offers of the
+        // earlier subscription are no longer valid.
         this.openOffers.clear();
         this.subscriptionCount += 1;
         this.wake();
@@ -270,6 +272,7 @@ export class Framework {
   }
 
   acknowledge(status: TaskStatus, { signal }: Abortable = {}): Promise<CallReply<'ACKNOWLEDGE'>> {
+    // A status without a `uuid`, such as a reply to a reconciliation, is sent only once.
     if (status.uuid === undefined) return Promise.resolve({});
     return promisify(signal, (callback) => this.scheduler.acknowledge(status, callback));
   }

@@ -258,6 +258,8 @@ export class NatsLink implements SchedulerLink {
       for (const event of early) if (this.isOpen(attempt)) this.deliver(event);
       return;
     }
+    // Nobody listens for calls while no master leads, as during an election. We retry then, and
+    // after an error that is only temporary.
     if (outcome.kind !== 'error' || mayRetrySubscribe(outcome.error)) {
       this.log.debug('subscription failed; will retry', {
         reason: outcome.kind === 'error' ? outcome.error.code : outcome.kind,
@@ -314,6 +316,7 @@ export class NatsLink implements SchedulerLink {
   private deliver(event: NumberedEvent): boolean {
     const check = this.stream.classify(event);
     if (check === 'gap') this.onLost('an event is missing');
+    // NATS may lose a message (a gap), or deliver one twice (a repeat).
     if (check !== 'next') return false;
     this.lastEventAtMs = this.ports.clock.monotonicMs();
     if (event.type === 'ERROR') {

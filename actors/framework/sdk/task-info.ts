@@ -83,6 +83,7 @@ function toCommandInfo(task: TaskDescription): TaskInfoInput['command'] {
   const { command, argv, image, env, user, cwd, stdin, uris } = task;
   const { output, artifacts, inputs, sealed, secretsId } = task;
   // With an image, `arguments` does not repeat the program as argv[0].
+  // A task with an image may have neither `command` nor `argv`, and then runs the image's own.
   const program =
     argv === undefined
       ? { shell: command !== undefined || image === undefined, value: command ?? '' }

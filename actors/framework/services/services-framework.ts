@@ -129,6 +129,7 @@ export class ServicesFramework implements ServiceListener {
       for (const service of [...changed]) {
         changed.delete(service);
         if (service.beforeDeploy) commandOwners.delete(service.beforeDeploy.taskId);
+        // A service's last timer may fire after it has been removed.
         if (!service.chart.isFinal) this.reconciler.reconcile(service);
         if (service.beforeDeploy) commandOwners.set(service.beforeDeploy.taskId, service);
         this.scheduleNextPass(service);
@@ -227,6 +228,7 @@ export class ServicesFramework implements ServiceListener {
 
   onImageFetched(reply: AgentMessages['imageFetched']): void {
     const service = this.store.services.get(reply.service);
+    // The service was removed while the agent fetched its image.
     if (service === undefined) return;
     recordFetchReply(service, reply, this.deps.ports.clock.monotonicMs());
     this.store.changed.add(service);

@@ -196,6 +196,7 @@ export class CatalogPublisher implements ServiceCatalog {
   private getProgress(agent: Agent): Progress {
     const { registrationCount } = agent;
     const known = this.progress.get(agent);
+    // An agent that has registered again may have restarted, so it gets the whole catalog anew.
     if (known?.registrationCount === registrationCount) return known;
     const progress = { registrationCount, appliedRevision: 0, sentRevision: 0, sentAtMs: 0 };
     this.progress.set(agent, progress);

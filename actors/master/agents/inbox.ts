@@ -133,6 +133,8 @@ export class AgentInbox {
   private handleFromKnown(message: Exclude<SingleAgentMessage, { type: 'register' }>): void {
     const { agents, messenger, liveness } = this.deps;
     const agent = agents.get(message.agentId);
+    // The agent has not registered with this leader, or we have marked it as unreachable or removed
+    // it since. It may not know that, so we ask it to register, unless it is exiting.
     if (agent === undefined || !isConnected(agent)) {
       this.deps.eventBus.counts.add('messages dropped');
       if (message.type !== 'leaving') messenger.send(message.agentId, { type: 'registerAgain' });
@@ -159,6 +161,8 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
     status: ({ agentId, update }) => updates.receive(agentId, update),
     usage: (message, agent) => {
       agents.recordUsage(agent, message);
+      // The agent says that the attempt runs on lent cpus. If we have promoted it to an ordinary
+      // one, the agent has missed that message, which has no reply, so we repeat it.
       for (const { attemptId, revocable } of message.attempts)
         if (revocable) deps.dispatcher.sendPromotion(agent.attempts.get(attemptId));
     },

@@ -180,6 +180,8 @@ export class LivenessMonitor {
     agents.send(agent, 'REMOVAL_DUE');
     this.endExpiredWaits(agent);
     this.notifyFrameworks(agent);
+    // An awaited agent has never passed through `loseContact`, so the attempts that still wait for
+    // it are not marked as unreachable yet.
     if (!wasAwaited || agent.attempts.size === 0) return;
     const message = 'the agent has not registered with the new leader';
     const details = { atMs: clock.wallMs(), reason: 'REASON_AGENT_DISCONNECTED', message } as const;
@@ -317,6 +319,7 @@ export class LivenessMonitor {
 
   private *markUnreachable(agent: Agent, details: TransitionDetails): WeightedSteps {
     const { agents, launchLifecycle } = this.deps;
+    // This job may run some turns later, when the agent has been removed or has returned.
     if (agents.get(agent.id) !== agent || isConnected(agent)) return;
     for (const launch of [...agent.attempts.values()])
       if (launchLifecycle.accepts(launch, 'AGENT_UNREACHABLE'))

@@ -151,6 +151,7 @@ export class RegistrationHandler {
   onEpochAccepted(agentId: AgentId, serial = this.serial): void {
     const { agents, log } = this.deps;
     const agent = agents.get(agentId);
+    // The confirmation is a duplicate, or the agent has become unreachable since it registered.
     if (agent?.chart.state !== 'registering' || agent.info === undefined) return;
     // The agent confirms an older reply, and the later one that names an orphan was lost or is
     // still on its way. If we activated the agent, it could start the orphan's replacement beside
@@ -273,6 +274,8 @@ export class RegistrationHandler {
     const delayMs = timing.pingIntervalMs * 2 ** Math.min(agent.reportRequests, 5);
     const { registrationCount } = agent;
     clock.after(delayMs, () => {
+      // During the delay the agent may have been removed, or have registered again, which has
+      // started a timer of its own.
       if (agents.get(agent.id) !== agent) return;
       if (agent.registrationCount !== registrationCount || !isOpen()) return;
       messenger.send(agent.id, { type: 'registerAgain' });

@@ -101,6 +101,8 @@ export class AclMigration {
   private restrict(path: string): void {
     const { client, clock } = this.deps;
     client.request('acl.set', { path, acl: this.restrictedAcl }, (answer) => {
+      // The znode was deleted since the listing, or it is a `state` child, which we list without
+      // knowing whether it exists.
       if (answer.ok || answer.error.code === 'NO_NODE') {
         this.inFlight -= 1;
         this.restrictMore();

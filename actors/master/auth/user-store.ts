@@ -98,6 +98,8 @@ export class UserStore {
     passwordSha256: proof,
   }: z.output<typeof agentLoginRequest>): AgentLoginReply {
     const record = this.users.get(name);
+    // Without `proof`, the client has already matched the agent's own credentials file. A name from
+    // that file that has never been a user of the cluster acts as `local`.
     if (record?.isRemoved || (proof !== undefined && !hasPassword(this.getLogins(name), proof)))
       return {};
     if (record === undefined) return { owner: LOCAL_USER };

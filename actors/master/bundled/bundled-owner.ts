@@ -252,6 +252,10 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     return explain.dryRun(calls.createRequest(this.framework, DRY_RUN_ID, requested, lending));
   }
 
+  /**
+   * Returns undefined if the launch has ended, was rejected before it started, or was not recovered
+   * by this leader. The framework may still name it, for example as one rank of a gang.
+   */
   private find(attemptId: AttemptId): Launch | undefined {
     const launch = this.framework.launches.get(attemptId);
     return launch?.chart.isActive ? launch : undefined;

@@ -143,6 +143,7 @@ export class FrameworkManager implements PermissionListener {
 
   /** Restores a framework from its znode. */
   recover(id: FrameworkId, node: FrameworkNode): Framework {
+    // Only the bundled framework exists before its znode is read.
     const bundled = this.store.get(id);
     const framework =
       bundled ?? this.create(id, node.owner ?? LOCAL_USER, node.info, node.subscribedAtMs);
@@ -198,6 +199,7 @@ export class FrameworkManager implements PermissionListener {
     const changed = { ...info, user, checkpoint, principal, id: { value: framework.id } };
     const error = validateInfoSize(changed);
     if (error !== undefined) {
+      // This call has created the framework, so the refusal must not leave it behind.
       if (framework.lifecycle.matches('registering')) {
         framework.lifecycle.stop();
         this.store.discard(framework);

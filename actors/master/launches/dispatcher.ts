@@ -52,6 +52,7 @@ export class LaunchDispatcher {
   /** Sends a new launch to its agent once the launch's znode is committed. */
   launch(launch: Launch): void {
     this.deps.writes.afterCommit(() => {
+      // The launch may have ended during the commit, for example because its agent was removed.
       if (!launch.chart.isActive) return;
       launch.isCommitted = true;
       this.sendLaunch(launch);
@@ -63,6 +64,8 @@ export class LaunchDispatcher {
     launch.isKillUncommitted = true;
     this.deps.writes.afterCommit(() => {
       launch.isKillUncommitted = undefined;
+      // The launch may have ended during the commit. If it is unreachable, `resend` sends the kill
+      // when its agent has returned.
       if (launch.chart.value === 'killing') this.sendKill(launch);
     });
   }
@@ -103,6 +106,7 @@ export class LaunchDispatcher {
 
   /** Call only after the launch is committed. A launch that was killed meanwhile is not sent. */
   private sendLaunch(launch: Launch): void {
+    // A default executor has no process: the agent runs the tasks of its group itself.
     if (launch.chart.value === 'killing' || launch.executor?.type === 'DEFAULT') return;
     const { agentId, attemptId } = launch;
     const { launchOwner } = launch.framework;

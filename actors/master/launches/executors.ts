@@ -73,6 +73,8 @@ export class ExecutorManager {
 
   forwardToFramework({ agentId, attemptId, data }: AgentMessages['message']): void {
     const launch = this.deps.launches.get(attemptId);
+    // The executor may have ended and been forgotten while its message was on its way. An agent may
+    // also speak only for its own executors.
     if (launch?.executor === undefined || launch.agentId !== agentId) return;
     const { agent_id, task_id: executor_id } = launch.info;
     launch.framework.send({ type: 'MESSAGE', message: { agent_id, executor_id, data } });
@@ -118,6 +120,7 @@ export class ExecutorManager {
   }
 
   private lingers(launch: Launch): boolean {
+    // Only a framework that is connected over Mesos' HTTP API expects the delay.
     if (!launch.framework.stream?.usesMesosTiming || launch.chart.context.killRequested)
       return false;
     const known = this.idle.get(launch);

@@ -153,6 +153,7 @@ export class ObstacleTracker implements LaunchObstacles {
 
   query(requestId: string, agentId: AgentId, markerFile?: string): void {
     const request = this.requests.get(requestId);
+    // The probe is so old that `expire` has dropped it, and we would not accept its reply.
     if (request === undefined) return;
     // The message requires a path, even for a prerequisite that has none, such as an account.
     const { kind, account, isUid, path = '' } = request.entry.prerequisite;
@@ -163,6 +164,7 @@ export class ObstacleTracker implements LaunchObstacles {
   onReply(reply: AgentMessages['directoryProbed']): void {
     const { agentId, requestId, obstacle, error } = reply;
     const { entry, atMs } = this.requests.get(requestId) ?? {};
+    // The reply answers an earlier leader, or its probe or prerequisite has expired since.
     if (entry === undefined || this.entries.get(entry.key) !== entry) return;
     this.record(entry, agentId, reply, atMs);
     if (reply.fingerprint && this.deps.hosts.findAgent(agentId))
@@ -181,6 +183,7 @@ export class ObstacleTracker implements LaunchObstacles {
     const lacking = launch.framework.launchOwner
       .listPrerequisites?.(launch)
       .find(({ kind, path }) => kind === obstacle.kind && path === obstacle.path);
+    // The launch names no such prerequisite. Those of external frameworks name none at all.
     if (lacking === undefined) return update;
     const entry = this.use(lacking);
     this.record(entry, launch.agentId, { obstacle });
@@ -241,6 +244,7 @@ export class ObstacleTracker implements LaunchObstacles {
     const { obstacle, fingerprint } = result;
     const before = entry.answers.get(agentId);
     const atMs = askedAtMs ?? clock.monotonicMs();
+    // A slow probe, for example of a hanging mount, must not replace the answer to a later one.
     if (before !== undefined && atMs < before.atMs) return;
     const answer: Answer = {
       atMs,

@@ -63,6 +63,7 @@ export class Preemptor {
       mayTakeInstances: demands.length > 0 && services?.mayPreempt() === true && !isInstanceEnding,
       getInstanceCost: (allocation) => {
         const launch = byAllocation.get(allocation);
+        // The instance is between two tasks and only keeps its allocation, so nothing has to stop.
         return launch === undefined ? 0 : services!.getPreemptionCost(launch.attemptId);
       },
       onInstancesTaken: (demand) => (claimant = demand),
@@ -76,6 +77,8 @@ export class Preemptor {
       if (allocation.isInstance) {
         allocator.instances.onPreempted(allocation, claimant!.role);
         hasStoppedInstance ||= launch !== undefined;
+        // `preempt` returns false if no instance has this attempt any more. We then kill it
+        // ourselves.
         if (launch && !services!.preempt(launch.attemptId, describe(claimant!))) this.evict(launch);
       } else if (launch !== undefined) this.evict(launch);
       else offers.rescindAllocation(allocation);

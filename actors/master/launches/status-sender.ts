@@ -60,6 +60,7 @@ export class StatusSender {
   add(launch: Launch, transition: TransitionDetails): void {
     const state = launch.chart.state!;
     if (!supportsState(launch.framework, state)) {
+      // The framework gets no update, but the operator API still shows the task as unreachable.
       if (state === 'TASK_UNREACHABLE')
         this.deps.eventBus.onStatus(launch, buildMesosStatus(launch, state, transition));
       return;

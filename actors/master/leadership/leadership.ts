@@ -200,6 +200,7 @@ export class Leadership implements ServingLeadership {
 
   private allocateAndWrite(): void {
     const { kernel } = this;
+    // While earlier batches fill the pipeline of writes, the changes accumulate for a later turn.
     if (!this.isRecovered || !kernel.writes.canSend()) return;
     kernel.slicer.resume();
     kernel.executors.settle();

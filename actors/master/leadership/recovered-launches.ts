@@ -101,6 +101,7 @@ export class RecoveredLaunches {
    * scans all existed at one moment between the two.
    */
   loadConfirmed(): Steps<void> {
+    // A launch that contradicts another stays unloaded, and `loadAll` reports it if it still does.
     return this.load(this.confirmed.splice(0), () => undefined);
   }
 

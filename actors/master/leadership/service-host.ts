@@ -145,6 +145,7 @@ function createServiceVolumes({
 function confirmEnded(kernel: Kernel, agentId: AgentId, attemptId: AttemptId): boolean {
   if (kernel.maintenance.isGone(agentId)) return true;
   const agent = kernel.agents.get(agentId);
+  // The agent was removed, or has not registered with this leader. It may still run the process.
   if (agent === undefined) return false;
   // The previous leader may have committed the service's record of the loss, but not the task's.
   // The agent sends no update for an attempt that it abandons, so the launch would never end.
@@ -155,6 +156,8 @@ function confirmEnded(kernel: Kernel, agentId: AgentId, attemptId: AttemptId): b
       reason: 'REASON_AGENT_REMOVED',
       message: `the previous leader had given up the attempt on the agent ${agentId}`,
     });
+  // An entry is false while our pings ask for the attempt, and true once a pong has confirmed its
+  // end.
   agent.awaitedEnds ??= new Map();
   const { awaitedEnds } = agent;
   if (awaitedEnds.get(attemptId)) return awaitedEnds.delete(attemptId);

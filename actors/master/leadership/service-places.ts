@@ -64,6 +64,7 @@ function allocateStored(
   const { resources, attempts, reservation: key } = stored;
   const agentId = stored.agentId as AgentId;
   const reserved = key === undefined ? undefined : ledger.reservations.on(agentId).get(key);
+  // The agent was marked as gone, or the reservation was undone, after the place was stored.
   if (maintenance.isGone(agentId) || (key !== undefined && !reserved)) return undefined;
   if (agents.get(agentId) === undefined) liveness.awaitAgents(new Map([[agentId, new Map()]]));
   // The stored place may be older than a launch that has taken one of its ports. A port must not be
@@ -192,6 +193,8 @@ export class KernelPlaces implements ServicePlaces {
   private request(place: Place, demand: PlaceDemand): boolean {
     const { allocator } = this.kernel;
     const key = this.getKey(demand);
+    // A pool has no `agent` while that is unregistered, unreachable, drained or stopping. The place
+    // then asks again, although its demand is the same.
     const isAgentAway = place.securedIn !== undefined && place.securedIn.agent === undefined;
     if (place.demandKey === key && !isAgentAway) return false;
     allocator.instances.withdraw(place);

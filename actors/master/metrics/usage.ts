@@ -67,6 +67,8 @@ export function computeUsage({ ledger, offers, agents }: UsageDeps): Sums {
         addTo(lent, account.role, quantities);
       if (agent.revocableUsage !== NO_USAGE) revocableUsed.add(agent.revocableUsage);
     }
+    // The pool of an agent that is open for allocation has `agent` set, and the ledger's sums are
+    // right for it. The others are unregistered, unreachable, drained or stopping.
     if (pool?.agent !== undefined) continue;
     // A drained agent counts towards the total, although the allocator does not include it.
     if (isReachable(agent)) add(total, toQuantities(agent.info!.total));

@@ -80,6 +80,9 @@ export class InverseOfferManager {
     const nowMs = clock.monotonicMs();
     if (nowMs < this.nextCheckAtMs) return;
     this.nextCheckAtMs = nowMs + CHECK_INTERVAL_MS;
+    // A framework's stream is that of its current subscription. If it has changed, the framework
+    // has disconnected or subscribed again, and may not know the question, so we ask it anew. An
+    // *overdue* agent has been unreachable for so long that frameworks regard it as removed.
     for (const [key, { framework, stream, agentId, againAtMs = Infinity }] of this.sent)
       if (framework.stream !== stream || againAtMs <= nowMs) this.sent.delete(key);
       else if (agents.getUnlessOverdue(agentId) === undefined) this.rescindOfAgent(agentId);

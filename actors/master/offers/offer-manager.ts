@@ -59,6 +59,8 @@ export class OfferManager {
   sendOffers(placements: readonly Placement[]): readonly Offer[] {
     const groups = Map.groupBy(placements, (placement) => {
       const { pool, account } = placement.allocation;
+      // A placement without a request is unsolicited: it is for a framework that takes whatever is
+      // free, as in Mesos.
       const answers = placement.request === undefined ? 'anything' : 'requests';
       return `${placement.frameworkId} ${pool.agentId} ${answers} ${account.role.name}`;
     });

@@ -52,7 +52,7 @@ export class OfferTimeouts {
   private consumersWaitSinceMs: number | undefined;
   /**
    * Under contention, offers to these frameworks are optimistic from the start, until they answer
-   * one.
+   * one. A framework is added when it lets an offer expire, and by `markNewcomersUnproven`.
    */
   private readonly unproven = new WeakSet<Framework>();
 

@@ -153,6 +153,7 @@ export class AgentController {
   private *evictEach(agents: readonly Agent[], describe: (agent: Agent) => string): WeightedSteps {
     for (const agent of agents) {
       const { size } = agent.attempts;
+      // The loop spans several turns, so the agent may have left or been removed meanwhile.
       if (this.deps.agents.get(agent.id) === agent) this.evict(agent, describe(agent));
       yield 1 + size;
     }
@@ -262,6 +263,11 @@ export class AgentController {
     }
   }
 
+  /**
+   * Throws NO_AGENT. `agent` is undefined for an absent agent that we know only from its host, its
+   * maintenance record, a volume or a service that waits for it. `hostname` is empty if the agent
+   * has not registered with this leader, and no record has it.
+   */
   private requireAgent(agentId: AgentId): { agent: Agent | undefined; hostname: string } {
     const agent = this.deps.agents.get(agentId);
     const record = this.deps.maintenance.get(agentId);
@@ -280,9 +286,12 @@ export class AgentController {
   describe(agentId: AgentId, agent: Agent | undefined): AgentEntry {
     const entry = this.describeCurrent(agentId, agent);
     const listed = this.deps.hosts.findAgent(agentId);
+    // No host lists an agent that was started by hand, or that another has replaced.
     if (listed === undefined || entry.state === 'gone') return entry;
     const { host, downSinceMs, hostname, attributes, total } = listed;
     const common = { ...entry, host, ...(downSinceMs !== undefined && { downSinceMs }) };
+    // An entry has no total if the agent has been removed, or has not registered with this leader.
+    // We then show what its host's record last said.
     if (entry.total !== undefined) return common;
     const available = this.deps.ledger.computeFree(agentId, total);
     return { ...common, state: 'unreachable', hostname, attributes, total, available };

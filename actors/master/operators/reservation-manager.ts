@@ -106,6 +106,8 @@ export class ReservationManager {
     };
     if ([...from, ...to].some(({ reservation }) => reservation?.role === DEFAULT_ROLE))
       refuse(`nothing can be reserved for the role "${DEFAULT_ROLE}"`);
+    // The operation destroys or resizes a volume. The checks below are for new volumes and
+    // reservations.
     if (from.some(isVolume)) return;
     const operator = { name: LOCAL_USER, allowance: 'all' } as const;
     const checkVolume = createVolumeCheck(this.deps.volumes, agent.id, operator);
@@ -126,6 +128,8 @@ export class ReservationManager {
       if (part !== undefined) parts.set(key, { ...part, resources: without(part.resources, some) });
       return contains(part?.resources ?? NOTHING, some);
     };
+    // Orphans are attempts that the agent has reported, but that belong to no launch. They hold
+    // their resources until they have exited. The key '' stands for the unreserved resources.
     const held = [...agent.attempts.values()].flatMap(({ allocations }) => allocations);
     for (const { pool, resources } of [...held, ...agent.orphans.values()])
       deduct(getPoolKey(pool), resources);

@@ -110,6 +110,7 @@ export class RoleStore {
 
   /** Loads the roles that earlier leaders have stored, and applies each as it arrives. */
   recover(reader: RecordReader): void {
+    // The root znode is missing if no role has ever been stored.
     this.znodes.readData(reader, ROOT, (data) => data && this.recoverBelow(reader, ROOT));
   }
 

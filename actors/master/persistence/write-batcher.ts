@@ -138,6 +138,7 @@ export class WriteBatcher {
       }
       this.batches.shift();
       const last = this.inFlight.at(-1);
+      // Nothing is in flight if the turn has changed nothing, or its multis are committed already.
       if (last === undefined) run(effects);
       else for (const effect of effects) last.effects.push(effect);
       for (const writer of this.dependentWriters.splice(0)) writer(this.buildGuards('check'));

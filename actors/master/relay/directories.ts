@@ -117,6 +117,10 @@ export class DirectoryProber implements DirectorySearch {
     );
   }
 
+  /**
+   * Looks for agents beyond `known` for tasks that already wait. `marker` is undefined unless the
+   * submitter has left its marker file for a host that could not look yet.
+   */
   findMore(
     directory: Directory,
     known: readonly AgentId[],
@@ -159,6 +163,8 @@ export class DirectoryProber implements DirectorySearch {
     const { agentId, requestId, fingerprint, error, obstacle } = reply;
     this.deps.obstacles.onReply(reply);
     const probe = this.probes.get(requestId);
+    // The probe has already ended without this agent, the reply is a duplicate, or it answers a
+    // probe that `obstacles` has sent itself.
     if (probe === undefined || !probe.pending.delete(agentId)) return;
     if (fingerprint !== undefined) probe.fingerprints.set(agentId, fingerprint);
     probe.error ??= error;
@@ -236,6 +242,7 @@ export class DirectoryProber implements DirectorySearch {
   }
 
   private finishIfDone(id: string, probe: Probe): void {
+    // The timer for `GRACE_MS` is never cancelled, so it also fires for a probe that has ended.
     if (!this.probes.has(id)) return;
     const elapsedMs = this.deps.clock.monotonicMs() - probe.startedAtMs;
     const isComplete = probe.pending.size === 0 && (!probe.queriesAll || this.deps.isSettled());

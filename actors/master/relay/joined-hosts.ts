@@ -85,6 +85,7 @@ export class JoinedHostProxy {
   allowOutput(agentId: AgentId, to: Subjects, topic: TaskId, leaseMs: number): void {
     const { subjects, clock } = this.deps;
     const host = parseJoinedHost(agentId);
+    // An agent that is not on a joined host has the system secret, and publishes its output itself.
     if (host === undefined) return;
     for (const stream of ['stdout', 'stderr'] as const)
       this.outputs.set(
@@ -117,6 +118,8 @@ export class JoinedHostProxy {
   tick(): void {
     const { agents, clock } = this.deps;
     for (const [agent, { znode }] of this.znodes) {
+      // An agent loses its znode when it is unreachable or removed. If it has registered again
+      // since its removal, the registry has another object under its id.
       if (agents.get(agent.id) === agent && agent.chart.state !== 'unreachable') continue;
       znode.stop();
       this.znodes.delete(agent);

@@ -183,6 +183,10 @@ export class AgentRelay implements AttemptRelay {
     return new MesozooError('NO_OUTPUT', `agent ${agentId}, which has the output, is ${state}`);
   }
 
+  /**
+   * The launch is missing if the attempt has ended and the master has forgotten it. The same holds
+   * in `checkExec`.
+   */
   private checkSignal(target: RelayTarget): MesozooError | undefined {
     const launch = this.deps.launches.get(target.attemptId as AttemptId);
     if (launch === undefined) return describeNotRunning(target);

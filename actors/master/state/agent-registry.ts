@@ -224,6 +224,8 @@ export class AgentRegistry {
     for (const attempt of attempts) {
       const launch = agent.attempts.get(attempt.attemptId);
       if (launch !== undefined) launch.measured = attempt;
+      // There is no role if the attempt belongs to no launch, if its launch has ended since the
+      // agent measured it, or while another launch of its series holds the allocation.
       const role = (launch?.loan ?? launch?.allocations[0])?.account.role;
       if (role === undefined) continue;
       const used = toUsageQuantities(attempt.cpus ?? 0, attempt.memMiB);
@@ -260,7 +262,10 @@ export class AgentRegistry {
     this.agents.get(agentId)?.attempts.delete(attemptId);
   }
 
-  /** Call when the agent reports that an orphaned attempt has ended. */
+  /**
+   * Call when the agent reports that an orphaned attempt has ended. An *orphan* is an attempt that
+   * the agent has reported, but that belongs to no launch. For any other attempt this does nothing.
+   */
   releaseOrphan(agentId: AgentId, attemptId: AttemptId): void {
     const agent = this.agents.get(agentId);
     const allocation = agent?.orphans.get(attemptId);

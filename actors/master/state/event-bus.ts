@@ -45,6 +45,7 @@ export class EventBus {
   readonly recentlyLost = new Map<AgentId, Agent>();
   private readonly present = new Set<AgentId>();
 
+  /** A launch with `executor` is an executor instead of a task, and gets no task events. */
   onLaunched(launch: Launch): void {
     if (launch.executor === undefined) this.listener?.({ type: 'TASK_ADDED', launch });
   }
@@ -107,17 +108,22 @@ export class EventBus {
     const isNew = agent.registrationCount === 1 && agent.attempts.size === 0;
     this.counts.add(isNew ? 'agents registered' : 'agents returned');
     this.recentlyLost.delete(agent.id);
+    // An agent also registers again without having been lost, for example when we ask it to.
+    // `present` has the agents for which the last event was AGENT_ADDED.
     if (this.present.has(agent.id)) return;
     this.present.add(agent.id);
     this.listener?.({ type: 'AGENT_ADDED', agent });
   }
 
   onAgentLost(agent: Agent, cause: 'left' | 'unreachable' | 'removed'): void {
+    // An awaited agent is known from recovered state, and has never registered with this leader.
     if (agent.chart.state === 'awaited') this.counts.add('agents awaited in vain');
     if (cause === 'removed' && agent.chart.state === 'unreachable' && agent.info !== undefined)
       this.recentlyLost.set(agent.id, agent);
     if (this.recentlyLost.size > RECENTLY_LOST_MAX)
       this.recentlyLost.delete(this.recentlyLost.keys().next().value!);
+    // The agent has never registered with this leader, or we have already reported its loss: an
+    // unreachable agent is lost a second time when it is removed.
     if (!this.present.delete(agent.id)) return;
     this.counts.add(`agents ${cause}`);
     this.listener?.({ type: 'AGENT_REMOVED', agent });

@@ -48,7 +48,10 @@ export class FrameworkStore {
     this.frameworks.set(framework.id, framework);
   }
 
-  /** Removes a framework from memory only. `drop` also deletes its znode. */
+  /**
+   * Removes a framework from memory only. `drop` also deletes its znode. By itself, this is for a
+   * new framework whose first subscription is refused.
+   */
   discard(framework: Framework): void {
     this.frameworks.delete(framework.id);
   }

@@ -135,6 +135,7 @@ export class HostList {
   private applyRegistry(data: Uint8Array | undefined): void {
     let members: Member[];
     try {
+      // There is no registry until a supervisor has written one.
       members = data === undefined ? [] : decodeMembers(data);
     } catch (error) {
       // The supervisors report it, with the remedy.
@@ -178,7 +179,10 @@ export class HostList {
     const { id, info } = agent;
     const name = getAgentName(id);
     const [expected, record] = [this.expected.get(name), this.records.get(name)];
+    // No host is configured to run this agent, for example because it was started by hand.
     if (expected === undefined) return;
+    // The agent has the name of a recorded one but another id, for example because its data were
+    // replaced. It succeeds the recorded agent, unless that is still connected.
     if (record !== undefined && record.agentId !== id) {
       if (this.findConnected(name) !== undefined) return;
       this.moveDrain(record.agentId, agent);

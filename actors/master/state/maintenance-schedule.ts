@@ -83,7 +83,7 @@ export class MaintenanceSchedule {
 
   /**
    * Whether the agent's host is down. `host` is the address that the agent reports when it
-   * registers.
+   * registers. Its other messages have no address, so for them we go by its last registration.
    */
   isAgentDown(agentId: AgentId, host?: Machine): boolean {
     if (this.isMachineDown(host)) this.rejectedAgents.add(agentId);
@@ -171,6 +171,7 @@ export class MaintenanceSchedule {
     return [...this.machines].filter(([, { isDown }]) => isDown).map(([key]) => key);
   }
 
+  /** `host` is undefined for an agent that has not told this leader its address. */
   private findMatching(host: Machine | undefined): readonly ScheduledMachine[] {
     if (host === undefined || this.machines.size === 0) return [];
     const { hostname, ip } = host;

@@ -282,12 +282,15 @@ export class SubmissionListener {
     const { client } = this;
     const from = this.follower.position;
     this.reader?.cancel();
+    // We have no session at the moment. `beginSession` is called for the next one, and reads then.
     if (client.state !== 'connected' && client.state !== 'suspended') return;
     // A master that starts reads all receipts, because it may still hear their requests.
     this.reader = readReceipts({ ...this.ports, client }, from ?? 0, (stored) => {
       if (stored === undefined) this.restart(undefined);
       else this.applyStored(stored, from);
       this.scheduleTick();
+      // A standby's first read began before it listened for announcements, so it may have missed
+      // receipts in between. It therefore reads once more.
       if (this.sink !== undefined) this.takeOver(this.sink, stored);
       else if (stored === undefined) {
         this.lifecycle.send({ type: 'RECEIPTS_MISSING' });
@@ -303,6 +306,8 @@ export class SubmissionListener {
   /** `from` was the position when the read began. Announcements may have advanced it since. */
   private applyStored({ next, latest }: StoredReceipts, from: number | undefined): void {
     const first = next - latest.length;
+    // We start over at the oldest stored receipt if this is our first read, if the tree has fewer
+    // receipts than we have seen, or if those at our position are deleted or damaged.
     if (from === undefined || from > next || this.follower.position! < first) {
       this.restart(first);
       // These answers may belong to earlier equal requests.

@@ -88,6 +88,8 @@ export class SubmissionServer implements SubmissionSink {
   }
 
   add(request: Retained): void {
+    // The listener is still reading the receipts, which may show that this request was handled. If
+    // it was not, `takeOver` adds it.
     if (!this.hasTakenOver) return;
     this.waiting.add(request);
     this.serveWaiting();

@@ -72,6 +72,7 @@ export class VolumeController {
       );
     }
     const { agentId, free } = this.chooseAgent(sizeMiB, requested, toHolder(caller));
+    // `chooseAgent` has counted offered disk as free, so the volume may need some of that.
     if (free.disk < sizeMiB) offers.rescindOfAgent(agentId);
     // The replacement of a lost volume belongs to the same application.
     const claim = volumes
@@ -226,6 +227,7 @@ export class VolumeController {
     const isNamed = volume.role === DEFAULT_ROLE;
     const view = this.toView(volume);
     const claims = volumes.listClaims(volume).filter(({ isWanted }) => isWanted);
+    // Only the record of a lost volume has a `cause`.
     const exists = !('cause' in volume);
     const isLost = ledger.reservations.getLostVolume(volume.name) !== undefined;
     if (!exists && claims.length > 0)

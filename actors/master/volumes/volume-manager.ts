@@ -137,6 +137,8 @@ export class VolumeManager {
     const hasProcess = state === 'TASK_RUNNING' || pid !== undefined;
     for (const { name } of launch.info.volumes ?? []) {
       const volume = this.findNamed(name, getLaunchOwner(launch));
+      // The volume has been removed since the launch, and its name may now be that of one
+      // elsewhere.
       if (volume?.agentId !== launch.agentId) continue;
       if (missingVolumes.includes(volume.id)) {
         this.markLost(volume, 'directoryMissing');
@@ -216,6 +218,8 @@ export class VolumeManager {
         // An agent creates a missing directory. For a service's volume that has been used, that
         // would silently start the service without its data, so the agent must refuse the launch
         // instead.
+        // A record that release 1.0 wrote lacks `wasUsed`. We then go by whether the service has
+        // run.
         const mustExist = this.listClaims(volume).some(({ hasRun }) => wasUsed ?? hasRun);
         return {
           id,
@@ -231,6 +235,7 @@ export class VolumeManager {
 
   private sendRemoval(agentId: AgentId, volumeId: string): void {
     const { agents, messenger, writes } = this.deps;
+    // An absent agent gets the message from `tick` when it is back.
     if (agents.isActive(agentId))
       writes.afterCommit(() => messenger.send(agentId, { type: 'removeVolume', volumeId }));
   }

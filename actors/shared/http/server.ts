@@ -153,6 +153,7 @@ export function isLoopback(host: string): boolean {
   return /^(127(\.\d+){3}|\[?::1\]?|localhost)$/.test(host);
 }
 
+/** A request has no `connection` if it did not come over a network, as in the simulation. */
 export function isFromLoopback({ connection }: HttpRequest): boolean {
   return connection === undefined || isLoopback(connection.peerAddress);
 }

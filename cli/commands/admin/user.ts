@@ -65,6 +65,7 @@ function addAdd(user: Command, deps: CommandDeps): void {
       { account, group }: { account?: string; group?: string[] | false },
     ) => {
       const request = { name, account, groups: group === false ? [] : group };
+      // The reply has a password only if the user is new.
       const added = await context.connection.call('user.add', request);
       if (added.password !== undefined)
         await waitUntilNatsAccepts(context, command, name, added.password);
@@ -222,6 +223,7 @@ function formatUsersTable(users: readonly UserView[]): string {
   return formatTable<UserView>(
     [
       { title: 'USER', value: ({ name }) => name },
+      // Only `local` can lack an account, and does so if its account is root.
       { title: 'RUNS AS', value: ({ account }) => account ?? 'root' },
       { title: 'GROUPS', value: ({ groups }) => groups.join(',') || '-' },
       { title: 'PERMISSIONS', value: ({ grants }) => formatGrants(grants) },

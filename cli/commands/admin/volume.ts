@@ -114,6 +114,7 @@ Examples:
   mesozoo volume accept db-data-0`,
     );
   setAction(deps, command, async (context, name: string) => {
+    // The reply describes the volume that has the name now, or the lost one if there is none.
     const view = await context.connection.call('volume.accept', { name });
     if (context.json) context.printJson(view);
     else if (view.state === 'lost')

@@ -64,6 +64,8 @@ async function printUser(context: Context): Promise<void> {
 }
 
 function printCredentials(context: Context, url: string): void {
+  // `membership` is set on an agent-only host, which runs no NATS server. It has the address and
+  // the CA of the cluster's servers.
   const { owner, subjects, membership } = context.connection;
   // There are no credentials to print, but a program still needs the address.
   if (context.json && context.connection.login === undefined) context.printJson({ url });

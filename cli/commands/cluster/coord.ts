@@ -118,6 +118,10 @@ Examples:
   );
 }
 
+/**
+ * Returns undefined if no supervisor runs in the data directory, or the command is for another
+ * cluster.
+ */
 async function resolveLocalCluster(
   command: Command,
   { platform }: CommandDeps,
@@ -164,6 +168,7 @@ function printChange(
 ): number {
   if (context.json) context.printJson(changed);
   else {
+    // The list is empty until all members have announced their addresses.
     const members = changed.members.length === 0 ? '' : `; members: ${changed.members.join(', ')}`;
     context.print(`coord ${changed.coord} has ${change}${members}\n`);
   }

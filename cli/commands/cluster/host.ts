@@ -146,6 +146,8 @@ export function formatHosts(hosts: readonly HostView[]): string {
     [
       { title: 'HOST', value: ({ name }) => name },
       { title: 'ADDRESS', value: ({ address }) => address },
+      // `condition` is the more precise one. A supervisor's reply has it only once the leading
+      // master has added it.
       { title: 'STATE', value: ({ state, condition }) => condition ?? state },
       { title: 'COORDS', value: ({ coords }) => coords.join(',') || undefined },
       { title: 'MASTERS', align: 'right', value: ({ masters }) => masters || undefined },

@@ -77,6 +77,8 @@ async function decommissionThisHost(
   const terminal = createStdoutTerminal();
   const enrollment = readEnrollment(data);
   if (enrollment?.hasLeft) return terminal.line(`${enrollment.name} has left its cluster already.`);
+  // A host has no enrollment until it joins a cluster or invites another host. The first host's
+  // enrollment lists no servers until its registration is complete.
   if (enrollment === undefined || enrollment.servers.length === 0)
     throw new MesozooError(
       'NO_HOST',

@@ -128,6 +128,10 @@ function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {
   ];
 }
 
+/**
+ * `state` and `metrics` come from the leading master, and are undefined if none has answered in
+ * time. `masters` is read from the tree, and is empty if no coord has answered that read.
+ */
 export function formatStatus(status: AssessedStatus, nowMs: number, coloured: boolean): string {
   const { state, metrics, masters, coords, health, services = [] } = status;
   const hosts = state?.hosts ?? [];

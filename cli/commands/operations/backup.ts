@@ -68,6 +68,8 @@ Examples:
     .action((file: string, options: Options) => {
       const content = readBackup(file);
       const data = resolveClusterData(options, platform.env);
+      // We call this only for its checks: it throws if the secrets do not fit the backup. Under
+      // Docker Compose the secrets are in `.env`, so they can be checked without any option.
       if (data instanceof ComposeVolumes || (options.passphraseFile ?? options.secretsFile))
         chooseSecrets(data, content, options);
       printManifest(platform, options, `${file} is intact`, content.manifest);

@@ -161,6 +161,7 @@ async function resolveSource(
   return { task: await findTask(connection, name!), path: path.join(':') || '.' };
 }
 
+/** Yields each element of an array with its index as `directory`, and any other task with ''. */
 async function* listRuns(
   { connection }: Context,
   word: string,

@@ -62,6 +62,7 @@ async function runStats(
     const lists = await Promise.all(
       taskIds.map((taskId) => listStats(connection, { taskId, agentId })),
     );
+    // A task has no `used` before its first sample, and while its agent is unreachable.
     const tasks = lists.flat().sort((a, b) => (b.used?.cpus ?? 0) - (a.used?.cpus ?? 0));
     if (watch && !context.json && context.stdout.isTTY) context.print(CLEAR_SCREEN);
     if (context.json) context.printJson(tasks, watch ? 'line' : 'indented');

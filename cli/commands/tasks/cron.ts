@@ -288,6 +288,7 @@ function formatNextRun({ paused, nextAtMs }: ScheduleView): string {
 }
 
 function formatCommand({ task, job, redacted, owner }: ScheduleView): string {
+  // The master omits the command and the directory of another user's schedule.
   if (redacted) return `(${owner}'s)`;
   if (job !== undefined) return `job: ${job.map((one) => one.task.name).join(', ')}`;
   return task.command ?? task.argv?.join(' ') ?? task.image!;

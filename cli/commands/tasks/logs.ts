@@ -144,6 +144,7 @@ async function printOutput(
       missed = error;
     },
   };
+  // The task redirects its output to files (`submit -o`), so we follow those too.
   const files = task.request.output && (await import('../../tasks/files/output-files.ts'));
   await Promise.all([
     followTask(context.connection, taskId, streamOptions, handlers),

@@ -76,6 +76,7 @@ export async function watchPath(context: Context, options: ZkOptions, path = '')
       } else if (!answer.ok) printEvent('error', answer.error.message, { code: answer.error.code });
     });
     session.client.follow('children', path, (answer) => {
+      // The watch on the data above already reports a missing znode, or one that we may not read.
       if (!answer.ok || answer.value.kind !== 'children') return;
       const { children } = answer.value;
       printEvent('children', children.length === 0 ? 'none' : children.join(' '), { children });

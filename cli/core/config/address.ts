@@ -140,6 +140,7 @@ async function chooseContext(
     );
   }
   const name = requested ?? findDefaultContext(config);
+  // The file has no current context that applies on this host, and none from this host's join.
   if (name === undefined) return undefined;
   return { name, entry: requireContext(config, name, location.path), path: location.path, config };
 }

@@ -59,6 +59,8 @@ export class ComposeFile {
     const override = OVERRIDE_NAMES.map((name) => join(dirname(path), name)).find(existsSync);
     this.platform = platform;
     this.env = { ...platform.env, ...Object.fromEntries(assignments.map(parseAssignment)) };
+    // An override file applies only if the file's name has marked it as a Compose file. `--compose`
+    // reads the named file alone.
     this.paths = compose || override === undefined ? [path] : [path, override];
     this.label = path === '-' ? 'stdin' : this.paths.join(' with ');
     this.flags = [

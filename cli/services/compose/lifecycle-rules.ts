@@ -123,6 +123,8 @@ function translateDependency(
 ): Fragment {
   // An optional dependency whose profile is off.
   if (!Object.hasOwn(project.services, name)) return {};
+  // Compose would start the service even if this optional dependency fails. Here that failure would
+  // hold the service back.
   if (!required && condition !== 'service_started')
     refuse('not supported while that service is enabled: remove it', name, 'required');
   // Compose sets it by itself for these keys. A link needs no restart here, where addresses last.

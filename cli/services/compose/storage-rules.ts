@@ -79,6 +79,8 @@ function translateMount(written: z.output<typeof mount>, context: RuleContext): 
   }
   if (type === 'bind') {
     const hostPath = posix.normalize(source!);
+    // Compose prints `bind` for the short syntax, `./data:/data`, which creates a missing
+    // directory. The long syntax has it only if the user has written it.
     const isCreated = bind && (bind.create_host_path ?? context.local.createsHostPathByDefault);
     const options = [bind?.selinux, bind?.propagation !== 'rprivate' && bind?.propagation];
     const mode = [readOnly && 'ro', ...options, !isCreated && 'nocreate'].filter(Boolean).join();
@@ -89,6 +91,7 @@ function translateMount(written: z.output<typeof mount>, context: RuleContext): 
         : { container: { mounts: [{ source: hostPath, target: path, readOnly }] } };
     return { ...fragment, ...requireThisHost(context) };
   }
+  // This is an anonymous volume: the file gives only the path in the container.
   if (source === undefined)
     return { volumes: [{ name: toPathVolumeName(path), path, readOnly, scope: 'instance' }] };
   const { external, name = source } = context.project.volumes?.[source] ?? {};

@@ -148,6 +148,7 @@ export class ServiceFile {
   locate(message: string, name?: string): string {
     const [, named = name, rest = message] = /^services\.([\w-]+): (.*)$/s.exec(message) ?? [];
     const at = this.isApplication ? this.services.findIndex((one) => one.name === named) : 0;
+    // The message names no service of this file, so we know no line for it.
     if (at < 0) return message;
     const issue = locateRefusal(this.services[at]!, rest);
     const path = [...this.entries[at]!.prefix, ...issue.path];
@@ -200,7 +201,10 @@ export class ServiceFile {
     }
   }
 
-  /** A number keeps its spelling, so that the tag 1.10 does not become 1.1. */
+  /**
+   * A number keeps its spelling, so that the tag 1.10 does not become 1.1. Null declares a variable
+   * without a default, which the user must set.
+   */
   private readDefaults(declared: object): Map<string, string | null> {
     const document = Object.keys(declared).length > 0 ? parseDocument(this.text) : undefined;
     const toText = (name: string, value: unknown) => {

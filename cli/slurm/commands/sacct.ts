@@ -147,6 +147,7 @@ function toAccountingJob(job: Job): Job {
 
 function listEarlierRuns({ task, elements, state, array }: Job): Job[] {
   const runs = [...(task.earlierAttempts ?? [])];
+  // A requeued job keeps its last run in `task.attempt` until the next one starts.
   if (state === 'PENDING' && task.attempt !== undefined) runs.push(task.attempt);
   return runs.map(
     (attempt) =>
@@ -157,6 +158,7 @@ function listEarlierRuns({ task, elements, state, array }: Job): Job[] {
 /** Moves the job's start and end into the window. */
 function truncate(job: Job, { fromMs, untilMs }: TimeWindow): Job {
   const { task, attempt, startMs, endMs } = job;
+  // The job is pending, or has ended before it started.
   if (attempt === undefined) return job;
   const clamp = (atMs: number) => Math.min(Math.max(atMs, fromMs), untilMs);
   const times = {

@@ -192,5 +192,7 @@ async function release(call: SlurmContext, { taskId }: TaskView, exitCode: numbe
     .then(() => pause(RELEASE_SECONDS * 1000, undefined, { ref: false }));
   const task = await Promise.race([ended, late]);
   following.abort();
+  // We have not seen the job end: the exit code has not reached it, it has not ended within
+  // `RELEASE_SECONDS`, or we could not follow it. It must not keep its resources.
   if (task === undefined) await cancelJob(call, taskId);
 }

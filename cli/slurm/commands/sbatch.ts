@@ -52,6 +52,7 @@ export const sbatch: SlurmCommand = {
       command,
       fields: buildFields(options, name),
     });
+    // With --test-only, `submitJob` has only reported when the job would start.
     if (task === undefined) return 0;
     if (options.has('parsable')) call.print([String(task.number)]);
     else if (!options.has('quiet')) call.print([`Submitted batch job ${task.number}`]);

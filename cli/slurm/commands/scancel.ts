@@ -42,6 +42,8 @@ export const scancel: SlurmCommand = {
     const act = async (job: Job) => {
       if (options.has('verbose')) call.report(`${action} job ${job.id}`);
       const { taskId, array } = job.task;
+      // This is set for a row of pending elements, whose task is their array. They can be
+      // cancelled, but have no process to signal.
       const elements = array && job.elements;
       try {
         if (cancels)
@@ -59,6 +61,7 @@ export const scancel: SlurmCommand = {
           });
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
+        // TASK_ENDED is no failure: the job had already ended, or has ended since we listed it.
         if (error.code === 'NOT_RUNNING') fail(job.id, 'Job is pending execution');
         else if (error.code !== 'TASK_ENDED') throw error;
       }
@@ -109,6 +112,7 @@ async function selectJobs(
     return [...tasks.values()].map((task) => new Job(task));
   const { owner } = await call.connect();
   // As in Slurm, a filter skips other users' jobs unless they are selected explicitly.
+  // A task is `redacted` if it belongs to another user, and the caller may not see its details.
   const areOthersNamed = operands.length > 0 || options.last('user');
   const matching = (
     await findJobs(call, {

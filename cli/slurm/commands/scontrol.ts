@@ -88,6 +88,8 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
       taskId === env.MESOZOO_TASK_ID &&
       [task, ...(attempt?.ranks ?? [])].some(({ state }) => state === 'TASK_UNREACHABLE');
     const request = { taskId, held, evenIfEnded: true, waitsForAgents };
+    // A pending job is in the queue already, and needs a request only to be held. A row whose task
+    // is an array stands for elements that have never run.
     if (task.array === undefined && (held || hasEnded || attempt !== undefined))
       await requestTask(call, 'task.requeue', request);
   }

@@ -184,6 +184,7 @@ export const sprio: SlurmCommand = {
     const format = parseFormat(priorityFields, options, preset);
     const order = parseOrder(priorityFields, options.list('sort') ?? ['i']);
     const { shares, isEnabled } = await listShares(call);
+    // Fair share is disabled under the policy strict fcfs. Only a job's own priority counts then.
     if (options.has('weights')) {
       const weights = { site: 1, age: Number(isEnabled), fairShare: Number(isEnabled) };
       call.print(formatRows(format, [weights], options));

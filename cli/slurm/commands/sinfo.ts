@@ -73,6 +73,7 @@ async function list(call: SlurmContext, options: Options): Promise<string[]> {
       timeLimits: resolveTimeLimits(partition, getSettings),
       nodes: some,
     }));
+  // If the cluster has no nodes, or the filter matches none, each partition still gets a row.
   const single =
     nodes.length === 0 && !isByNode && !options.has('list-reasons')
       ? listGroups(nodes)

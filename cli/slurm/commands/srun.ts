@@ -88,6 +88,8 @@ export const srun: SlurmCommand = {
     if (options.has('kill-commands')) return killCommands(call, words);
     if (options.has('run-gang'))
       return (await import('../request/mpi-gang.ts')).runGang(env, words);
+    // A job's prologue sets this variable, so `job` is undefined outside of a job. That includes
+    // the shell of salloc, which runs on the user's host.
     const job = env[JOB_DIRECTORY_VARIABLE] === undefined ? undefined : readCurrentJob(env);
     if (job && options.has('serve-steps'))
       return (await import('../steps/server.ts')).serveSteps(env);
@@ -188,6 +190,7 @@ async function runJob(
     fields: { ...input, requeue: false },
     validate: ({ tasks }) => expand(tasks),
   });
+  // With --test-only, `submitJob` has only reported when the job would start.
   if (submitted === undefined) return 0;
   if (options.has('immediate')) await waitForStart(call, submitted, options);
   const task = await runSession(context, submitted, {

@@ -102,6 +102,8 @@ function createFields(options: Options): AccountingFields<StepUsage> {
   ) => {
     fields[name] = [
       Math.max(width, name.length),
+      // The measurement finds no task if the step has not started its processes yet, or they have
+      // exited since we listed the step.
       ({ tasks }) => (tasks.length > 0 ? value(tasks) : ''),
     ];
   };

@@ -73,6 +73,7 @@ export function createAccountingFields(options: Options, cluster: string): Accou
     ReqTRES: [10, formatResources],
     Submit: [19, (job) => formatSlurmTime(job.task.submittedAtMs)],
     Eligible: [19, (job) => formatSlurmTime(getEligibleMs(job))],
+    // A job that was cancelled while it was pending has no start, and shows its end instead.
     Start: [19, (job) => formatSlurmTime(job.startMs ?? job.endMs)],
     End: [19, (job) => formatSlurmTime(job.endMs)],
     Elapsed: [10, (job) => formatSlurmDuration(job.elapsedSeconds)],

@@ -67,7 +67,10 @@ export async function formatDocument(
   return [stringify(document, { version: '1.1', aliasDuplicateObjects: false }).trimEnd()];
 }
 
-/** A job as squeue describes it. */
+/**
+ * A job as squeue describes it. An element of an array that sbatch has not submitted has a `rawId`
+ * such as `12_3`. `job_id` must be a number, so it is then that of the array.
+ */
 export function describeQueuedJob(job: Job, cluster: string): object {
   const { request, number, submittedAtMs, history } = job.task;
   const { uid = null, gid = null, group = '' } = getUnixAccount(job);

@@ -82,6 +82,9 @@ export function formatDependency(job: JobWith<LabelField<'dependency'>>): string
   if (!text || state !== 'PENDING') return undefined;
   const isMet = ({ taskId, when }: Dependency) => {
     const { state: other = 'unknown' } = dependencies.find((each) => each.taskId === taskId) ?? {};
+    // The master reports states only while the job is blocked, and only for a limited number of
+    // dependencies. Without a state, we count a dependency as open for as long as the job is
+    // blocked.
     if (other === 'unknown') return task.state !== 'TASK_BLOCKED';
     return isFinal(other) || (when === 'started' && other === 'TASK_RUNNING');
   };

@@ -1,4 +1,7 @@
-/** The fields of sinfo(1). A row is a group of nodes in one partition. */
+/**
+ * The fields of sinfo(1). A row is a group of nodes in one partition. The group is empty if the
+ * cluster has no nodes, or the filter matches none.
+ */
 import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import { DEFAULT_PARTITION, SLURM_VERSION } from '../command.ts';
 import { type Field, parseConstantFields } from '../formats.ts';

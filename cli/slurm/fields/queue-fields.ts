@@ -296,6 +296,7 @@ export function formatElements({ id, elements }: JobWith): string | undefined {
   return /\[(.*)\]/.exec(id)?.[1] ?? elements;
 }
 
+/** A task that no Slurm command has submitted has no kind, and counts as a batch job. */
 export function isBatchJob(job: Job): boolean {
   return (job.label('kind') ?? 'batch') === 'batch';
 }

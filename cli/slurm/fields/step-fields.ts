@@ -36,6 +36,8 @@ export function withStepValues(
   return Object.fromEntries(
     Object.entries(fields).map(([name, [width, value]]) => {
       const ofStep = JOB_ONLY.includes(name) ? () => '' : (own[name] ?? value);
+      // A task that no Slurm command has submitted has no kind and no steps, so its own row shows
+      // these fields.
       const ofJob = (job: Job) => (STEP_ONLY.includes(name) && job.label('kind') ? '' : value(job));
       return [name, [width, (row: Job) => (row instanceof JobStep ? ofStep(row) : ofJob(row))]];
     }),
@@ -55,6 +57,8 @@ function createStepValues(
     Layout: (step) => (step.step === 'batch' ? 'Unknown' : getLayout(step)),
     AllocTRES: (step) => formatTrackedResources(listStepResources(step).sort(), formatMemory),
     AveRSS: ({ attempt, record }) => {
+      // A step without a record is the job's own process, such as the batch script. Only its agent
+      // has measured it.
       const memMiB = record ? record.meanKiB / 1024 : attempt!.used?.memMiB;
       return memMiB ? formatUsed(memMiB) : '';
     },

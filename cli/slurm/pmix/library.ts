@@ -11,6 +11,7 @@ type Koffi = typeof import('koffi');
 /** A native address as koffi represents it. */
 export type Pointer = bigint | null;
 
+/** `succeeded` is PMIX_OPERATION_SUCCEEDED: the call has completed at once, without a callback. */
 export const statuses = { success: 0, notFound: -46, notSupported: -47, succeeded: -157 } as const;
 export const WILDCARD_RANK = 0xffff_fffe;
 

@@ -65,6 +65,9 @@ export class PmixRouter {
         this.enterFence(from, message);
         break;
       case 'fetch':
+        // All tasks have ended, so nobody waits for the data, and a server that we started now
+        // would never be closed. Before that, the rank's node may lack a server because none of its
+        // tasks has connected yet.
         if (this.isClosing) break;
         this.ensureServer(this.leaders[message.rank]!);
         send(this.leaders[message.rank]!, message);
@@ -86,6 +89,7 @@ export class PmixRouter {
         log(message.text);
         break;
       case 'closed':
+        // Every remote rank reports `closed` when its connection ends, even if it runs no server.
         if (server === undefined) break;
         server.closed.resolve();
         if (!this.isClosing)

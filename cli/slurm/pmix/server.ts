@@ -29,6 +29,7 @@ export async function servePmix(parent: string): Promise<number> {
   const socket = new Socket({ fd: SERVER_DESCRIPTOR });
   const send: PmixHandler = (message) => void socket.write(`${JSON.stringify(message)}\n`);
   const directory = getServerDirectory(parent, process.pid);
+  /** Undefined until `serve` arrives, and for good if libpmix cannot be loaded or started. */
   let server: PmixServer | undefined;
   readMessages(socket, (message) => {
     try {

@@ -96,6 +96,8 @@ export async function listRunningSteps(
 export async function readReports(call: SlurmContext, jobs: readonly Job[]): Promise<StepReport[]> {
   const read = async (job: Job) => {
     const { attempt, task } = job;
+    // We need not ask an agent: a pending job has no report, that of an ended attempt is stored
+    // with it, and a task that no Slurm command has submitted has no kind and no steps.
     if (attempt === undefined || attempt.endedAtMs !== undefined || !job.label('kind'))
       return parseReport(attempt?.report);
     try {

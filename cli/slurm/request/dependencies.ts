@@ -71,6 +71,8 @@ export async function buildDependencies(
       ...(delayMinutes > 0 && { delaySeconds: delayMinutes * 60 }),
     };
     if (elements !== undefined) return { ...common, elements };
+    // `aftercorr` pairs the elements of two arrays by their index. If either job is no array, or
+    // the other lacks this element's index, the job waits for the whole of the other.
     if (kind !== 'aftercorr' || request.array === undefined || target === false) return common;
     if (target === true) return { ...common, elements: SAME_ELEMENT, partial: true };
     const hasCounterpart = getArrayIndices(request.array).positionOf(target) !== undefined;

@@ -21,6 +21,7 @@ signal_at_parent_death($SIGIO);
 syscall $NUMBER{prctl}, $PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0;
 open my $srun, '+<&=', 3 or die "descriptor 3: $!\n";
 my ($directory, $umask, $limits, $prolog, $epilog, $count, @rest) = unpack '(Z*)*', do { local $/; readline $srun };
+# The request is empty if srun has died before it sent one.
 my @argv = splice @rest, 0, $count or exit 1;
 %ENV = @rest;
 umask $umask;
@@ -53,6 +54,7 @@ if (length $epilog) {
 my ($user_s, $user_us, $system_s, $system_us, $kib) = unpack 'l!5', $usage;
 syswrite $srun, join(' ', unpack('i', $status), $user_s * 1e6 + $user_us, $system_s * 1e6 + $system_us, $kib) . "\n";
 close $_ for *STDIN, *STDOUT, *STDERR;
+# SIGIO has come during the grace period, when close_step spares the task. Now we kill what it has left behind.
 close_step() if $is_closed;
 # The step's other tasks may still use what this one has left behind.
 1 while wait > 0;

@@ -97,6 +97,7 @@ function countTasks(job: CurrentJob, options: Options, nodes: number): number {
     const gpus = countGpus(options, Array(nodes).fill(1), false);
     return perGpu * (gpus?.reduce((sum, each) => sum + each) || job.gpusPerNode * nodes);
   }
+  // The job was submitted without --ntasks.
   if (job.tasks === undefined) return (job.tasksPerNode ?? 1) * nodes;
   // Where Slurm would refuse all of the job's tasks on some of its nodes, those nodes' share runs.
   const fits = job.tasks * job.cpusPerTask <= nodes * job.cpusPerNode;

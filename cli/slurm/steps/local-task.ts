@@ -150,6 +150,8 @@ export function startLocalTask(
     });
   });
   child.on('error', ({ message }) => end({ status: FAILED_STATUS, error: message }));
+  // This decides the result only if the launcher has exited without reporting the task's end, for
+  // example because it could not enter the directory or was killed.
   child.on('close', (exitCode, signal) => {
     hasEnded = true;
     end({ status: signal === null ? exitCode! << 8 : os.signals[signal] });

@@ -78,6 +78,8 @@ export class RemoteNodes {
   private async findRoutes(node: number, failed: (reason: string) => void): Promise<Route[]> {
     const { job } = this;
     const host = job.hostnames[node]!;
+    // The master sets `directPorts` only if the first node may have no login: in an MPI gang, or on
+    // a host that has joined the cluster.
     if (job.directPorts === undefined) return this.forwardPorts(node, failed);
     // The job's nodes connect directly, by their host names. If this name does not resolve, we go
     // through the cluster after all, provided that we have a login. An MPI gang has one if it has
@@ -139,6 +141,8 @@ export function startRemoteTask(
       onPmix({ type: 'closed', reason: LOST });
       resolve({ status: FAILED_STATUS, error: LOST });
     };
+    // The connection was opened before the step began, and may have closed while srun connected to
+    // the other nodes. Its `close` event has then passed.
     if (socket.destroyed) lost();
     socket.on('close', lost);
     onMessage(socket, (message) => {

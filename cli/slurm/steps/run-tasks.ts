@@ -63,6 +63,8 @@ export async function runTasks(
     terminate();
   });
   const nodes = planned.map(({ hostname }) => hostname);
+  // PMI_JOBID and PMIX_NAMESPACE are unset in a step without PMI, as with --mpi=none. No task
+  // connects then, so the names do not matter.
   const pmi = new PmiServer({
     name: planned[0]!.spec.env.PMI_JOBID ?? label,
     nodes,
@@ -87,6 +89,7 @@ export async function runTasks(
       }),
     );
   const inputs = tasks.map(({ stdin }, rank) => {
+    // A task has no `stdin` if it reads directly from a file descriptor: see `isDirect`.
     const input = stdin && openInput(planned[rank]!.descriptors);
     // A read error counts as the end of input.
     if (stdin) input?.on('error', () => stdin.end()).pipe(stdin);

@@ -122,6 +122,8 @@ export class ExecClient {
         if (!isTransient(error) && !PASSING_CODES.includes(error.code)) throw error;
       });
       if (this.isClosed) return;
+      // Without a session, the request has failed for a passing reason, and we try again. A session
+      // in another attempt means that the task was restarted, which the next probe shows.
       if (session?.attemptId === attemptId) return this.attach(session as ExecTarget);
       await new Promise<void>((done) => connection.ports.clock.after(ATTACH_HEARTBEAT_MS, done));
     }

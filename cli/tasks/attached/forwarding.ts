@@ -57,6 +57,7 @@ export class PortForwarder {
   close(): void {
     for (const server of this.servers) server.close();
     for (const socket of this.sockets) socket.destroy();
+    // If attaching fails, there is nothing to close, and `forward` reports the error.
     this.attaching?.then(
       (attachment) => attachment.close(),
       () => undefined,
@@ -78,6 +79,7 @@ export class PortForwarder {
       socket.destroy();
       return;
     }
+    // The local connection has failed, or the forwarder was closed, while we were attaching.
     if (socket.destroyed) return;
     const channel = attachment.connect(port);
     channel.pipe = wrapSocketAsPipe(socket, channel.handlers);

@@ -62,6 +62,7 @@ class Session {
   private readonly attachments: Attachment[] = [];
   private readonly cleanups: (() => void)[] = [];
   private readonly following = new AbortController();
+  /** Undefined until the master has first reported the task's state. */
   private task: TaskView | undefined;
   private interrupts = 0;
   private isKilled = false;

@@ -133,6 +133,8 @@ export class TaskInput {
   private onInputState(state: InputState): void {
     const { source, onBroken } = this.options;
     if (this.isClosed) return;
+    // Every heartbeat of the agent repeats the state. In any state but `open` and `lost`, the task
+    // takes no input from us: it has no stdin, has closed it, or another client writes to it.
     if (state === 'open') this.open();
     else if (state === 'lost') {
       this.close();

@@ -23,7 +23,7 @@ export interface SubmitDeps {
   /** The submitting user. Task ids are derived from owner and key. */
   readonly owner?: string;
   submit(request: SubmitInput): Promise<TaskReplies['submit']>;
-  /** Also resolves if the task has already ended. */
+  /** Also resolves if the task has already ended. The example job of `mesozoo up` passes none. */
   kill?(taskId: string): Promise<void>;
   pause?(milliseconds: number): Promise<void>;
   /** Aborting before the last task is sent rolls the job back, like a rejected task. */
@@ -197,6 +197,8 @@ class JobSubmission {
       );
       const done = results.filter(({ status }) => status === 'fulfilled').length;
       killed += done;
+      // Not one kill of this batch has succeeded, as when no master answers. Each further batch
+      // would only wait as long again.
       if (done === 0) break;
     }
     return killed;

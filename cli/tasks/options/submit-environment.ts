@@ -45,7 +45,10 @@ export interface SubmitEnvironment {
   cleanUp(): void;
 }
 
-/** Throws BAD_ARGUMENT if a file cannot be included or the working directory no longer exists. */
+/**
+ * Throws BAD_ARGUMENT if a file cannot be included or the working directory no longer exists. Only
+ * a test's fake platform has no `workingDirectory`.
+ */
 export function createSubmitEnvironment(
   platform: Platform,
   options: SubmitEnvironmentOptions,

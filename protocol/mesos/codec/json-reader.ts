@@ -43,6 +43,7 @@ function readMessage(descriptor: MessageDescriptor, input: Fields, depth: number
     const field = descriptor.byName.get(name);
     if (field === undefined) continue;
     const value = readField(field, input[name], incrementDepth(depth));
+    // The field is null, an empty list or an unknown enum name, and so counts as absent.
     if (value === undefined) continue;
     // Of several fields of a `oneof`, the last one wins, as in protobuf.
     if (field.rule === 'oneof') {
@@ -151,6 +152,7 @@ function readNumber(field: Field, value: number): number {
       return value | 0;
     case 'uint32':
       return value >>> 0;
+    // `|| 0` turns the -0 that results from a small negative fraction into 0.
     case 'int64':
       return Math.max(-(2 ** 63), Math.min(Math.trunc(value), 2 ** 63)) || 0;
     case 'uint64':

@@ -62,6 +62,8 @@ export function renderScript(
 /** Returns why the placeholder's value cannot be passed safely in this context, if it cannot. */
 export function explainUnsafe(placeholder: Placeholder, context: ShellContext): string | undefined {
   const isFreeText = placeholder.kind === 'config' || placeholder.kind === 'secret';
+  // Apart from free text and literal text, a placeholder is a value that the cluster chooses, such
+  // as a port or an address. '0' stands for it, and passes both checks.
   const text = placeholder.kind === 'text' ? placeholder.text : '0';
   if (context === 'literalHereDocument' && (isFreeText || text.includes('\n')))
     return 'its value could end the here-document: remove the quotes from the delimiter, or use a file with template: true';

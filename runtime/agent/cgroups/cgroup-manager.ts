@@ -222,6 +222,8 @@ export class CgroupManager {
     const { version, files } = this.probed;
     const settings = buildSettings(version, spec).filter(([file]) => files.has(file));
     const { parents, withDevices, parentSettings } = this.fields;
+    // Under cgroup v1, only a command that is denied a device, such as another task's GPU, gets a
+    // cgroup in the devices hierarchy. The denials are the last settings.
     const closesDevices = settings.at(-1)?.[0] === 'devices.deny';
     const idle = [IDLE_FILE, 1] as const;
     // A revocable task runs on cpus that other tasks leave unused, with idle priority. An idle
@@ -247,6 +249,10 @@ export class CgroupManager {
     };
   }
 
+  /**
+   * Returns undefined if the command has no cgroups: they are turned off or unusable on this host,
+   * or the command has ended and they have been removed.
+   */
   find(sandbox: string, name: string): Cgroup | undefined {
     const existing = this.allParents
       .flatMap((parents) => [parents, toIdleParents(parents, sandbox)])

@@ -8,6 +8,7 @@ import type { ByController, Controller } from './probe.ts';
 import { buildWeight, getController } from './settings.ts';
 
 export class Cgroup {
+  /** The parent directory for each usable controller. The key `cgroup` is set only under v2. */
   private readonly parents: ByController;
   private readonly name: string;
   private readonly cpuTime: PolledFile;
@@ -89,6 +90,10 @@ export class Cgroup {
     return Array.from(new Set(Object.values(this.parents)), (parent) => `${parent}/${this.name}`);
   }
 
+  /**
+   * Returns '' if the command has no cgroup with this controller, as on a host that does not let
+   * the agent use it. Reading that path gives '', and writing to it fails.
+   */
   private getControlPath(file: string): string {
     const parent = this.parents[getController(file) as Controller];
     return parent === undefined ? '' : `${parent}/${this.name}/${file}`;

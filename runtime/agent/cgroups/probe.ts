@@ -68,6 +68,7 @@ export function probe(name: string, root?: string, placement?: Placement): Probe
   const unified = all.find(({ version }) => version === 2);
   if (unified === undefined || Object.keys(first.bases).length > 0) return first;
   const second = probeVersion2(unified, name, root, placement);
+  // If neither version works, we report the errors of v1 on a host that mounts both.
   return second.bases.cgroup !== undefined || all.length === 1 ? second : first;
 }
 
@@ -147,7 +148,8 @@ function chooseBase({ top, own }: Hierarchy): string {
 
 /**
  * Moves the cgroup's processes into a leaf. The host's root cgroup, which has no `cgroup.type`, may
- * keep its processes.
+ * keep its processes. A cgroup without controllers needs no leaf, because its children can have no
+ * limits anyway.
  */
 function vacate(base: string, leafName: string): void {
   if (

@@ -150,6 +150,7 @@ export async function enterScope(
   const holdSession = startSessionHolder(from);
   const findDirectory = () => {
     const [above, below] = readCgroup(pids[0]).split(`/${scope.name}`);
+    // The process is not in the scope yet, or it has exited.
     return below === undefined ? undefined : join(CGROUP_MOUNT, above!, scope.name);
   };
   let directory: string | undefined;
@@ -214,6 +215,7 @@ function startSessionHolder(from: Unit): (slice: string | undefined) => void {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
+  // The shell may fail to start, or be killed. The scope then still works, but may end at a logout.
   for (const emitter of [shell, shell.stdin]) emitter.on('error', () => undefined);
   shell.unref();
   return (slice) => shell.stdin.end(slice && `${slice}\n`);

@@ -103,7 +103,8 @@ export function buildExecSpec(pid: number, spec: LaunchSpec): LaunchSpec {
 
 /**
  * Returns the command's pid. It has two bubblewrap ancestors: one outside the sandbox, and the init
- * process inside.
+ * process inside. Returns undefined if bubblewrap has not forked the command yet, or the command
+ * has exited.
  */
 export function findSandboxCommand(pid: number): number | undefined {
   const all = readAllStats().sort(compareByAge);
@@ -123,6 +124,8 @@ export async function probeSandbox(): Promise<string | undefined> {
     return undefined;
   } catch (error) {
     const { stderr, message } = error as Error & { stderr?: string };
+    // Without `stderr`, a program was not found. If it is empty, we assume that the timeout has
+    // killed bubblewrap.
     return stderr === undefined ? message : stderr.split('\n')[0] || 'bubblewrap timed out';
   }
 }

@@ -158,6 +158,8 @@ export class ContainerProcesses extends LinuxProcesses {
   }
 
   override abandon(sandbox: string, keepsStarted = false): void {
+    // The agent passes `keepsStarted` when it gives up a launch only if that has not got as far as
+    // its command, as at a shutdown. A container that we track is already starting.
     if (keepsStarted && this.containers.has(sandbox)) return;
     this.preparing.get(sandbox)?.abort();
     super.abandon(sandbox);
@@ -194,6 +196,7 @@ export class ContainerProcesses extends LinuxProcesses {
       return;
     }
     const { cgroups } = this.hostContext;
+    // We track each container that we launch, so an unknown one is from an earlier agent process.
     if (!this.containers.has(sandbox)) cgroups?.restoreContainerParent(sandbox);
     void (this.containers.get(sandbox) ?? this.track(sandbox, id, identity)).ended
       .finally(() => {
@@ -229,6 +232,7 @@ export class ContainerProcesses extends LinuxProcesses {
 
   private terminateProcesses(identity: ProcessIdentity, signal: TaskSignal, to: StopTarget): void {
     const run = this.findRun(identity);
+    // The command has ended, and its exit has been reported.
     if (run === undefined) return;
     if (to === 'all') {
       // A restarted agent stops the task again, and many servers take a second signal as an order
@@ -304,6 +308,7 @@ export class ContainerProcesses extends LinuxProcesses {
     const { container, sandbox } = spec;
     if (container === undefined) return super.execInTask(spec, handlers);
     if (container.kind === 'sandbox') {
+      // Without a start record the task does not run, and the command fails before it uses the pid.
       const pid = findStarted(join(this.sandboxesRoot, sandbox))?.identity.pid ?? 0;
       return super.execInTask(buildExecSpec(pid, spec), handlers);
     }
@@ -368,9 +373,11 @@ export class ContainerProcesses extends LinuxProcesses {
       if (id !== undefined) await this.docker.inventory.remove(id);
       return launched;
     }
+    // A bubblewrap sandbox has no id in the engine, and runs as soon as its process does.
     if (id === undefined) return { ...launched, container: created.identity };
     const container = this.track(sandbox, id, launched);
     signal.addEventListener('abort', () => {
+      // `close` aborts this signal too. The container then goes on, for the next agent process.
       if (!this.closing.signal.aborted) container.cancelStart('SIGTERM');
     });
     await container.started;
@@ -401,6 +408,10 @@ export class ContainerProcesses extends LinuxProcesses {
     throw new MesozooError('LAUNCH_FAILED', 'only an agent that runs as root can change the user');
   }
 
+  /**
+   * Returns undefined for a plain process or a bubblewrap sandbox. It also does so for a container
+   * that has ended, or that an earlier agent process has started and we do not watch.
+   */
   private findContainer({ container }: ProcessIdentity): Container | undefined {
     return container && this.containers.get(container.sandbox);
   }

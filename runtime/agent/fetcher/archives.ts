@@ -72,6 +72,7 @@ async function extractZip(fd: number, tree: SafeTree): Promise<void> {
     const flags =
       entry.versionMadeBy >> 8 === ZIP_MADE_ON_UNIX ? ZIP_UTF8_FLAG : entry.generalPurposeBitFlag;
     const name = yauzl.getFileNameLowLevel(flags, entry.fileNameRaw, entry.extraFields, false);
+    // This is 0 in an archive without Unix modes, as from Windows. Its files get the default mode.
     const mode = entry.externalFileAttributes >>> 16;
     const bytes = readZipEntry(zip, entry);
     if (name.endsWith('/')) tree.directory(name);

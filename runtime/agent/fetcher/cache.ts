@@ -119,6 +119,7 @@ export class FetchCache {
         for (const waiter of pending.waiting) waiter.resolve(openSync(path, 'r'));
         this.touch(key, statSync(path).size);
       } finally {
+        // If all waiters have left, a later task may have begun a new download under this key.
         if (this.pendingDownloads.get(key) === pending) this.pendingDownloads.delete(key);
         closeSync(descriptor);
         rmSync(partial, { force: true });

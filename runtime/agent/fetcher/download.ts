@@ -28,6 +28,7 @@ export async function* download(
   const read = source.kind === 'http' ? streamHttp : streamFile;
   const algorithm = checksum?.startsWith('sha512:') ? 'sha512' : 'sha256';
   const hash = checksum === undefined ? undefined : createHash(algorithm);
+  // `data` is set for a znode, which the agent has read before it started this worker.
   for await (const chunk of data === undefined ? read(source.location, budget, stallMs) : [data]) {
     hash?.update(chunk);
     yield chunk;

@@ -73,6 +73,8 @@ export class Fetcher {
     const timer = setTimeout(() => deadline.abort(timeoutError(timeoutMs)), timeoutMs);
     let current: Uri | undefined;
     try {
+      // The directory exists if an earlier agent process fetched the files and ended before the
+      // launch.
       discard(work);
       const signal = AbortSignal.any([cancelled, deadline.signal]);
       await this.fill(staging, fetch.uris, settings, signal, (index) => {

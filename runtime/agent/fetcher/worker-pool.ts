@@ -48,6 +48,7 @@ export class WorkerPool {
    */
   async run(job: Job, run: RunOptions): Promise<void> {
     // The agent does not know the grants of a task's owner, so the share is that of its account.
+    // A job without `user` runs as the agent's own account, which may use all workers.
     const holder: Holder =
       job.user === undefined
         ? { name: '', allowance: 'all' }
@@ -108,6 +109,8 @@ async function runInWorker(job: Job, { descriptors, signal, began }: RunOptions)
       child.send(job);
     });
   } finally {
+    // The worker still runs after an abort, and usually just after its last report. It has no pid
+    // if the fork has failed.
     if (child.pid !== undefined && (child.exitCode ?? child.signalCode) === null) {
       sendSignal(-child.pid, 'SIGKILL');
       await new Promise((gone) => {

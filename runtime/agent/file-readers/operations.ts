@@ -121,6 +121,8 @@ export const operations = {
     try {
       await writeFile(beside, new Uint8Array(PROBE_BYTES), { flag: 'wx' });
     } catch (error) {
+      // Another error says nothing about the file: the account may be allowed to write it, but not
+      // to create one beside it.
       if (isFull(error)) throw error;
     } finally {
       await rm(beside, { force: true });
@@ -197,6 +199,8 @@ async function statEntry(roots: Roots, directory: string, name: string): Promise
     );
     return toFileEntry(name, target.isFile() ? target : linkStats);
   } catch {
+    // The task has removed the entry since the listing, or the account may not search the
+    // directory.
     return { name, kind: 'other', bytes: 0, modifiedAtMs: 0, inode: 0, createdAtMs: 0, mode: 0 };
   }
 }

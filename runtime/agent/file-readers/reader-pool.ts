@@ -82,6 +82,7 @@ export class ReaderPool {
     for (const reader of this.byUid.values()) reader.end();
   }
 
+  /** Returns undefined after `close`, so that a retry starts no process while the agent stops. */
   private getReader(user: User | undefined): Reader | undefined {
     if (this.isClosed) return undefined;
     const reader =
@@ -132,6 +133,7 @@ class Reader {
 
   end(): void {
     clearInterval(this.idle);
+    // We get here a second time when the process that we have killed exits.
     if (this.ended === undefined) return;
     this.ended();
     this.ended = undefined;

@@ -45,6 +45,8 @@ export type ShutdownProgress = Checked<typeof storedProgress>;
 export function readShutdownProgress(proxyDirectory: string): ShutdownProgress[] {
   try {
     const now = readUptime();
+    // An agent that has finished leaves an empty list, which still counts after its exit. One that
+    // has died with instances in its list must not keep the others waiting.
     return readdirSync(proxyDirectory)
       .filter((name) => FILE_NAME.test(name))
       .flatMap(
@@ -86,6 +88,7 @@ export class LocalHostShutdown implements HostShutdown {
   }
 
   publish(instances: readonly StoppingInstance[]): void {
+    // The supervisor sends this signal when the operator asks not to wait for the instances.
     if (process.listenerCount(HURRY_SIGNAL) === 0 && instances.length > 0)
       process.on(HURRY_SIGNAL, () => {
         this.hasHurrySignal = true;

@@ -26,6 +26,7 @@ export interface Disposition {
 /** Returns what a process is, and whether it handles the signal. */
 export function readDisposition(member: ProcessStat, signal: TaskSignal): Disposition {
   const { pid } = member;
+  // The process may have exited since it was listed. It then counts as one without a handler.
   const status = readProc(`/proc/${pid}/status`) ?? '';
   const catches = isInMask(status, 'SigCgt', signal);
   // The name in `status` is that of the script.

@@ -42,7 +42,10 @@ export class Termination {
     this.signal = signal;
   }
 
-  /** Sends the first signals synchronously. Resolves when no process is left. */
+  /**
+   * Sends the first signals synchronously. Resolves when no process is left. `isNew` is false if an
+   * earlier agent process has begun the stop, and `record` has those that it has signalled.
+   */
   async run(isNew = this.deps.record.isEmpty): Promise<void> {
     const { record, closed } = this.deps;
     for (let isFirst = isNew; !closed.aborted; isFirst = false) {
@@ -70,6 +73,8 @@ export class Termination {
     this.deps.record.add([launcher]);
     // This tells the launcher that the grace period has begun, in which its task outlives srun.
     sendSignal(launcher.pid, 'SIGTERM');
+    // A rank of `submit --mpi` runs under srun too, but Slurm's rules do not apply to it. We stop
+    // it from the top down, like any other task.
     if (isRank) {
       const listMembers = () => listDescendants(this.deps.listMembers(), launcher);
       void new Termination({ ...this.deps, listMembers }, this.signal).run(isNew);
@@ -98,6 +103,7 @@ export class Termination {
     for (const [other, kind] of others)
       if (ancestors.has(other.pid) && (kind === 'shell' || !isFirst))
         sendSignal(other.pid, kind === 'shell' && inImage.has(other) ? 'SIGSTOP' : this.signal);
+    // An srun would pass the signal on to its tasks, which get it from their own agents already.
     for (const target of targets) if (!isSrun(target)) sendSignal(target.pid, this.signal);
     for (const target of targets) if (inImage.has(target)) sendSignal(target.pid, 'SIGCONT');
     return targets;

@@ -60,6 +60,7 @@ export class Prober {
     if (bare !== undefined) return { obstacle: bare };
     const line = await this.call(owner, kind, path, markerFile);
     if (!line?.startsWith('has ')) return { obstacle: this.toObstacle(request, line) };
+    // The fingerprint is empty if the directory exists here, but lacks the marker file.
     const fingerprint = line.slice('has '.length).trim() || undefined;
     if (fingerprint && markerFile) this.removeMarkerLater(owner, path, markerFile);
     return { fingerprint };
@@ -96,6 +97,10 @@ export class Prober {
     return { kind, path, message: `the file system of ${subject} ${cause}` };
   }
 
+  /**
+   * Resolves with undefined if this probe hangs, if an earlier one of the same directory still
+   * does, or if the account has too many probes. The file system then counts as not answering.
+   */
   private async call(owner: string, action: string, path: string, markerFile: string) {
     // A file system that is mounted anew answers although calls to the old one still hang.
     const key = JSON.stringify([owner, path, this.mounts.listAbove(path)]);

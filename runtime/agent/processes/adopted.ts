@@ -76,6 +76,10 @@ export class AdoptedProcessPoller {
     if (this.watched.size === 0) this.stop();
   }
 
+  /**
+   * Returns false if the command needs a full check: it is new, it is its turn, or its main process
+   * is gone.
+   */
   private seemsToRun({ wasRunning, tree }: Watched, position: number): boolean {
     const isDue = (perRound: number) => position % Math.ceil(this.watched.size / perRound) === 0;
     if (!wasRunning || isDue(FULL_CHECKS_PER_ROUND)) return false;

@@ -99,6 +99,7 @@ class RelayedSocket extends Duplex {
 
   private awaitFirstLine(relay: Socket): void {
     this.relay = relay;
+    // The caller has given up while the relay was starting, for example at the timeout of a check.
     if (this.destroyed) relay.destroy();
     relay.allowHalfOpen = true;
     const onEarlyEnd = () => this.fail('failed its relay process was killed');

@@ -42,6 +42,7 @@ export class WrapperExecProcess implements ExecProcess {
   private readonly earlySignals = new Set<TaskSignal>();
   private takesInput: boolean;
   private size: TerminalSize | undefined;
+  /** Undefined while the wrapper is starting. `start` sends what was requested meanwhile. */
   private socket: Socket | undefined;
   private buffered: Buffer = Buffer.alloc(0);
   private result: ExecExit = { failure: 'its wrapper was killed' };
@@ -117,6 +118,7 @@ export class WrapperExecProcess implements ExecProcess {
   }
 
   private reportEnd(): void {
+    // A resumable command gets here twice: at its final reply, and when its socket closes.
     if (!this.hasEnded) this.handlers.ended(this.result);
     this.hasEnded = true;
   }
@@ -157,6 +159,7 @@ export class WrapperExecProcess implements ExecProcess {
 
   private onInputConsumed(): void {
     const taken = this.input.shift();
+    // A terminal's wrapper also confirms `end`, which it writes as Ctrl-D.
     if (typeof taken !== 'object') return;
     this.waitingBytes -= taken.length;
     this.sendInput();

@@ -18,6 +18,7 @@ import { listFields, type NamedFields, type WrapperRequest } from '../wrapper/re
 
 const CLI = join(import.meta.dirname, '../../../cli/mesozoo');
 const SRUN = join(import.meta.dirname, '../../../cli/slurm/bin/srun');
+/** Set on an agent-only host. The file names the cluster's servers, for commands that tasks run. */
 const membershipFile = process.env[MEMBERSHIP_VARIABLE];
 const MIB = 1024 * 1024;
 /** The limit for one argument or variable, including its NUL: MAX_ARG_STRLEN in execve(2). */

@@ -49,6 +49,7 @@ export class ProcessTree {
     this.hostContext = hostContext;
   }
 
+  /** Undefined if cgroups are turned off or unusable, or were removed before our first look. */
   get group(): Cgroup | undefined {
     const { run } = this.started;
     this.found ??= {
@@ -87,6 +88,8 @@ export class ProcessTree {
       if (this.leader() !== undefined) sendSignal(this.started.identity.pid, signal);
       return;
     }
+    // Without `to`, these two signals are the agent's own steps in stopping the task. During the
+    // grace period between them, the wrapper spares the processes that outlive the main one.
     if (to === undefined && (signal === 'SIGTERM' || signal === 'SIGKILL'))
       setGrace(this.started.run, signal === 'SIGTERM');
     this.hostContext.table.invalidate();
@@ -177,6 +180,7 @@ export class ProcessTree {
     return [...found].filter((stat) => stat.startTime >= startTime);
   }
 
+  /** False for a command that was recorded before a reboot, whose pids now mean other processes. */
   isOfThisBoot(): boolean {
     return this.started.bootId === this.hostContext.bootId;
   }

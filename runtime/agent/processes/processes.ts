@@ -160,6 +160,8 @@ export class LinuxProcesses implements Processes {
         this.removeSandbox(sandbox);
         this.hostContext.cgroups?.release(sandbox);
       }
+      // `lacking` is set if the wrapper has found one of the launch's directories missing or
+      // broken.
       const { index = 0, verdict } = launch.job?.lacking ?? {};
       const obstacle = verdict && this.prober.toObstacle(prerequisites![index]!, verdict);
       launch.finish(obstacle ? { failure: obstacle.message, obstacle } : result);
@@ -196,9 +198,12 @@ export class LinuxProcesses implements Processes {
       this.hostContext.cgroups?.release(sandbox);
       this.trees.delete(getIdentityKey(started.identity));
       for (const [command, host] of this.execCommands) if (host === sandbox) command.destroy();
+      // The wrapper normally removes the temporary directory, but this one has ended without a
+      // record.
       if (end.kind === 'vanished') this.temporary.remove(started.run);
       ended(end);
     };
+    // An earlier agent process has launched the command, so no wrapper will report its exit to us.
     if (child === undefined) {
       this.adopted.add(tree, finish);
       return;
@@ -397,6 +402,7 @@ export class LinuxProcesses implements Processes {
     return {
       request,
       failed: (failure, record) => {
+        // Without an exit record the wrapper was killed, and may have left cgroups behind.
         if (record === undefined) this.cleanUpIfFinished(run);
         const exceeded = parseLimitation(record ?? '');
         const duringShutdown = record !== undefined && parseEnd(record).end.duringShutdown;

@@ -93,6 +93,7 @@ export class OutputRotator implements OutputRotation {
   }
 
   read(attemptId: string, stream: Stream, offset: number): void {
+    // The attempt has not started, or has ended and is no longer rotated, so nothing needs a hold.
     if (!this.watched.has(attemptId)) return;
     const readers = this.getReaders(attemptId);
     readers[stream].advance(offset, performance.now() + readers.timeoutMs);
@@ -145,6 +146,7 @@ export class OutputRotator implements OutputRotation {
       this.watched.delete(attemptId);
       lines += `finish ${attemptId}\n`;
     }
+    // Even without lines, `send` starts a new rotator if the last one has died.
     if (lines !== '' || this.watched.size > 0) this.send(lines);
     if (this.readers.size > 0) this.arm();
   }

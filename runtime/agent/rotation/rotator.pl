@@ -104,6 +104,7 @@ sub is_large {
 
 sub punch_hole {
   my ($sandbox, $stream) = @_;
+  # The sandbox is gone, or the task has replaced the file, for example with a link.
   my $file = open_output($sandbox, $stream, $O_WRONLY) or return;
   my $size = -s $file;
   my $end = $size - $keep;
@@ -123,6 +124,7 @@ sub punch_hole {
     return;
   }
   syswrite STDOUT, "$!" unless $has_reported++;
+  # The file system cannot punch holes. Nothing was dropped, so we restore the record.
   write_link($record, $before);
 }
 

@@ -88,6 +88,7 @@ export async function freeDisk(data: string, sandboxes: string, log: Logger): Pr
 /** Call before a write that has hit a full or read-only disk is tried again. Never rejects. */
 export async function awaitDiskSpace(data: string, sandboxes: string, log: Logger): Promise<void> {
   await sleep(RETRY_MS);
+  // On a read-only or failing disk the removal fails too. The caller tries its write again anyway.
   await freeDisk(data, sandboxes, log).catch(() => undefined);
 }
 

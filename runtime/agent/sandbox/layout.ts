@@ -67,6 +67,7 @@ export function createRun(
   makeTraversable(sandbox);
   mkdirSync(run, { mode: 0o700 });
   mkdirSync(getFullWork(sandbox), { recursive: true, mode: 0o700 });
+  // The interrupted run may have been compact, and `getWorkDirectory` would prefer its directory.
   if (last !== undefined) discard(compactWork);
   return run;
 }
@@ -143,6 +144,8 @@ export function getCgroupName(run: string): string {
 export function getRunOfCgroup(root: string, name: string): string {
   const [sandbox, number = 1] = name.slice('task-'.length).split('@');
   const found = listRuns(`${root}/${sandbox}`).find((run) => getCgroupName(run) === name);
+  // A cgroup can outlast its sandbox. The path then does not exist, but still gives the cgroup's
+  // name.
   return found ?? `${root}/${sandbox}/run.${number}`;
 }
 
@@ -159,6 +162,7 @@ function createCompact(work: string, root: string): void {
     mkdirSync(work, { mode: 0o700 });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    // The shared directories are missing at the first launch, or if somebody has deleted them.
     makeTraversable(root);
     mkdirSync(`${root}/${RUNS}`, { recursive: true, mode: 0o700 });
     for (const shared of [TEMPORARY, WORK]) makeTraversable(`${root}/${shared}`);

@@ -130,6 +130,7 @@ export class ArtifactStore {
     for (const index of indices.sort((a, b) => a - b)) {
       if (count >= limits.listPage) return { sets, more: true };
       const set = await this.readSet(submission, index);
+      // This agent has no intact set for the index, for example because the element ran elsewhere.
       if (set === undefined) continue;
       sets.push(set);
       count += set.files.length + set.directories.length;
@@ -214,6 +215,7 @@ async function copy(path: string, staging: string, { read, roots, signal }: Arti
       const chunk = await read('read', roots, path, bytes, limits.fileChunkBytes).catch((error) => {
         throw toFileError(error, path);
       });
+      // The file is empty, or another process has truncated it meanwhile.
       if (chunk.data.length === 0) return;
       // Another process may keep appending; copy only the initial size.
       size = Math.min(size, chunk.size);

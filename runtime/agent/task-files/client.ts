@@ -40,6 +40,7 @@ export async function withRetries<Reply extends object>(
     try {
       const reply: Partial<FileChunk> = await send();
       const { data } = reply;
+      // A reply without `data`, such as a listing, is no chunk and has no CRC.
       if (data === undefined || (data instanceof Uint8Array && crc32(data) === reply.crc32))
         return reply as Reply;
       throw new MesozooError('CONNECTION_LOST', 'chunks were corrupted in transit');

@@ -104,6 +104,8 @@ export class FileServer {
         `a different agent (${this.deps.agentId}) now has this address`,
       );
     if (request.do === 'locate') return this.deps.locate();
+    // A grant names no grantee if it is for the user `local`, or for an agent that fetches
+    // artifacts.
     const grantee = grant.to === 'attempt' ? grant.grantee : undefined;
     const { name = LOCAL_USER, allowance = 'all' } = grantee ?? {};
     requestLimit.require(this.inFlight, { name, allowance });

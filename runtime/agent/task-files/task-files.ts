@@ -155,6 +155,8 @@ export class LocalTaskFiles implements TaskFiles {
     });
     const subscription = transport.subscribe(subjects.filesAt(agentId), ({ payload, reply }) => {
       if (reply === undefined || !isReplySubject(reply, transport.replyPrefixes)) return;
+      // This agent's data directory may be a copy whose original still runs, with the same id and
+      // subject. It answers nothing until a master has accepted it.
       if (!mayAnswer()) return;
       server
         .handleBytes(payload, 'nats')
@@ -313,6 +315,7 @@ export class LocalTaskFiles implements TaskFiles {
   /** A file that cannot be written is reported by `checkOutput`, or was removed by the task. */
   private async reportEnd(exit: AttemptExit): Promise<void> {
     const { output: { stderr, endReport } = {}, causes, user } = exit;
+    // Only a task with `reportsEnd` gets this last line, and only after a kill or a memory limit.
     if (!stderr || !endReport || !causes) return;
     const path = resolve(this.getRoots(exit)[0]!, this.expandPattern(exit, stderr.path));
     const text = formatEndReport(endReport, causes);

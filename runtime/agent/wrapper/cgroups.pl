@@ -20,8 +20,11 @@ sub create_cgroups {
   my $purpose = "@$request{qw(parents settings owner)}";
   return if defined $group and $purpose eq $created_for and rename_cgroups($request->{group});
   remove_cgroups();
+  # The parents differ from the previous command's if, for example, one of the two is revocable under cgroup v1, and so
+  # has a parent of its own.
   remove_parents() if $request->{parents} ne $created_in;
   @join_files = map { open_to_write($_) } split /\t/, $request->{join_files};
+  # There are no parents for an exec command, which only joins cgroups, or if the agent uses no cgroups.
   return unless length $request->{parents};
   %parent = split /\t/, $request->{parents};
   @parents = keys %{ { reverse %parent } };

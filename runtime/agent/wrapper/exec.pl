@@ -62,6 +62,7 @@ sub listen_for_agents {
   chdir "${records}execs" and socket $socket, $AF_UNIX, $SOCK_STREAM, 0 and bind $socket, pack 'S Z*', $AF_UNIX, $id
     and listen $socket, $BACKLOG or die "${records}execs: $!\n";
   $socket_path = "${records}execs/$id";
+  # If all slots are taken, `$listener` stays unset. The command then runs, but ends when its agent disconnects.
   for my $number (1 .. $slots) {
     open $slot, '>>', "slot.$number" or die "${records}execs: $!\n";
     return $listener = $socket if flock $slot, $LOCK_EX_NB;

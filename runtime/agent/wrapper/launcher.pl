@@ -55,6 +55,8 @@ sub await_fork {
     exit if vec $readable, fileno $agent, 1;
     accept my $connection, $listener or next;
     next if unpack('i', getsockopt $connection, $SOL_SOCKET, $NUMBER{SO_PEERCRED}) != $parent;
+    # If the fork fails, as at a limit on processes, the connection closes without the token, and the agent reports
+    # that.
     next if fork // 1;
     close $listener;
     return $connection;

@@ -72,6 +72,7 @@ export async function runProgram(
     for await (const text of socket.setEncoding('utf8'))
       received = (received + text).slice(-OUTPUT_CHARACTERS_MAX);
     const end = received.lastIndexOf('\0');
+    // The status is missing if the program could not be launched, or its parent was killed.
     if (end < 0) return { status: 125, output: received };
     return { status: Number(received.slice(end + 1)), output: received.slice(0, end) };
   } catch (error) {
@@ -100,6 +101,7 @@ async function fork(): Promise<Socket> {
     launcher.child.kill('SIGCONT');
     return await awaitHandshake(connect(`\0${launcher.address}`), launcher.token);
   } catch (error) {
+    // Several forks can fail together, and an earlier one may have started a new launcher already.
     if (current === pending) current = undefined;
     launcher?.control.destroy();
     throw error;

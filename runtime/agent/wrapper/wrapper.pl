@@ -122,6 +122,8 @@ sub run {
 # Returns false if the disk is full.
 sub record_exit {
   my ($request, $end) = @_;
+  # Only a full disk is worth a retry, and only for a command that has started. Another error means, for example, that
+  # the agent has removed the sandbox.
   return symlink($end, "$request->{records}exit") || $! != $ENOSPC || !-l "$request->{records}started";
 }
 

@@ -70,6 +70,7 @@ export class Wrapper {
   }
 
   private send(request: WrapperRequest): void {
+    // The wrapper is still being forked. `listen` then sends the request.
     if (this.socket === undefined) return;
     this.socket.write(encodeRequest(request, this.lastRequest));
     this.lastRequest = request;

@@ -98,6 +98,8 @@ export class Exchange {
     return {
       read({ data, end }) {
         const onClose = () => response.writableEnded || end(request.readableEnded);
+        // The client has disconnected before the actor began to read, so no `close` event will
+        // follow.
         if (request.closed) setImmediate(onClose);
         else
           request
@@ -217,6 +219,7 @@ export class Exchange {
   }
 
   private whenClosed(run: () => void): void {
+    // The client may have disconnected while the actor was handling the request.
     if (this.response.destroyed) setImmediate(run);
     else this.response.once('close', run);
   }

@@ -88,6 +88,7 @@ class ClientManager {
   constructor({ httpConnections, httpArrivingBytes, httpUnreadBytes }: HttpLimits) {
     // The other half of the file descriptors is reserved for the process's own work.
     this.connections = new ConnectionLimiter(
+      // `openFilesMax` returns 0 if the process has no limit.
       Math.min(httpConnections, openFilesMax() / 2 || Infinity),
     );
     this.budgets = {

@@ -50,6 +50,7 @@ export async function openHttpTls(
     throw new MesozooError('BAD_ARGUMENT', '--http-key requires --http-cert');
   if (httpTls === 'off' || (httpCert === undefined && listenHosts.every(isLoopback)))
     return undefined;
+  // An agent-only host cannot issue a certificate, and so has a file in `hostHttpCert`.
   const path = httpCert ?? hostHttpCert;
   const source =
     path === undefined ? createIssuer(options, getSecret) : createReader(path, httpKey);

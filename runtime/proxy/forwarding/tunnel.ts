@@ -68,6 +68,8 @@ export class Tunnel {
     upstream.on('error', () => abort(client)).resume();
     client.resume();
     if (firstChunk !== undefined) this.sendToServer(firstChunk);
+    // A side may have closed before we added our listeners, for example a client that gave up while
+    // the proxy was connecting to the instance.
     if (client.destroyed) abort(upstream);
     else if (upstream.destroyed) abort(client);
     else if (client.readableEnded) upstream.end();
@@ -151,7 +153,11 @@ export class Tunnel {
     client.on('data', onData).on('end', giveUp).on('close', cancel).resume();
   }
 
-  /** Ends the instance's side, and leaves the client paused. */
+  /**
+   * Ends the instance's side, and leaves the client paused. The backend lists the flow until that
+   * socket has closed, so `redirect` and `close` may still be called. They then find `upstream`
+   * destroyed.
+   */
   private detach(): void {
     for (const [event, listener] of Object.entries(this.clientListeners))
       this.client.off(event, listener);

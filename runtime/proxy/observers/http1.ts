@@ -70,6 +70,7 @@ export class Http1Observer implements Observer {
       this.switchTo(next);
       return Infinity;
     }
+    // An interim response such as "100 Continue" has no body, and the final one still follows.
     if (status < 200) return 0;
     const method = this.methods.shift();
     if (Number.isNaN(status) || method === undefined || method === 'CONNECT') return this.giveUp();
@@ -78,6 +79,10 @@ export class Http1Observer implements Observer {
     return hasBody ? (getBodyLength(head) ?? Infinity) : 0;
   }
 
+  /**
+   * Stops observing when we can no longer tell where messages end: after invalid framing, a
+   * CONNECT, or a response without a request. The tunnel still forwards the bytes.
+   */
   private giveUp(): BodyLength {
     this.switchTo(OPAQUE_OBSERVER);
     return Infinity;

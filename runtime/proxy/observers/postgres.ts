@@ -75,6 +75,8 @@ export class PostgresObserver implements Observer {
   onServerData(chunk: Buffer): void {
     this.startup = undefined;
     const answer = String.fromCharCode(chunk[0]!);
+    // The server answers a request for encryption with one byte. After "N" (no), the client starts
+    // over in plain text. After any other answer, we cannot read the session.
     if (this.phase === 'started') this.server.read(chunk);
     else if (answer === 'N') this.phase = 'starting';
     else this.switchTo(OPAQUE_OBSERVER);
@@ -131,6 +133,7 @@ export class PostgresObserver implements Observer {
       this.isCopying = false;
       this.awaitedCount -= this.syncsInCopy;
     }
+    // The server has answered more than we saw the client ask, so our count cannot be trusted.
     if (this.awaitedCount < 0) this.switchTo(OPAQUE_OBSERVER);
     return readLength(bytes);
   }

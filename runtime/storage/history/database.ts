@@ -98,6 +98,7 @@ export class HistoryDatabase {
   constructor(file: string) {
     this.database = new DatabaseSync(file, { timeout: 200 });
     try {
+      // The format is 0 in a new file, until `SCHEMA` has set it.
       const format = this.sql('PRAGMA user_version').get()!.user_version;
       if (format !== 0) assertFormat('history', format, file);
       this.database.exec(`
@@ -272,6 +273,7 @@ export class HistoryDatabase {
     const row = select('tasks') ?? select('keys');
     if (row === undefined) return undefined;
     const { crc, ...record } = row as unknown as HistoryRecord & { crc: number | null };
+    // A record that release 1.0 has written has no checksum.
     return { record, isDamaged: crc !== null && crc !== computeChecksum(toValues(record)) };
   }
 
@@ -309,6 +311,8 @@ export class HistoryDatabase {
     for (let row = oldest.get(); row !== undefined; row = oldest.get()) {
       const { endedAtMs, bytes } = row as Record<'endedAtMs' | 'bytes', number>;
       if (endedAtMs >= oldestMs && bytes <= bytesMax) break;
+      // This finds nothing if the id in the row, or the index of ids, is damaged. So we delete by
+      // rowid below.
       const stored = this.read(row.id as string);
       if (stored?.isDamaged) this.remove(stored);
       this.sql('DELETE FROM tasks WHERE rowid = ?').run(row.rowid!);

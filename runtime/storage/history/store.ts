@@ -82,6 +82,10 @@ export class SqliteHistory implements HistoryStore {
     return this.read((database) => database.get(id));
   }
 
+  /**
+   * Reads each listed record again, because a write may have replaced it. One that is still damaged
+   * throws, and stays listed.
+   */
   listDamaged(): readonly string[] {
     for (const id of [...this.damaged])
       try {

@@ -53,6 +53,8 @@ export async function callJoinServer<Name extends JoinApiMethod>(
     rejectUnauthorized: false,
   });
   const abort = () => socket.destroy(new Error('timed out'));
+  // The awaited steps below report errors. This listener keeps one that comes after them from
+  // crashing the process.
   socket.on('error', () => undefined).setTimeout(CONNECT_MS, abort);
   signal?.addEventListener('abort', abort);
   try {

@@ -19,7 +19,8 @@ import {
 export interface Caller {
   /**
    * The key that the client has proved to own. Only the registry says whether it is a host's. The
-   * certificate is not verified: a host that was off must be able to replace an expired one.
+   * certificate is not verified: a host that was off must be able to replace an expired one. A host
+   * that is only about to join presents no certificate, and has no key here.
    */
   readonly publicKey: string | undefined;
   readonly address: string;

@@ -223,6 +223,8 @@ export class JoinService {
         const key = requireKey(caller);
         const changed = await store.update((current) => {
           const host = findHostByKey(current, key);
+          // The host has been removed already, for example before a repeated request. The status
+          // that we return tells it so.
           return host === undefined ? current : markLeaving(current, host.name, now);
         });
         await applyRegistry(changed);

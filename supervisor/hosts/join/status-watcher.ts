@@ -86,6 +86,10 @@ export class StatusWatcher {
       await pause(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined);
   }
 
+  /**
+   * Returns undefined if the server is unreachable, refuses the request or sends an invalid status,
+   * and if the round ends first.
+   */
   private async ask(server: Server, signal: AbortSignal, knownDigest?: string) {
     const reply = await this.deps.client
       .call(

@@ -32,7 +32,10 @@ const enrollmentFile = serverSchema.extend({
   name: hostName,
   /** The interface on which `address` was detected. */
   networkInterface: z.string().optional(),
-  /** The last known trusted hosts; `version` is the version of the registry that listed them. */
+  /**
+   * The last known trusted hosts; `version` is the version of the registry that listed them. The
+   * list is empty on the first host until a second one has joined.
+   */
   servers: z.array(
     serverSchema.extend({
       /** The registry's address, while `address` is from `mesozoo up --server`. */

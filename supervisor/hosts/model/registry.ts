@@ -47,6 +47,7 @@ const hostSchema = serverSchema.extend({
   leaving: z
     .object({
       now: z.boolean(),
+      /** Set by `mesozoo leave --no-rotate`: the removal starts no rotation of the secrets. */
       keepsSecrets: z.boolean().optional(),
       blockedReason: z.string().optional(),
     })
@@ -238,6 +239,7 @@ export function markLeaving(
   if (!staying.some(({ masters }) => masters > 0)) throw lastOfRole('master');
   return updateHost(registry, host.id, {
     leaving: {
+      // The host may be leaving already. A second request can hurry that, but not slow it down.
       now: now || host.leaving?.now === true,
       keepsSecrets: keepsSecrets ?? host.leaving?.keepsSecrets,
     },

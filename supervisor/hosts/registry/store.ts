@@ -50,6 +50,8 @@ export function followRegistry(
   onChange: (registry: VersionedRegistry) => void,
 ): { stop(): void } {
   return tree.follow('get', treePaths.hostRegistry, (answer) => {
+    // The znode may not exist yet, or our session may have expired. The watch goes on in both
+    // cases.
     if (!answer.ok || answer.value.kind !== 'get') return;
     try {
       onChange(parseRegistry(answer.value.data, answer.value.version));

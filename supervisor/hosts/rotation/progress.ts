@@ -55,6 +55,7 @@ export function removeHostAndRotate(
   const host = registry.hosts.find((each) => each.id === id);
   const rest = removeHost(registry, id);
   const { rotation } = registry;
+  // Several supervisors decommission a host at once, so another may have removed it already.
   if (!host?.isTrusted) return rest;
   if (!host.leaving?.keepsSecrets)
     return sendRotationEvent(rest, { type: 'SECRETS_EXPOSED', id: rotationId });
@@ -84,6 +85,7 @@ export function recordProgress(
   awayIds: readonly string[] = [],
 ): HostRegistry {
   const before = registry.rotation;
+  // The report is late: the rotation has moved on since the caller read the registry.
   if (before === undefined || getRotationStep(before) !== step) return registry;
   const rotation = {
     ...before,

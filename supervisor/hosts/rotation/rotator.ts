@@ -185,6 +185,7 @@ export class Rotator {
     return [...stale, ...away.map(({ id }) => id)];
   }
 
+  /** The registry lists no hosts until the first host has issued an invitation. */
   private getLocalId({ hosts }: HostRegistry): string {
     return hosts.length === 0 ? STANDALONE.id : this.deps.enrollment()!.id;
   }

@@ -94,6 +94,7 @@ export function formatStateDetails({
       ? `${since(drain!.sinceMs)}: accepts no new tasks; waiting for ${tasks} to end.`
       : `${since(drain!.sinceMs)}: any of its ${tasks} still running at ${formatTime(drain!.untilMs)} will be requeued.${drain!.acceptsTasks ? ' Tasks whose time limit ends earlier may still start.' : ''}`;
   if (state !== 'unreachable') return `${since(agent.registeredAtMs)}.`;
+  // The master may have no deadline for an agent that has never registered with this leader.
   if (unreachable?.untilMs === undefined) return `${since(unreachable?.sinceMs)}.`;
   // The agent of a known host is not removed when the wait ends. Only its tasks are given up.
   if (agent.host && attempts === 0) return `${since(unreachable.sinceMs)}.`;
@@ -136,6 +137,7 @@ function DrainControls({ agent: { agentId, drain, attempts } }: { agent: AgentRo
 function RunningTasks({ agentId }: { agentId: string }): Content {
   const result = useRequest('task.stats', { agentId, limit: TASKS_SHOWN });
   const { tasks = [], more } = result.value ?? {};
+  // A task has no `used` before its first sample, and while its agent is unreachable.
   const hasGpus = tasks.some(({ used }) => used && formatGpuUsage(used));
   const all = html`<a class="link" href=${buildHref('tasks', '', { q: `agent:${agentId}` })}>All tasks</a>`;
   return html`<${Panel} title="Running tasks" note=${more ? `first ${TASKS_SHOWN}` : undefined} side=${all} result=${result}>

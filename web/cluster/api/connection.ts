@@ -160,6 +160,8 @@ function sendHeartbeat(): void {
   }
   timer = setTimeout(handleConnectionLoss, HEARTBEAT_TIMEOUT_MS);
   relay<Session>(sessionRequest).then(updateSession, (error) => {
+    // A transient error means that the connection is gone, and the next one starts its own
+    // heartbeats. After a refusal such as TOO_MANY_REQUESTS, this connection still needs them.
     if (!asApiError(error).isTransient)
       heartbeatTimer = setTimeout(sendHeartbeat, HEARTBEAT_INTERVAL_MS);
   });

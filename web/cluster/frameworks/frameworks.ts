@@ -31,6 +31,7 @@ export function Frameworks(): VNode {
   const result = useRequest('cluster.frameworks', body);
   const { frameworks = [], more, details } = result.value ?? {};
   useKeys(rowKeys);
+  // If the master forgets the framework while we show it, `details` still has the last reply.
   if (details !== undefined && result.error?.code !== 'NO_FRAMEWORK')
     return html`<${Framework} framework=${frameworks[0]} details=${details} />`;
   if (id !== '') return html`<${Panel} title=${id} result=${result} />`;

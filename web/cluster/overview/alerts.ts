@@ -85,6 +85,7 @@ export function deriveAlerts({
   ];
 }
 
+/** Leaves out the tasks that were pruned from the history after the master had listed them. */
 export function getTaskRows(reply: SearchReply | undefined): readonly TaskRow[] {
   return reply?.rows.filter((row): row is TaskRow => !('pruned' in row)) ?? [];
 }
@@ -244,6 +245,7 @@ function capitalize(text: string): string {
 
 function toIncidentAlert(incident: Incident): Alert {
   const title = capitalize(replaceIds(formatIncident(incident), []));
+  // The cause is not a service that needs attention itself, but for example an agent or a volume.
   if (incident.service === undefined) return { severity: 'warn', title, text: '' };
   const { name, owner, ready, desired, condition } = incident.service;
   return {

@@ -66,6 +66,7 @@ export function useRoles(): RequestState<RolesState> {
       sendRequest('policy.get', {}),
       sendRequest('task.search', { limit: 0, byRole: true }).catch(asApiError),
     ]);
+    // The roles are worth showing even if the search fails. `Counts` then falls back to `waiting`.
     const counted = tasks instanceof Error ? [] : (tasks.waitingByRole ?? []);
     const tasksWaiting = new Map(counted.map(({ role, waiting }) => [role, waiting]));
     const roles: RoleStatus[] = [];

@@ -27,6 +27,8 @@ const VOLUMES_MAX = 10;
 export function Service({ name }: { name: string }): VNode {
   const result = useRequest('service.status', { name }, { everyMs: 1_000 });
   const { value: service, error } = result;
+  // BAD_REQUEST means that the URL has no valid name. `service` is the last successful reply, so it
+  // is set if the service was removed while we showed it.
   if (error?.code === 'NO_SERVICE' || error?.code === 'BAD_REQUEST')
     return html`<p class="panel empty" role="status">
       The service ${name} ${service ? 'has been removed' : 'does not exist'}. <a href="#/services">All services</a>
@@ -123,6 +125,7 @@ function Volumes({ volumes }: { volumes: readonly VolumeView[] }): VNode {
   <//>`;
 }
 
+/** `usedMiB` is absent until the agent has measured the volume. */
 function formatVolumeUsage({ state, usedMiB, sizeMiB }: VolumeView): string {
   if (state === 'lost') return 'lost';
   if (sizeMiB === UNLIMITED_SIZE)

@@ -99,6 +99,7 @@ function useDestinations(text: string): readonly Destination[] {
       name: getAgentName(agentId),
       href: buildHref('agents', agentId),
     })),
+    // The row of a task that has been pruned from the history has no name, and is left out.
     ...(fresh(tasks)?.rows ?? []).flatMap((row) =>
       'name' in row
         ? [

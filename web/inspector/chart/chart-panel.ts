@@ -15,6 +15,8 @@ import { useSize } from './viewport.ts';
 
 export function ChartPanel({ sessionId }: { sessionId: string }): VNode {
   store.version.value;
+  // The URL can name an actor that has not reported yet, or that the history has evicted. A known
+  // actor has no step at a displayed moment before its first one.
   const actor = store.history.actors.get(sessionId);
   const step = actor && store.history.stepAt(actor, store.moment.value);
   const stateText = step?.toText ?? '';

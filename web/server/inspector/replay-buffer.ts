@@ -76,6 +76,8 @@ export class ReplayBuffer {
   private updateActor(event: InspectionEvent, entry: Entry): void {
     if (event.type === '@xstate.event') return;
     const { sessionId, snapshot } = event;
+    // The actor was removed, or its process has stopped reporting. Unlike an actor in a final
+    // state, it keeps no snapshot for new clients.
     if (snapshot.status === 'stopped') {
       this.removeActor(sessionId);
       return;

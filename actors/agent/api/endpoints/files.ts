@@ -13,6 +13,10 @@ import type { AgentContext, ContextFactory } from '../context/context.ts';
 import { WINDOW_BYTES } from '../context/stream-slots.ts';
 import { fileErrorResponse, joinPath, locate, sandboxPaths } from '../views/sandbox-paths.ts';
 
+/**
+ * A read is refused as `busy` if too many are in progress on this agent, or after an unexpected
+ * error. A download that has begun cannot answer 503 any more, so it tries again after this time.
+ */
 const BUSY_PAUSE_MS = 1000;
 
 export function fileRoutes(getContext: ContextFactory): Route[] {
@@ -79,6 +83,7 @@ function download(context: AgentContext, request: HttpRequest, reply: HttpReply)
     let isReading = false;
     let isGone = false;
     const next = () => {
+      // The client has disconnected during the last read, or during the pause after it.
       if (isGone) return;
       isReading = true;
       context.sandboxes.markRead(found.where.attemptId);

@@ -98,6 +98,7 @@ function buildCommand(
   return {
     argv: shell ? ['/bin/sh', '-c', value] : [value, ...argv.slice(1)],
     env: Object.fromEntries(environment?.variables?.map((each) => [each.name, each.value!]) ?? []),
+    // The size may be missing or invalid: Mesos' command line starts with 0 by 0.
     terminal: tty_info && (parseTerminalSize(tty_info) ?? DEFAULT_TERMINAL),
     user: user || undefined,
     isSession,

@@ -27,6 +27,7 @@ export class AttachedInput implements HttpUploadHandlers {
   private readonly exchange: Exchange;
   private readonly records = new RecordReader(RECORD_BYTES_MAX);
   private readonly release: () => void;
+  /** Undefined until the first record has named the container. */
   private console: Console | undefined;
   private waiting: { cancel(): void } | undefined;
   private endSession: (() => void) | undefined;
@@ -96,6 +97,7 @@ export class AttachedInput implements HttpUploadHandlers {
   private pass(console: Console, { type, data, control }: Mesos<'agent.ProcessIO'>): void {
     if (type === 'CONTROL') {
       const size = control!.tty_info && parseTerminalSize(control!.tty_info);
+      // A heartbeat has no size, and Mesos' command line starts with the invalid size 0 by 0.
       if (size) console.resize(size);
       return;
     }

@@ -56,6 +56,8 @@ export function collectResources({ info, tasks }: ExecutorView): Mesos<'Resource
 
 function getExecutor(attemptId: AttemptId, members: readonly AttemptRecord[]): ExecutorView {
   const own = members.find((record) => record.attemptId === attemptId);
+  // The agent runs no process for a default executor, so one of its tasks describes it. `origin` is
+  // absent for a submitted task in the default role, and `origin.framework` for any submitted task.
   const { origin, program, membership, info: task } = own ?? members.at(-1)!;
   const framework = {
     ...BUNDLED,
@@ -97,6 +99,7 @@ function formatCommand(command: AttemptRecord['info']['command']): string {
     text.length > SHOWN_CHARACTERS
       ? `${text.slice(0, SHOWN_CHARACTERS - 3).toWellFormed()}...`
       : text;
+  // A task with an image may leave the program to the image's entry point.
   if (value === undefined) return 'NO EXECUTABLE';
   return shell ? `sh -c '${cut(value)}'` : `[${cut(`${value}, ${argv.join(', ')}`)}]`;
 }

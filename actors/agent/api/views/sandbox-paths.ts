@@ -28,8 +28,11 @@ export function sandboxPaths(context: AgentContext): ReadonlyMap<string, Attempt
   const files = context.ports.files?.sandboxes;
   if (files === undefined) return paths;
   for (const executor of groupByExecutor(context.history.all())) {
+    // `own` is the attempt of a command task or a custom executor. A default executor has no
+    // process here, and each of its tasks has a sandbox, which Mesos shows below the executor's.
     const { own, tasks } = executor;
     for (const record of own ? [own] : tasks) {
+      // The task of a custom executor runs in that executor's sandbox, and has none of its own.
       if (record.membership?.isCustom) continue;
       const places = own
         ? ['']

@@ -41,11 +41,14 @@ export class CustomExecutors implements ExecutorService {
     instant: false,
     launch: ({ attemptId, membership }, started) =>
       void this.deps.clock.after(0, () => started({ executor: membership!.executor, attemptId })),
+    // A task is sent to its executor only after its start is checkpointed. So one whose start a
+    // restarted agent does not find in the journal has never run.
     find: () => undefined,
     watch: (attemptId, { executor }, ended) => {
       const { attempts, clock } = this.deps;
       const report = (status: Status) => ended({ kind: 'vanished' }, status);
       const program = this.instances.get(executor);
+      // The executor is missing if it has ended before this task was started or recovered.
       if (program !== undefined) program.add(attempts.get(attemptId)!, report);
       else
         clock.after(0, () =>

@@ -85,6 +85,7 @@ export class ExecutorInstance {
 
   /** Whether one of the executor's processes opened the connection. Cached per connection. */
   isPeerOf(connection: TcpEnds): boolean {
+    // A fast executor can call before we know its process. We must not cache that answer.
     if (this.attempt.started !== undefined && !this.connections.has(connection))
       this.connections.set(
         connection,
@@ -144,6 +145,7 @@ export class ExecutorInstance {
     if (attempt.lifecycle.matches('running')) delivery.send({ type: 'ADOPTED' });
     else
       this.deps.journal.whenSaved(() => {
+        // The task was killed, or the executor has exited, while the journal was being written.
         if (this.tasks.get(attempt.attemptId) !== task) return;
         delivery.send({ type: 'CHECKPOINTED' });
         this.deliver(task);
@@ -188,6 +190,7 @@ export class ExecutorInstance {
   /** Called periodically. Kills the executor if it exceeds its memory. */
   checkMemory(): void {
     const { allowed, memMiBMax: used = 0 } = this.attempt;
+    // `allowed` is unset until the executor has had a task, and no limit applies until then.
     if (allowed?.mem && used > allowed.mem)
       this.fail(
         'REASON_CONTAINER_LIMITATION_MEMORY',
@@ -207,6 +210,7 @@ export class ExecutorInstance {
     this.send({ type: 'ERROR', error: { message: 'the executor has subscribed again' } });
     this.stream?.end();
     const stream = open(() => {
+      // This is the end of a stream that a later subscription has replaced.
       if (this.stream !== stream) return;
       this.stream = undefined;
       this.lifecycle.trySend({ type: 'DISCONNECTED' });

@@ -88,6 +88,8 @@ export function toOrphanedTaskStatus(end: Status | undefined): Verdict {
   const terminated = 'REASON_EXECUTOR_TERMINATED';
   if (end === undefined || end.state === 'TASK_KILLED')
     return { state: 'TASK_LOST', reason: terminated, message: 'Its executor was shut down' };
+  // An executor that has exited with status 0 has no reason, and usually no message. Its remaining
+  // tasks fail all the same, because it has not reported their end.
   const { state, reason = terminated, message = 'Command exited with status 0' } = end;
   return {
     state: state === 'TASK_LOST' ? state : 'TASK_FAILED',

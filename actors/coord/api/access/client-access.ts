@@ -73,6 +73,7 @@ export class ClientAccess {
     done: OperationDone,
     start: (identities: readonly Identity[], done: OperationDone) => void,
   ): void {
+    // Only a new session takes room in the table. An attach moves one that is counted already.
     const release =
       body.kind === 'openSession' ? this.sessions.admit(holder, body.password) : undefined;
     try {

@@ -81,6 +81,7 @@ export class CoordSettings {
     clusterId: string,
     clientBytes: number,
   ): ZnodeOperation | undefined {
+    // A new cluster has no system znodes yet, so our record would have no parent.
     if (this.own === undefined || state.exists(treePaths.root) === undefined) return undefined;
     const { capacityBytes, limitBytes, requiresLogin } = this.own;
     const stored = readCoordRecord(state, this.member, clusterId);

@@ -195,6 +195,7 @@ export class NatsApi implements ClientApi {
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       this.log.debug('request rejected', { name, code: error.code, reason: error.message });
+      // There is no request yet if the payload could not be decoded.
       (request ?? this.pending.create(name, delivery, detectFormat(delivery.payload), nowMs)).fail(
         error,
       );
@@ -253,6 +254,7 @@ export class NatsApi implements ClientApi {
       return;
     }
     this.quorum.touch(id);
+    // A session that was opened without `eventsTo` gets no events, so its replies need no count.
     if (session.options.events !== undefined) request.events = () => session.eventNumber;
     const nowMs = this.ports.clock.monotonicMs();
     if (isWrite(name)) {

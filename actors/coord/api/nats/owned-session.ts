@@ -208,6 +208,7 @@ export class OwnedSession {
     while (!this.ended && this.waitingRead === undefined) {
       const task = this.queue[0];
       if (task === undefined) return;
+      // The request has reached its deadline while it waited in the queue.
       if (task.request.isAnswered) {
         this.queue.shift();
         this.handleSkipped(task, 'it timed out');
@@ -255,6 +256,7 @@ export class OwnedSession {
         this.advance();
       });
     } catch (error) {
+      // The quorum has refused to take the write, for example because too many are waiting.
       if (!(error instanceof MesozooError)) throw error;
       task.request.fail(error);
       this.handleSkipped(task, error.code);

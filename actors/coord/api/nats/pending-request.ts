@@ -64,6 +64,7 @@ export class PendingRequest {
   }
 
   answerData(data: Uint8Array, body: object): void {
+    // A ZooKeeper client can write more data than one NATS message holds.
     if (data.length > this.transport.maxPayloadBytes) {
       const reason = `the znode's ${data.length} bytes do not fit into a NATS message`;
       this.fail(
@@ -107,6 +108,7 @@ export class PendingRequest {
   }
 
   private settle(send: (reply: string, format: PayloadFormat) => void): void {
+    // The result of a write can arrive after the request has failed at its deadline.
     if (this.isAnswered) return;
     this.end();
     for (const { reply, format } of this.callers) send(reply, format);

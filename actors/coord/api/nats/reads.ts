@@ -51,6 +51,8 @@ export function prepareRead(
   { state, identities }: ReadContext,
   scheduler: WorkScheduler,
 ): boolean {
+  // A long read or write has locked the tree, or requests have used up their time in this turn (a
+  // batch of inputs). The caller tries again later.
   if (!scheduler.isAvailable) return false;
   scheduler.spend(costsUs.natsRequest);
   if (name !== 'children') return true;

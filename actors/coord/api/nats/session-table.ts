@@ -40,6 +40,7 @@ export class SessionTable {
 
   find(id: SessionId): OwnedSession | undefined {
     const session = this.owned.get(id);
+    // Only `drain` leaves an ended session in the table, while the coord shuts down.
     return session?.isEnded === true ? undefined : session;
   }
 
@@ -88,6 +89,7 @@ export class SessionTable {
     staysHere: boolean,
   ): void {
     const session = this.owned.get(id);
+    // Every coord applies the end of every session, also of those that other coords own.
     if (session === undefined || session.options.incarnation > incarnation) return;
     if (reason === 'moved') {
       // Whether the client must be told depends on who has attached, which only `add` learns.
@@ -132,6 +134,7 @@ export class SessionTable {
   }
 
   private publish({ options }: OwnedSession, event: SessionEvent): void {
+    // The client has opened its session without a subject for events (`eventsTo`).
     if (options.events === undefined) return;
     this.transport.publish(options.events.subject, encode(event, options.events.format));
   }

@@ -183,6 +183,8 @@ export class Gateway implements ClientApi {
 
   handleSessionEnd({ session, incarnation }: SessionEnd): void {
     const connection = this.sessions.get(session);
+    // Every coord applies the end of every session, also of those whose clients are connected to
+    // another coord or use NATS.
     if (connection === undefined || connection.incarnation > incarnation) return;
     this.forget(connection);
     // A connection that is closing its own session stays open for the reply.

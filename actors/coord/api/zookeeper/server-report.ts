@@ -170,6 +170,7 @@ function connectionReport(connection: ClientConnection, nowMs: number): Connecti
     received,
     sent,
     session:
+      // A connection has no session during its handshake, or if it only sends a four-letter word.
       session === ''
         ? undefined
         : {

@@ -73,6 +73,7 @@ export function compactKeepingTail(
 export function compactUpTo(log: LogView, upTo: Slot): void {
   for (let slot = log.compactedUpTo + 1; slot <= Math.min(upTo, log.lastSlot); slot++) {
     const entry = log.entries.get(slot as Slot);
+    // A member that installs a peer's snapshot may have missed some of the slots below it.
     if (entry === undefined) continue;
     adjustMemoryBytes(log, entry.value, -1);
     log.entries.delete(slot as Slot);

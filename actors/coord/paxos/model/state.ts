@@ -111,6 +111,7 @@ export interface PaxosState {
   admissionToken: number | undefined;
   admissionRequestedMs: number;
   // ── election ──
+  /** Undefined until a leader is heard, and again once it has timed out, left or been removed. */
   leader: MemberId | undefined;
   leaderBallot: Ballot;
   leaderContactMs: number;
@@ -127,6 +128,7 @@ export interface PaxosState {
   // ── catch-up ──
   /** The highest commit index received from each peer. */
   readonly peerCommitIndexes: Map<MemberId, Slot>;
+  /** The request for missed decided entries, while this member waits for the peer's reply. */
   fetching: { readonly from: MemberId; sentMs: number } | undefined;
   snapshotWantedMs: number;
   // ── output ──
@@ -171,6 +173,8 @@ export function recoveredState(options: PaxosOptions): PaxosState {
     promised,
     mayVote: recovered.mayVote,
     log,
+    // The tree has only the snapshot. The core advances from there over the entries marked as
+    // decided, and so outputs them again.
     decidedUpTo: recovered.snapshotSlot,
     configuration: recovered.configuration,
     configurationSlot: recovered.snapshotSlot,

@@ -88,6 +88,7 @@ export function advanceProposals(context: Context): void {
     if (slot <= state.decidedUpTo) leadership.inFlight.delete(slot);
   }
   dropReports(context, state.decidedUpTo);
+  // Slots were decided that we have not proposed: a late promise has reported them as decided.
   if (leadership.nextSlot <= state.decidedUpTo) {
     leadership.nextSlot = (state.decidedUpTo + 1) as Slot;
   }
@@ -102,6 +103,7 @@ function proposeRecovered(context: Context, leadership: Leadership): void {
     if (freeWindowSlots(context, leadership) <= 0) return;
     const slot = leadership.nextSlot;
     const known = state.log.entries.get(slot);
+    // We know this slot's decision, for example from a promise, although a slot below it is open.
     if (known?.decided) {
       leadership.nextSlot = (slot + 1) as Slot;
       if (known.value.kind === 'configuration') leadership.barrier = slot;
@@ -201,6 +203,8 @@ export function onAccepted(context: Context, message: Accepted): void {
  */
 function decideVoted(context: Context, leadership: Leadership, ballot: Ballot): void {
   const { state, me } = context;
+  // A decided configuration ends our leadership if it removes us, or if we lack promises from a
+  // majority of its members.
   while (state.leadership === leadership) {
     const slot = (state.decidedUpTo + 1) as Slot;
     const proposal = leadership.inFlight.get(slot);

@@ -112,6 +112,7 @@ export function checkAdmission(context: Context): void {
  */
 export function checkRetirement({ state, me, lifecycle }: Context): void {
   const { configuration } = state;
+  // A new disk knows no members until it has fetched a configuration, which is no removal.
   if (configuration.members.length === 0 || isMember(configuration, me)) return;
   state.mayVote = false;
   if (lifecycle.role() !== 'observing') lifecycle.send({ type: 'RETIRED' });

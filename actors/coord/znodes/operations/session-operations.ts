@@ -114,6 +114,7 @@ function attachMember(
 ): SessionOutcome {
   if (!isMember(owner)) return reject('the session owner is not a valid member id');
   const existing = sessions.find(id);
+  // A member's session never ends, so it exists already when the member has restarted.
   if (existing !== undefined) {
     if (!existing.isMemberSession || existing.owner !== owner)
       return reject('another session with this id already exists');

@@ -107,6 +107,7 @@ function put<Key, Value>(map: SegmentedMap<Key, Set<Value>>, key: Key, value: Va
 
 function drop<Key, Value>(map: SegmentedMap<Key, Set<Value>>, key: Key, value: Value): void {
   const values = map.get(key);
+  // A sweep finds a path gone if `removePath` has deleted it since the session's pairs ended.
   if (values === undefined) return;
   values.delete(value);
   if (values.size === 0) map.delete(key);

@@ -192,6 +192,7 @@ function readBody(reader: ByteReader, kind: number): SnapshotRecord {
 function readHead(reader: ByteReader): SnapshotHead {
   const format = reader.u8();
   assertFormat('znodeTree', format, "the snapshot's znode tree");
+  // A snapshot from before the cluster version 1.2 has no ballot, and no upgrade rewrites it.
   const ballot = format === formatVersions.znodeTree ? (reader.varuint() as Ballot) : NO_BALLOT;
   const slot = reader.varuint() as Slot;
   const zxid = reader.varuint() as Zxid;
@@ -214,6 +215,7 @@ function readHead(reader: ByteReader): SnapshotHead {
 
 function readAddress(reader: ByteReader): Pick<QuorumMember, 'address'> {
   const address = reader.string();
+  // A member has no address until it has announced one, and the leader has proposed that.
   return address === '' ? {} : { address };
 }
 

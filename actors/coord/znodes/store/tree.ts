@@ -55,6 +55,7 @@ export class Tree {
   byteLength = 0;
   readonly usage = new TreeUsage();
   totalEphemeralCount = 0;
+  /** The running snapshot, if there is one. */
   observer: TreeObserver | undefined;
   /** Snapshot generation for new nodes, so that a running snapshot skips them. */
   snapshot = 0;
@@ -215,7 +216,10 @@ export class Tree {
     this.usage.add(acl, sign * (measureNode(path, owner !== '') + dataLength + acl.byteLength));
   }
 
-  /** Sets fields to the values that another server has computed. It cannot be rolled back. */
+  /**
+   * Sets fields to the values that a ZooKeeper server has computed, while its data are imported. It
+   * cannot be rolled back.
+   */
   overwrite(node: Znode, fields: Partial<Pick<NodeRecord, MutableField>>): void {
     this.beforeChange(node);
     if (fields.acl !== undefined) this.putAcl(node, fields.acl);

@@ -125,6 +125,8 @@ export function explainShortage(deps: Deps, proposal: ProposedVersion): string |
 function checkOverlap(deps: Deps, proposal: ProposedVersion, usesCanaries: boolean): void {
   const { name } = proposal.definition.settings;
   const { update, mayStopFirst } = resolveAuto(proposal.definition);
+  // If the file does not set `maxUnavailable`, an old instance may stop to make room for its
+  // successor. No old instance stops for a canary.
   if (mayStopFirst && !usesCanaries) return;
   const indexes = listIndexes(deps, proposal);
   const ready = listInstances(deps.store.get(name)).filter(isReady);
@@ -188,6 +190,7 @@ function listDemands(
 ) {
   const service = deps.store.services.get(proposed.settings.name);
   const definition = { ...proposed, taskHash: '' };
+  // Only the indexes of a `per-agent` service belong to particular agents.
   const { assigned = [] } =
     count === PER_AGENT ? assignAgentIndexes(deps, proposed, service, owner) : {};
   const agents = new Map(assigned.map(([agentId, index]) => [index, agentId]));

@@ -99,6 +99,7 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
     settings,
     pins: deps.store.config.pin(settings.config),
     restartedBy: current?.restartedBy,
+    // A service that ran an image before release 1.3 may be running on Podman, and may stay there.
     ...(spec.image && (!current?.request.image || current.avoidsPodman) && { avoidsPodman: true }),
     ...(spec.image && !spec.healthCheck && !spec.readinessCheck && { writesNoCheck: true }),
   };

@@ -167,6 +167,8 @@ function explainNoGroupAgent(deps: Deps, proposal: Change): string | undefined {
   const fixedId = networks && findFixedAgent(deps, definition);
   const withRoom = allowed.filter(createRoomCheck(deps, group));
   if (withRoom.length === 0) return `${subject}, but ${NO_GROUP_ROOM}`;
+  // `fixedId` is set only if the application's networks are on an agent that it cannot leave now,
+  // for example because its instances run there.
   if (withRoom.some(({ agentId }) => agentId === (fixedId ?? agentId))) return undefined;
   return `${subject}, but ${fixedId}, which has its networks, cannot run all its instances: request less, or change the constraints`;
 }

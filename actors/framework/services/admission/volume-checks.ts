@@ -63,7 +63,7 @@ export function checkVolumeAgents(deps: Deps, proposal: Proposal): void {
     );
     deps.checkVolumes(volumes, owner);
     const agent = agents.get(findVolumeAgent(volumes)!);
-    // Nothing is known about an agent that is away.
+    // None of the index's volumes exists yet, or their agent is away, and nothing is known of it.
     if (agent === undefined) continue;
     const { agentId, total } = agent;
     const bound = `instance ${index} must run on ${agentId}, which has the volume ${volumes[0]!.name}`;
@@ -99,6 +99,7 @@ export function checkVolumesKept(deps: Deps, proposal: Proposal): void {
       index,
     )) {
       if (readOnly) continue;
+      // The volume was never created, or was deleted, so there are no data to leave behind.
       if (existing === undefined && !deps.serviceHost.volumes.explainLoss(name, owner)) continue;
       // A volume that the owner has prepared may take the place of another.
       if (next.some((one) => one.name === name || (one.path === path && one.existing))) continue;

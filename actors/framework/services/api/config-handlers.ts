@@ -56,6 +56,7 @@ function setValue(
   const { key, ifVersion, idempotencyKey } = change;
   const versions = store.config.listVersions(key);
   const repeated = idempotencyKey && versions.find((one) => one.idempotencyKey === idempotencyKey);
+  // The client has sent the request again, for example because a failover lost our reply.
   if (repeated) return toReply(deps, repeated, true);
   admitChange(deps, change, caller);
   const [current] = versions;

@@ -225,6 +225,7 @@ function scale(deps: HandlerDeps, service: Service, count: InstanceCount, caller
     if (isChanged) service.volatile.progress = undefined;
     deps.store.saveService(service);
   } else if (isChanged || chart.value !== 'succeeded') {
+    // The last deployment has ended. Unless it has succeeded, even the same count starts another.
     const request = { cause: 'scale', author: caller.name, count } as const;
     deps.deployments.start(service, getLatestDefinition(deps, service), request);
   }
@@ -247,6 +248,7 @@ function deployOnce(
   const service = getManaged(deps, name, caller);
   const key = request.idempotencyKey;
   const earlier = key && service.deployments.find(({ idempotencyKey }) => idempotencyKey === key);
+  // The client has sent the request again, for example because a failover lost our reply.
   if (earlier) return toReply(deps, service, true, caller, earlier);
   const definition = getDefinition(service);
   const { queue } = definition.request;
@@ -311,6 +313,7 @@ function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>
     : (findWait(deps, task, ['network', 'link'])?.explain() ?? provideCommandVolumes(deps, task));
   if (obstacle !== undefined)
     throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);
+  // If the service's texts may have placeholders, we escape the words, so that they stay literal.
   const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;
   // The request cannot ask for a time, so it gets the longest and not the default.
   const timeoutSeconds = deps.getTimeLimits(version.request.queue).longest?.seconds;
@@ -366,6 +369,7 @@ function toReply(
 ): ServiceChangeReply {
   const { name, owner, count } = service;
   // Agents may still join, so a service that replaces no instance is accepted, and waits.
+  // A new leader gives no warning until it is settled: its agents are still registering.
   const warning =
     deployment.chart.isActive && deps.serviceHost.isSettled()
       ? explainShortage(deps, { definition: getTargetVersion(service), owner, count })

@@ -108,6 +108,7 @@ function listUnready(placed: readonly Instance[], listed: readonly Instance[]): 
 /** An index with a volume keeps its name between its tasks, because it returns to the same ports. */
 function listAbsent(service: Service, placed: readonly Instance[]): Endpoint[] {
   const { name, stableLocations, volatile } = service;
+  // Only a service with volumes has these, once one of its instances has had ports.
   if (stableLocations === undefined) return [];
   const absent = new Set(volatile.indexes).difference(new Set(placed.map(({ index }) => index)));
   const version = getTargetVersion(service).number;
@@ -135,6 +136,7 @@ function buildListeners(service: Service, versions: readonly Version[]): Listene
     .map((port) => {
       const indexes = versions.flatMap(({ number, settings }) => {
         const same = findSamePort(port, settings);
+        // An update may add or remove a port, so a version that still runs may not have this one.
         return same ? [[number, same.index] as const] : [];
       });
       const listener = { port: port.listen, protocol: port.protocol };

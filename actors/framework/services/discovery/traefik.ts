@@ -61,6 +61,8 @@ export function renderTraefik(entry: CatalogEntry, router: TraefikRoute, tree: K
   const urls = new Map<string | undefined, string>();
   for (const { id, version, address, ports } of endpoints) {
     const { scheme = 'http', portIndex } = router.servers?.[version] ?? { portIndex: 0 };
+    // During an update, a version may lack the port that the router uses. Its instances then get no
+    // slot.
     const port = ports[portIndex ?? -1];
     if (port !== undefined) urls.set(id, `${scheme}://${formatHostPort(address, port)}`);
   }

@@ -160,6 +160,9 @@ export class TreeMirror {
     const { changes, foreign, toTakeOver } = diffGroup(this.layout, tree, group, desired);
     const waitMs =
       this.writtenAtMs + (this.layout.deleteDelayMs ?? 0) - this.deps.clock.monotonicMs();
+    // A client may have created a znode at one of our paths, which we then take over. A deletion
+    // waits only in Traefik's layout, because Traefik drops all routes if a znode vanishes while it
+    // reads the last change.
     if (toTakeOver.length > 0) this.takeOver(group, toTakeOver);
     else if (changes.at(-1)?.op === 'delete' && waitMs > 0) this.schedule(Math.ceil(waitMs));
     else if (changes.length > 0) this.write(tree, group, changes, guards);
@@ -180,6 +183,7 @@ export class TreeMirror {
    */
   private findForeignEntry(tree: KnownTree, group: string): string | undefined {
     const { root, takesOver, isShared } = this.layout;
+    // This layout, that of `/config`, takes over no znodes of clients.
     if (takesOver === undefined) return undefined;
     const paths = isShared
       ? [...(tree.get(`${root}/${group}`)?.children ?? [])]
@@ -201,6 +205,8 @@ export class TreeMirror {
     const { root, isShared, triggerPath } = this.layout;
     const batch = takeBatch(changes);
     const trigger: Change[] = [];
+    // Traefik watches only the root's children. So the group's last multi creates and deletes one,
+    // which makes Traefik read the tree again.
     if (triggerPath !== undefined && batch.length === changes.length)
       trigger.push(
         { op: 'create', path: triggerPath, data: '' },
@@ -227,6 +233,7 @@ export class TreeMirror {
   }
 
   private onWriteFailed(group: string, { code, message }: MesozooError): void {
+    // Our own client is overloaded or has lost its session, which says nothing about the group.
     const isTransient = code === 'TOO_MANY_REQUESTS' || code === 'SESSION_EXPIRED';
     const failures = (this.failures.get(group) ?? 0) + (isTransient ? 0 : 1);
     this.failures.set(group, failures);

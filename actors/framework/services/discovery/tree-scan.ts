@@ -71,6 +71,8 @@ export function scanTree(
     inFlight += 1;
     client.request(name, request, (result) => {
       inFlight -= 1;
+      // A znode that we may not read is a client's. One that is missing does not exist yet, or was
+      // deleted since its parent was listed.
       if (result.ok) handler(result.value);
       else if (result.error.code === 'NO_AUTH') addForeign(request.path!);
       else if (result.error.code !== 'NO_NODE') error = result.error;

@@ -38,6 +38,7 @@ const TRIES_MAX = 5;
 
 export function passesChecks({ state, attempt }: InstanceTask, version: Version): boolean {
   if (state !== 'TASK_RUNNING' || attempt === undefined) return false;
+  // `healthy` and `ready` are absent without such a check, and until its first result has counted.
   const {
     healthy = true,
     ready = getReadinessCheck(version) === undefined,
@@ -91,6 +92,7 @@ export function isInStartPeriod(service: Service, instance: Instance, nowMs: num
 /** Whether the deployment in progress brings a task that differs from that of the last good version. */
 export function isNewVersion(service: Service): boolean {
   const { chart, cause, version } = getDeployment(service);
+  // No version has the number 0, so a service that has no good version yet finds none.
   const stable = service.volatile.versions.get(service.stableVersion ?? 0);
   const isChange = cause === 'apply' || cause === 'config';
   return chart.isActive && isChange && getVersion(service, version).taskHash !== stable?.taskHash;

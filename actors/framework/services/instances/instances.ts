@@ -132,6 +132,7 @@ export class InstanceController {
 
   /** The address is stored, because a new leader learns it only when the agent registers again. */
   private recordLocation(instance: Instance, { attempt }: InstanceTask): void {
+    // A task has no attempt while it is queued.
     if (attempt === undefined) return;
     const { agentId, resources } = attempt;
     const address = this.deps.serviceHost.getAgent(agentId)?.address;
@@ -139,6 +140,8 @@ export class InstanceController {
       .flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at))
       .slice(0, SERVICE_PORTS_MAX);
     const known = instance.location;
+    // `address` is undefined until the agent has registered with this leader, and after it has
+    // left. We then keep a stored location only if it still has this agent and these ports.
     if (known?.agentId === agentId && `${known.ports}` === `${ports}`) {
       if (address === undefined || address === known.address) return;
     } else if (known === undefined && address === undefined) return;
@@ -176,6 +179,8 @@ export class InstanceController {
   private onTaskEnded(service: Service, instance: Instance, task: InstanceTask | undefined): void {
     const { store, ports } = this.deps;
     recordUnconfirmedEnd(this.deps, service, instance, task);
+    // A task that has ended in the queue has no attempt, and does not count as the index's last
+    // end.
     if (task?.attempt !== undefined)
       store.ends.put(service, describeEnd(instance, task, ports.clock.wallMs()));
     // We have withdrawn this task from the queue ourselves. `submit` counts a restart if the
@@ -186,6 +191,7 @@ export class InstanceController {
     const { restart } = version.settings;
     if (task === undefined || isRetired(instance) || !hasEndedByItself(task))
       store.sendToInstance(instance, 'TASK_ENDED');
+    // `restart` is undefined for the policy `always`, under which even a clean exit is a crash.
     else if (task.state === 'TASK_FINISHED' && restart !== undefined)
       store.sendToInstance(instance, 'COMPLETED');
     else {

@@ -194,7 +194,10 @@ export interface Service {
   deployments: Deployment[];
   lastVersion: number;
   lastInstance: number;
-  /** The last version that was deployed successfully, and the one before it. */
+  /**
+   * The last version that was deployed successfully, and the one before it. They are absent until
+   * the first and the second version have succeeded; see also `hasWorked`.
+   */
   stableVersion?: number;
   previousVersion?: number;
   /**

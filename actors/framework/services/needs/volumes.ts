@@ -34,6 +34,7 @@ export interface InstanceVolume {
   readonly application: string | undefined;
   /** As in the service's file, or else UNLIMITED_SIZE. */
   readonly sizeMiB: number;
+  /** Undefined until the volume is created, and after it was deleted or lost. */
   readonly existing: ReturnType<ServiceVolumes['find']>;
 }
 

@@ -203,7 +203,9 @@ function mayChoose(
   binding: AgentBinding | undefined,
 ): boolean {
   const { serviceHost } = deps;
+  // The agents are still registering with this new leader, so we would choose among too few.
   if (!serviceHost.isSettled()) return false;
+  // No agent has been chosen yet: the application is new, or has only now got networks.
   if (binding === undefined) return true;
   const { agentId } = binding;
   const hasStartedTask = (one: Service) =>

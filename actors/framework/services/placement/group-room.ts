@@ -61,6 +61,7 @@ export function createRoomCheck(
   const names = new Set(group.map(({ definition }) => definition.settings.name));
   const others = [...deps.store.services.values()].filter(({ name }) => !names.has(name));
   const bound = Map.groupBy(others, ({ binding }) => binding?.agentId);
+  // Only a service with networks has a binding to an agent. The others count where they run now.
   const attempts = (bound.get(undefined) ?? [])
     .flatMap((one) => listLiveTasks(deps, one))
     .flatMap(({ attempt }) => attempt ?? []);

@@ -35,6 +35,7 @@ export function assignAgentIndexes(
 ): AgentIndexes {
   const { serviceHost } = deps;
   const { constraints } = definition.request;
+  // There is no service yet while the first file for it is being checked.
   const instances = service === undefined ? [] : listInstances(service);
   const task = { owner, definition };
   const wanted = collectAllowedIds(deps, task, BINDING_RULES);
@@ -55,6 +56,8 @@ export function assignAgentIndexes(
     const own = getVersion(service!, version);
     const isContainer = own.request.image !== undefined;
     if (isContainer && location && allowed.has(location.agentId)) wanted.add(location.agentId);
+    // Between two tasks, an instance has no location, but may still keep resources on its agent. An
+    // agent that is away or unhealthy is not among the allowed ones, but may recover.
     const { agentId } = location ?? kept?.[0] ?? {};
     const state = agentId && serviceHost.getAgent(agentId)?.state;
     if (state === 'away' || state === 'unhealthy') wanted.add(agentId!);

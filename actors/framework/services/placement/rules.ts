@@ -23,7 +23,7 @@ export interface NextTask {
   readonly definition: Definition;
   /** That of an instance. A one-off command has none, and gets only the shared volumes. */
   readonly index?: number;
-  /** The agent to which the index belongs. */
+  /** The agent to which the index belongs. Only a `per-agent` service has one. */
   readonly agentId?: string | undefined;
 }
 
@@ -90,6 +90,7 @@ function* listConstraints(
     const because = `it runs images only as tasks, since ${PODMAN_GAPS}`;
     yield ['podman', { attribute: ENGINE_SERVICES_ATTRIBUTE, not: 'no', because }];
   }
+  // Only an image from no registry has holders: the agents that have it. Others cannot pull it.
   const holders = getImageHolders(definition);
   if (holders !== undefined) {
     const because = `it does not have this version's local image ${request.image}`;
@@ -99,6 +100,7 @@ function* listConstraints(
     const because = 'its proxy listens only on loopback, which the container cannot reach';
     yield ['proxy', { attribute: PROXY_ATTRIBUTE, equals: 'yes', because }];
   }
+  // Only an application with private networks is bound to an agent, once that has been chosen.
   const boundTo = findBoundAgent(store, definition);
   if (boundTo !== undefined) {
     const because = `the application ${settings.application} has its networks on ${boundTo}`;

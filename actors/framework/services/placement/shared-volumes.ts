@@ -28,6 +28,7 @@ export function findUnsuitableAgents(deps: Deps, task: NextTask): ReadonlyMap<st
     for (const { agentId } of agents) if (!eligible.has(agentId)) reasons.set(agentId, reason);
   }
   const left = listEligibleAgents(deps, task).filter((one) => !reasons.has(one.agentId));
+  // There is no choice left to narrow by room.
   if (left.length <= 1) return reasons;
   const withRoom = new Set(left.filter(createRoomCheck(deps, group)));
   // If no agent has room for all instances at once, some of them can still run.

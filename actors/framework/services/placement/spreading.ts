@@ -38,6 +38,7 @@ export function haveAgentsRegistered({ serviceHost }: Deps, service: Service): b
   if (serviceHost.servingForMs() > AGENTS_REGISTER_MS) return true;
   // While some instances run, this is a failover, and a missing agent has probably failed too.
   if (listInstances(service).some(({ location }) => location) || !maySpread(service)) return true;
+  // A service that has never been healthy knows no agents, and so waits for none.
   return (service.knownAgents ?? []).every(
     (agentId) => (serviceHost.getAgent(agentId)?.state ?? 'away') !== 'away',
   );
@@ -77,6 +78,7 @@ export class RoomSearch {
     const { places } = deps.serviceHost;
     const id = getPlaceId(service, instance);
     const version = getVersion(service, instance.version);
+    // Undefined if the place has no room yet, as for a new index or on a full cluster.
     const before = places.getKept(id)?.agentId;
     const mayWait = maySpread(service);
     if (before === undefined) instance.volatile.crowdedSinceMs = undefined;

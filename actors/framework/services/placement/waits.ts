@@ -137,6 +137,8 @@ function findImageWait(deps: Deps, task: NextTask) {
   if (definition.request.image === undefined) return undefined;
   if (!deps.serviceHost.isImageAllowed(owner)) return { explain: () => formatImageDenial(owner) };
   const holders = getImageHolders(definition);
+  // Only an image from no registry has holders: the agents that have it. Any agent can pull
+  // another.
   if (holders === undefined) return undefined;
   const allowed = collectAllowedIds(deps, task, ['image']);
   if (allowed.size === 0 || holders.some((agentId) => allowed.has(agentId))) return undefined;

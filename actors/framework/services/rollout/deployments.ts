@@ -121,6 +121,8 @@ export class DeploymentController {
       return;
     }
     const found = resolveImage(this.deps, service, target);
+    // Without `check`, a deployment waits for the image. With it, an unchanged file was applied,
+    // and a deployment starts only if the tag now names another image.
     const check = awaitsImage(service) ? undefined : service.imageCheck;
     if ('waitingFor' in found) {
       service.volatile.wait = { kind: 'image', explain: found.waitingFor };
@@ -339,6 +341,7 @@ export class DeploymentController {
     const { volatile } = service;
     // The deadline restarts whenever more instances are updated than ever before. Comparing with
     // the highest count keeps an instance that crashes and recovers from restarting it each time.
+    // `progress` is unset in a new state, at a new leader, and while the deadline is paused.
     const best = volatile.progress?.updated ?? -1;
     const updated = Math.max(best, countUpdated(service));
     const isShuttingDown = (one: Instance) =>

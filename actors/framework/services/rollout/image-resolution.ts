@@ -33,6 +33,8 @@ export function resolveImage(deps: Deps, service: Service, version: Version): Re
   const image = keepIdentity(version.image, found.image);
   if (!fitsRecord(deps, { ...version, image }))
     return { error: 'the service is too large to store with its image: send fewer files' };
+  // An image without a digest is from no registry. No agent can pull it, so we find out which
+  // agents have it.
   if (image.digest !== undefined) return { image };
   return findHolders(deps, service, { ...version, image }, agentIds);
 }
@@ -73,6 +75,7 @@ function pull(
   const errors: string[] = [];
   for (const agentId of agentIds.toSorted((a, b) => Number(used.has(b)) - Number(used.has(a)))) {
     const { result, isSilent } = fetchImage(deps, service, agentId, request);
+    // An agent replies repeatedly while it pulls. This one has stopped, so we try the next.
     if (isSilent) continue;
     if (result === undefined) return { waitingFor: () => `${agentId} pulls the image ${name}` };
     if (result.image) return { image: { ...result.image, foundOn: agentId } };

@@ -167,6 +167,7 @@ export class PlacePlan {
     if (!mayStopFirst || (value !== 'rolling' && value !== 'rollingBack')) return false;
     if (volatile.roomWarning === STOPS_FIRST_FOR_BATCH) return true;
     const nowMs = this.deps.ports.clock.monotonicMs();
+    // `progress` is unset when the deadline has just been restarted.
     const waitedMs = nowMs - (volatile.progress?.atMs ?? nowMs);
     return waitedMs >= (update.deadlineSeconds * 1000) / 2;
   }
@@ -302,6 +303,8 @@ export class PlacePlan {
     if (chart.isActive) return !serviceHost.isSettled() && !this.hasAgent(instance);
     if (hasEnded(instance)) return false;
     if (volatile.wait === undefined || hasVersionWait(instance)) return true;
+    // The instance waits for something other than room. It still asks for room meanwhile, unless
+    // one of its volumes is lost.
     const isLost = listVolumes(withImageVolumes(getVersion(service, version)), index)?.some(
       ({ name }) => serviceHost.volumes.explainLoss(name, service.owner),
     );
@@ -319,6 +322,7 @@ export class PlacePlan {
     return [...names].some((name) => {
       const dependency = store.services.get(name);
       if (dependency && isBlocking(findCommandObstacle(this.deps, dependency))) return true;
+      // A dependency may not have been applied yet, or may have been removed.
       if (dependency === undefined) return false;
       // Its instances that have an agent may not get ready without the others.
       const missing = listInstances(dependency).filter(

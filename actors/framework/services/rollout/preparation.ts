@@ -87,6 +87,7 @@ export function advancePreparation(deps: Deps, service: Service): boolean {
     return false;
   }
   const version = getTargetVersion(service);
+  // A command has been submitted: our own, or that of a superseded deployment, which ends first.
   if (service.beforeDeploy !== undefined) return explainCommand(deps, service);
   const task = { owner: service.owner, definition: version };
   const wait = findWait(deps, task) ?? provideVolumesOrWait(deps, task);
@@ -98,6 +99,8 @@ export function advancePreparation(deps: Deps, service: Service): boolean {
 }
 
 function provideVolumesOrWait(deps: Deps, task: NextTask): Wait | undefined {
+  // A new leader is settled once its agents have had time to register. Until then it would choose a
+  // volume's agent among too few.
   const reason = deps.serviceHost.isSettled() && provideCommandVolumes(deps, task);
   return reason ? { kind: 'volume', explain: () => reason } : undefined;
 }
@@ -254,6 +257,8 @@ function observeCommand(deps: Deps, service: Service): void {
   const isWanted = isPreparing(service) && getDeployment(service).number === run.deployment;
   if (task !== undefined && !isFinal(task.state)) {
     const isQueued = task.state === 'TASK_QUEUED';
+    // The command has not started, and its deployment has ended, or something that it needs, such
+    // as a dependency, is gone. In the second case it is submitted again later.
     if (isQueued && (!isWanted || findWait(deps, toProposal(service), VERSION_CONDITIONS))) {
       run.isWithdrawn = true;
       store.saveService(service);

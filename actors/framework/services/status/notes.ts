@@ -46,6 +46,7 @@ export function listNotes(deps: Deps, service: Service, version: Version): strin
 
 function listImageSourceNotes({ image, request, isUnresolved }: Version): string[] {
   if (request.image === undefined || isUnresolved) return [];
+  // A version from before release 1.2 has stored only its tag, and not the image that it named.
   if (image === undefined)
     return [`each start looks up ${request.image} again, until you apply the file once more`];
   if (image.digest !== undefined) return [];
@@ -93,6 +94,7 @@ function listDeclarationNotes(version: Version, service: Service, deps: Deps) {
       ({ target }) =>
         `${target} is mounted from the sandbox, so what is written there is lost at each restart: use a volume, or set readOnly`,
     );
+  // Only a version from before release 1.2 has an image, but no `containerUser`.
   if (version.request.image !== undefined && version.containerUser === undefined)
     notes.push(
       "the image's USER is ignored, and a VOLUME without a mount loses its data at each restart: apply the file again, with runAs: image",

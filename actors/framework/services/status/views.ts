@@ -151,6 +151,7 @@ export function toImageCheck(service: Service): ServiceStatus['imageCheck'] {
 }
 
 function toImageView({ image, request, isUnresolved }: Version): ImageView | undefined {
+  // No agent has said yet which image the tag names now, so `image` may be an earlier version's.
   if (isUnresolved) return undefined;
   return image && { name: request.image!, reference: getImageReference(image) };
 }
@@ -185,6 +186,7 @@ function sumUsage(
 ): ServiceStatus['usage'] {
   const samples = instances.flatMap(({ location, taskId }) => {
     const attempt = location && tasks.get(taskId!)?.attempt;
+    // An attempt has no usage before its first sample, and while its agent is unreachable.
     return (attempt && serviceHost.getUsage(attempt.agentId, attempt.attemptId)) ?? [];
   });
   const sum = (kind: 'allocated' | 'used') => ({

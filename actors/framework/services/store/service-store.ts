@@ -69,6 +69,7 @@ export class ServiceStore {
     treePaths.serviceInstances,
     toStored,
   );
+  /** Undefined until recovery has ended, and always if the process has no statechart inspector. */
   private inspected: ReturnType<typeof inspectServices> | undefined;
 
   constructor(deps: ServiceDeps) {
@@ -125,6 +126,8 @@ export class ServiceStore {
     const deferred: DeferredPut[] = [];
     for (const group of all.flatMap((records) => records.takePuts(acl))) {
       const instance = this.withEndedTask.get(group[0]!.path);
+      // The record of an instance whose task has ended must be written after that end. Otherwise a
+      // failover in between could leave a live task that no instance names.
       if (instance === undefined) puts.push(group);
       else deferred.push({ taskId: instance.taskId, group });
     }
@@ -376,6 +379,7 @@ function getRecordName({ settings, number }: Version): string {
 }
 
 function fromStoredVersion({ format, ...stored }: NumericVersion & { format?: number }): Version {
+  // Releases 1.0 and 1.1 wrote records without `format`, and no upgrade rewrites them.
   const version = format === VERSION_FORMAT ? stored : fromNumericVersion(stored);
   // Each release hashes in its own way.
   return { ...version, taskHash: hashTask(version) };

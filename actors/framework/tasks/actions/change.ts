@@ -107,6 +107,7 @@ function validate(
 ): void {
   const { id, chart, array, request } = task;
   if (chart.isFinal) throw new MesozooError('TASK_ENDED', `task ${id} has ended as ${chart.state}`);
+  // A sender is the task that the cluster itself submits to deliver a notification.
   if (isSender(request)) throw createFixedSenderError(request);
   validateChanges(id, request, changes);
   const next = applyChanges(request, changes);
@@ -161,6 +162,7 @@ function applyTimeLimits(deps: ChangeDeps, task: Task, changes: TaskChanges): Ta
     const { queue = request.queue, timeoutSeconds: written = request.timeoutSeconds } = changes;
     if (chart.isActive && queue === request.queue && !raisesLimit(request, changes)) continue;
     const timeLimits = deps.getTimeLimits(queue);
+    // `null` removes the task's limit. `undefined` means that it has none, and is given none.
     requireWithinLongest(timeLimits, written === null ? Infinity : written, 'timeoutSeconds');
     if (written === undefined) defaultSeconds = timeLimits.defaultSeconds;
   }

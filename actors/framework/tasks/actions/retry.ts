@@ -111,6 +111,7 @@ export function* retryBulk(
     const targets: RetryTarget[] = [];
     for (const [at, { id }] of found.entries()) {
       const task = taskStore.find(id as TaskId);
+      // The selection spans several turns, so a task may have left the history since it matched.
       if (task && isRetryCandidate(taskStore, task, request)) targets.push({ task, count: 1 });
       if (at % READS_PER_STEP === READS_PER_STEP - 1) yield;
     }
@@ -366,6 +367,7 @@ function remapDependencies(
     dependsOn: [...task.request.dependsOn, ...inherited],
   }).flatMap(({ on, dependency }) => {
     const needed = listNeededElements(dependency, array);
+    // The dependency applies only to certain elements, and none of those is retried.
     if (needed === '') return [];
     const condition = new Condition(on, { ...dependency, elements: needed });
     if (dependency.when !== 'finished' || condition.evaluate() !== 'never') return dependency;

@@ -92,6 +92,7 @@ export class TaskIo {
       const untilMs = this.clock.monotonicMs() + leaseMs;
       this.leases.set(task, leases.set(`${rank} ${follower}`, { rank, follower, untilMs }));
     }
+    // The task waits for its first attempt or its next one, or has ended without any.
     if (task.attempt === undefined || (!isActive && !isFinal)) {
       if (isFinal) throw createNoOutputError(task);
       sendReply();
@@ -150,6 +151,8 @@ export class TaskIo {
     for (const { rank, follower, untilMs } of this.leases.get(task)?.values() ?? []) {
       if (untilMs <= this.clock.monotonicMs()) continue;
       const request = buildFollowRequest(task, rank, follower);
+      // Nobody waits for this reply. If the request fails, the client's next renewal of its lease
+      // follows the attempt.
       this.relay.follow(locateRank(task.attempt!, rank), request, ignore, ignore);
     }
   }

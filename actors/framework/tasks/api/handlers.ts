@@ -65,6 +65,7 @@ export function createTaskHandlers(
   const submit = (entrance: Entrance, submission: Submission, caller: Caller) => {
     const { owner, request } = submission;
     const archived = health.findKeyRecord(request.idempotencyKey, owner);
+    // The submission repeats one whose task has ended and moved to the history.
     if (archived !== undefined) {
       validateRepeat(archived, submission);
       return { taskId: archived.id, state: archived.state };

@@ -13,6 +13,7 @@ import type { TaskStore } from '../store/task-store.ts';
 import { buildSenderRequest } from './sender.ts';
 import { toSummary } from './summary.ts';
 
+/** A sender that an agent's shutdown has killed is replaced, up to this many senders in all. */
 const SENDERS_MAX = 10;
 
 export class NotificationController {
@@ -60,10 +61,12 @@ export class NotificationController {
   private submitUntilRefused(submissions: Map<TaskId, Submission>): void {
     for (const [id, submission] of submissions) {
       try {
+        // The sender exists already if the previous leader has submitted it.
         const { chart } = this.taskStore.get(id) ?? this.submit(submission);
         if (chart.isFinal) this.settle(id, chart);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
+        // The owner is at a limit, such as that of live senders. We try again in the next turn.
         if (error.code === 'TOO_MANY_REQUESTS') return;
         this.settle(id, undefined);
       }
@@ -91,6 +94,7 @@ export class NotificationController {
   /** `end` is the final state of the sender task, or undefined if its submission was rejected. */
   private settle(taskId: TaskId, end: Task['chart'] | undefined): void {
     const task = this.pending.get(taskId);
+    // Most tasks that end are not senders.
     if (task === undefined) return;
     this.pending.delete(taskId);
     // After a failover, a sender that exists may be listed behind one that has to wait.
@@ -100,6 +104,7 @@ export class NotificationController {
     // The sender was killed by an agent shutdown, not by a user.
     const wasInterrupted = end?.state === 'TASK_KILLED' && !end.context.killRequested;
     const state = end?.state === 'TASK_FINISHED' ? 'delivered' : 'failed';
+    // The notified task is no longer final if it was requeued while its sender ran.
     if (wasInterrupted && task.chart.isFinal && senders < SENDERS_MAX)
       this.scheduleSender(task, senders + 1);
     else task.notification = { state, taskId, senders };

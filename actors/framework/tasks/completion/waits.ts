@@ -107,6 +107,8 @@ export class WaitRegistry {
     for (const id of this.uncreated) {
       const [wait] = this.byTask.get(id) ?? [];
       const summary = wait && this.getSummary(id, wait.caller);
+      // We stop polling if nobody waits for the element any more, or if it has been launched,
+      // because its end then reaches `onTaskEnded`.
       if (summary === undefined || summary.attempts > 0) this.uncreated.delete(id);
       else if (isFinal(summary.state)) this.notify(id, (caller) => this.getSummary(id, caller)!);
     }

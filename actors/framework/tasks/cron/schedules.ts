@@ -210,6 +210,7 @@ export class CronScheduler {
    */
   onTaskEnded({ id, owner, request, chart: { state } }: Task): void {
     const schedule = this.store.byName.get(qualifyName(request.env.MESOZOO_SCHEDULE ?? '', owner));
+    // The task belongs to no existing schedule, or to a run before the last.
     if (schedule === undefined || !listLastTaskIds(schedule).includes(id)) return;
     const lastRun = schedule.progress.lastRun!;
     const hasFailed = isFinal(lastRun.state) && lastRun.state !== 'TASK_FINISHED';
@@ -230,6 +231,7 @@ export class CronScheduler {
     for (const name of this.unchecked.splice(0, TASKS_PER_TICK)) {
       const schedule = this.store.byName.get(name);
       const wasAtMs = schedule?.progress.nextAtMs;
+      // The schedule was removed since we listed it, or is paused, or is never due again.
       if (schedule === undefined || wasAtMs === undefined) continue;
       if ((schedule.calendar.after(nowMs + LATE_MS) ?? wasAtMs) >= wasAtMs) continue;
       const nextAtMs = this.nextFromNow(schedule) ?? wasAtMs;
@@ -277,6 +279,7 @@ export class CronScheduler {
     }
     const tasks = this.findTasks(ids);
     const [first] = tasks;
+    // The very first task was rejected, so the run has used no key and does not count.
     if (first === undefined) return rejection;
     if (rejection !== undefined) for (const task of tasks.toReversed()) this.deps.kill(task);
     const taskIds = tasks.length > 1 ? tasks.map(({ id }) => id) : undefined;

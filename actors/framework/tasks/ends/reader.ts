@@ -61,6 +61,8 @@ export class EndReader {
       const entry = locate(number);
       if (entry !== undefined && owner !== undefined && entry.owner !== owner) continue;
       const found = entry && this.read(number, entry.id);
+      // The end is missing: retention has removed it, or the leader lacks that part of the history.
+      // We first return the ends before it, and the next page handles the gap.
       if (found === undefined) {
         if (ends.length === 0) done = this.skipGap(done, owner);
         break;

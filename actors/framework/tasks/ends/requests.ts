@@ -94,6 +94,7 @@ export class EndRequests {
       else poll.after = ends.getLast();
     }
     for (const poll of due.slice(0, POLLS_PER_TURN)) this.answer(poll);
+    // The empty timer causes another turn, which answers the next polls.
     if (due.length > POLLS_PER_TURN) clock.after(0, () => undefined);
   }
 
@@ -107,6 +108,8 @@ export class EndRequests {
   private *findStart(after: string, owner: string | undefined): Steps<number> {
     const { ends } = this.components;
     const last = ends.getLast();
+    // A position contains the id of a term, which is the range of numbers that one leader has
+    // assigned. Until the first end is numbered there is none, so we begin one for the reply.
     if (ends.positions.oldest === undefined) ends.positions.claimTerm(last);
     if (after === 'oldest') return yield* this.reader.findOldest(owner);
     return after === 'now' ? last : ends.positions.parse(after, last);

@@ -74,6 +74,7 @@ export function grantTaskFiles(
     directory: request.cwd,
     volumes: request.volumes?.flatMap(({ name: volume, path = volume }) => {
       const volumeId = deps.getVolumeId(volume, task.owner);
+      // The volume no longer exists, for example because it was removed after the task had ended.
       return volumeId === undefined ? [] : [{ id: volumeId, path }];
     }),
     output: resolveOutputFiles({ number, request, attempt, rank }),
@@ -152,6 +153,8 @@ export function listInputs(
       producer,
       dependencies.map(({ elements }) => elements),
     );
+    // Nothing of this dependency has finished, for example because the task waited only for its end
+    // or its failure. It then passes on no artifacts.
     if (indices.size === 0) continue;
     if (indices.size > limits.inputFilesPerTask)
       throw new MesozooError(

@@ -123,6 +123,8 @@ export class Archiver {
     const read = (task: Task) =>
       reader.get(treePaths.task(task.id), (data) => {
         try {
+          // If the znode is damaged, the task is archived with the payload that is in memory, which
+          // may lack the content.
           payloads.set(task, data && decodeTaskNode(data).payload);
         } catch (error) {
           ports.log.error('cannot decode task', { taskId: task.id, error: String(error) });
@@ -153,6 +155,7 @@ export class Archiver {
     replica.write(records, watermark, (failure) => {
       if (failure === undefined)
         batch.saved = { watermark: { ...watermark, keysUpTo }, atMs: this.nowMs };
+      // Our disk has failed the write. The tasks stay in the tree, and a later tick tries again.
       else this.batch = undefined;
     });
   }

@@ -46,6 +46,8 @@ export class HistoryHealth {
       const record = replica.store.get(deriveTaskId(key, owner));
       if (record !== undefined || !isUserKey(key)) return record;
     } catch (error) {
+      // The history cannot be read. Clients also generate keys, only to retry a request safely. We
+      // take such a key for new, or a broken history would block ordinary submissions.
       if (isUserKey(key) || !(error instanceof MesozooError)) throw error;
       return undefined;
     }

@@ -258,6 +258,7 @@ export class HistoryReplica {
     });
   }
 
+  /** Returns undefined also if our own copy is damaged or our history cannot be read. */
   private getIfReadable(id: string): HistoryRecord | undefined {
     try {
       return this.store.get(id);
@@ -272,6 +273,7 @@ export class HistoryReplica {
    * one.
    */
   private fetch(peers: readonly ReplicaStatus[]): void {
+    // A page is on its way or being written, or a write has just failed.
     if (this.nowMs < this.fetchAtMs) return;
     const status = this.store.summary();
     const wallMs = this.ports.clock.wallMs();
@@ -292,6 +294,7 @@ export class HistoryReplica {
 
   private onFetch({ from, epoch, after }: Message<'fetch'>): void {
     const watermark = this.store.summary().watermarks.find((one) => one.epoch === epoch);
+    // We no longer have this epoch: its watermark has expired since we announced it.
     if (watermark === undefined) return;
     try {
       const { records, more } = this.readPage(epoch, after);

@@ -96,6 +96,7 @@ export class ArrayController {
 
   /** Called after every launch of a task. */
   onLaunched({ element, attempts }: Task): void {
+    // An element counts as started from its first launch until its end, so a retry changes nothing.
     if (element === undefined || attempts !== 1) return;
     const { array } = element;
     array.array!.started += 1;

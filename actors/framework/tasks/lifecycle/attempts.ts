@@ -73,6 +73,8 @@ export class AttemptController implements LaunchListener {
       let series: AttemptId | undefined;
       for (const taskId of [id, ...ranks[0]!.prefetched]) {
         const task = taskStore.get(taskId);
+        // The task has withdrawn its request, for example because it was killed or held, and the
+        // allocator has not learned of that yet.
         if (task === undefined || !requests.fulfill(task)) continue;
         // The owner may have lost the permission to run images since the request was queued. We
         // then queue a new request, which has the current restrictions.

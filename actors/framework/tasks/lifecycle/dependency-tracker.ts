@@ -98,6 +98,7 @@ export class DependencyTracker {
   /** Stops watching and pinning the task's dependencies, and returns them. */
   private release(task: Task): readonly Condition[] | undefined {
     const conditions = this.pinned.get(task);
+    // The task is new, has no dependencies, or has released them at an earlier transition.
     if (conditions === undefined) return undefined;
     this.pinned.delete(task);
     for (const condition of conditions) {
@@ -121,6 +122,7 @@ export class DependencyTracker {
 
   /** Returns false if the task still waits for this condition. */
   private resolve(task: Task, condition: Condition): boolean {
+    // The task was killed, or another of its dependencies has already decided the outcome.
     if (task.chart.value !== 'blocked') return true;
     const verdict = condition.evaluate();
     if (verdict === 'open') return false;

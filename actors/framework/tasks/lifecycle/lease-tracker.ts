@@ -160,6 +160,8 @@ export class LeaseTracker {
   private *killEach(): Steps<void> {
     for (let next = this.worklist.pop(); next !== undefined; next = this.worklist.pop()) {
       const { task, cause } = next;
+      // The work list is handled over several turns, so the task may have ended or been killed
+      // since it was marked.
       if (task.chart.isFinal || task.chart.context.killRequested) continue;
       task.leaseEnd = `its lease has ended: ${cause}`;
       this.deps.lifecycle.kill(task, undefined);

@@ -145,6 +145,7 @@ export class TaskLifecycle implements TaskTransitions {
     this.armTimers(task);
     this.leases.track(task);
     this.dependencies.track(task, details);
+    // The task still waits for a dependency, so no transition has recorded its first state.
     if (task.history.length === 0) this.recordState(task, details);
   }
 
@@ -294,6 +295,7 @@ export class TaskLifecycle implements TaskTransitions {
     if (!hasFailed && details.reason !== 'REASON_EXIT_UNKNOWN') return;
     task.losses = (task.losses ?? 0) + 1;
     const delays = hasFailed ? task.losses : task.losses - limits.lossesPerTask;
+    // The task is not queued after the loss if it is held or its kill was requested.
     if (delays < 1 || task.chart.value !== 'queued') return;
     const exponent = Math.min(delays, limits.lossesPerTask) - 1;
     const delayMs = LOSS_BACKOFF_MS * LOSS_BACKOFF_FACTOR ** exponent;
@@ -340,6 +342,7 @@ export class TaskLifecycle implements TaskTransitions {
         else this.stopArray(task);
         return;
       case 'freeResources':
+        // An array has no attempt, nor has a prefetched task that was taken back.
         if (task.attempt !== undefined) deps.metrics.onFreed(task, task.attempt.resources);
         return;
       case 'completeTask':

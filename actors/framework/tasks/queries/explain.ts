@@ -48,6 +48,8 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
       : task.chart.isActive
         ? deps.launches.explainLaunch((unreachableRank ?? task.attempt!).attemptId)
         : undefined;
+  // The master has neither a request nor an active launch for the task. It is in another state, or
+  // its request is not sent yet, or it is an element that waits for its turn in its array.
   if (reply === undefined) return { ...common, ...known };
   const remedy =
     mayControl && directoryAgents?.length === 0 && markerFilePattern.test(directoryMarker)
@@ -123,6 +125,7 @@ function explainArray(deps: ExplainDeps, array: Task): ExplainReply {
   const next = findNextElement(array);
   if (array.array!.held)
     return { ...common, summary: `${counts}; ${describeHold(array)}`, waitingFor: 'release' };
+  // No created element waits, for example because as many run as `atOnce` allows.
   if (next === undefined) return { ...common, summary: counts, waitingFor: 'end' };
   const { taskId, state, summary, ...reply } = explainTask(deps, next);
   return { ...reply, ...common, summary: `${counts}; next element: ${summary}` };

@@ -56,6 +56,7 @@ export function* listTasks(
   const find = (id: TaskId) => (filter.numbers ? taskStore.find(id) : taskStore.findIfReadable(id));
   for (const { id, live } of page) {
     const task = live?.chart.isFinal === false ? live : find(id as TaskId);
+    // The record is damaged, or the history has pruned it since we selected the page.
     if (task === undefined) continue;
     // The task may have changed since its slice. The last one stays, as the cursor of the next page.
     if (!matches(toColumns(task)) && !(more && id === page.at(-1)!.id)) continue;

@@ -96,6 +96,7 @@ function findArrayTargets(
   const uncreated = includesUncreated ? uncreatedCount : 0;
   const { waiting, running } = toArrayView(progress);
   const count = selected.length + uncreated;
+  // The scan spans several turns, so the array may have ended since it matched.
   if (count === 0 || array.chart.isFinal) return [];
   // Launched elements can only be killed, also those that are prefetched and count as waiting.
   const applicable = waiting + running - (action === 'kill' ? 0 : progress.started);
@@ -151,6 +152,7 @@ export function* retryMatches(
   const targets: RetryTarget[] = [];
   for (const { row, ended } of selected.sort((a, b) => a.row.number - b.row.number)) {
     const task = taskStore.find(row.id as TaskId);
+    // The search's index may still list a task that the history has pruned.
     if (task !== undefined && isRetryCandidate(taskStore, task, request))
       targets.push({
         task,

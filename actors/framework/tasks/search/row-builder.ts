@@ -90,6 +90,7 @@ export class RowBuilder {
     const kind = JSON.stringify([task.owner, { ...request, kind: isByName && request.kind }]);
     if (!reasons.has(kind) && reasons.size < KINDS_EXPLAINED_MAX)
       reasons.set(kind, this.explain(task));
+    // Beyond `KINDS_EXPLAINED_MAX` different requests in one reply, a row gets no status text.
     return reasons.get(kind) ?? '';
   }
 

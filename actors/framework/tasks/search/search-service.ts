@@ -146,6 +146,8 @@ export class SearchService {
     const builder = new RowBuilder({ ...this.deps, caller });
     const rows: SearchReply['rows'][number][] = [];
     for (const taskId of ids) {
+      // The list is a snapshot, so the history may have pruned the task since. Its row stays, so
+      // that the other rows keep their offsets.
       const task = this.deps.taskStore.findIfReadable(taskId as TaskId);
       rows.push(
         task ? builder.buildRow(task, list.elementCount(taskId)) : { taskId, pruned: true },

@@ -21,6 +21,8 @@ export function resolveConditions(
   request: Pick<TaskRequest, 'dependsOn'>,
 ): Condition[] {
   return normalizeDependencies(request).flatMap((dependency) => {
+    // A dependency that was archived may since have been pruned from the history, or lie in a part
+    // that this leader lacks or cannot read.
     const on = taskStore.findIfReadable(dependency.taskId as TaskId);
     return on === undefined ? [] : [new Condition(on, dependency)];
   });

@@ -159,6 +159,8 @@ export class TaskStore {
   addNew(task: Task): void {
     this.insert(task);
     const before = this.dirty.get(task.id);
+    // Recovery has found an orphan with this id, and its array is submitted again before the
+    // orphan's znodes are deleted.
     const isReplaced = before?.kind === 'removed';
     if (isReplaced) task.hasStateZnode = before.task.hasStateZnode;
     this.dirty.set(task.id, { task, kind: isReplaced ? 'replaced' : 'created' });

@@ -49,6 +49,7 @@ export class MasterHttpServer {
   private readonly logins: MasterAuthenticator;
   private dispatcher: LeaderDispatcher | undefined;
   private leaderWatch: LeaderWatch | undefined;
+  /** Undefined during an election, and while we have no session to watch it with. */
   private leader: MasterAddress | undefined;
   private coords: CoordStatusCollector | undefined;
   private isLeaving = false;

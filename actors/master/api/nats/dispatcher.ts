@@ -114,6 +114,7 @@ export class NatsDispatcher {
   }
 
   register(): void {
+    // The master calls this again when it regains the quorum, which may happen during its shutdown.
     if (this.isLeaving) return;
     this.endpoints = this.routes.map((route) =>
       this.deps.transport.serve(
@@ -346,10 +347,12 @@ export class NatsDispatcher {
   }
 
   private respond(waiter: Waiter | undefined, value: unknown, isApplied: boolean): void {
+    // The request has no reply subject, or is a task request, whose outcome went to `record`.
     if (waiter === undefined) return;
     // Encode now, so that the reply shows the state at this moment and not at the time of sending.
     const bytes = encode(value, waiter.format);
     this.deps.afterCommit(() => {
+      // The leadership may have ended meanwhile, and `end` has then failed the request.
       if (!this.removePending(waiter)) return;
       publishReply(this.deps.transport, waiter.reply, bytes, { isApplied });
     });

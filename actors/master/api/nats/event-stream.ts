@@ -95,6 +95,7 @@ export class NatsEventStream implements EventStream {
   }
 
   private publish(event: FrameworkEvent, reply?: string): void {
+    // The subscription may have ended while the event waited for its commit.
     if (this.ended) return;
     const { transport, inbox, format, log } = this.deps;
     const bytes = encode({ ...event, sequence: this.sequence + 1 }, format);

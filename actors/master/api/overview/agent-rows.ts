@@ -78,6 +78,8 @@ export class AgentRowCache {
 
   private buildRow(id: AgentId): AgentRow {
     const { agents, agentController, clock } = this.deps;
+    // Undefined for an agent that we know only from the host list, a maintenance record or a
+    // service that waits for it.
     const agent = agents.get(id);
     const { total, available, withdrawn, ...entry } = agentController.describe(id, agent);
     const capacity: Tally = total === undefined ? {} : toQuantities(total);

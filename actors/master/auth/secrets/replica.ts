@@ -150,6 +150,8 @@ export class SecretReplica {
   private remove(ids: readonly string[]): void {
     for (const id of ids) {
       this.sealedBytes -= this.sets.get(id)?.sealed.length ?? 0;
+      // If the file cannot be deleted, the set returns at our next start, as an unused one that a
+      // later sweep of the leader drops again.
       if (this.sets.delete(id)) this.ports.storage?.remove(id, () => undefined);
     }
   }

@@ -178,6 +178,7 @@ export class SecretManager implements SecretStorage {
     };
     this.replications.set(id, replications);
     client.request('children', { path: treePaths.masters }, (answer) => {
+      // The number of masters stays unknown, so the timer ends the wait.
       if (!answer.ok) return;
       const { children } = answer.value;
       replications.others =
@@ -197,6 +198,8 @@ export class SecretManager implements SecretStorage {
 
   private finishIfReplicated(id: string): void {
     const replications = this.replications.get(id);
+    // Acknowledgements also arrive after the timeout, and for sets that `touch` or a comparison has
+    // sent. No replication is under way for those.
     if (replications === undefined || !replications.isSaved) return;
     const isEverywhere = replications.ackedBy.size >= replications.others;
     if (isEverywhere) this.replicated.add(id);

@@ -57,6 +57,7 @@ export class AcceptHandler {
   decline(framework: Framework, ids: readonly string[], seconds?: number): void {
     for (const id of ids) {
       const offer = this.deps.offers.get(framework, id);
+      // The offer may have been rescinded while the call was on its way.
       if (offer !== undefined) this.releaseOffer(offer, seconds);
     }
   }
@@ -112,6 +113,8 @@ export class AcceptHandler {
     error: OfferError,
   ): void {
     const tasks = operations.flatMap(listOperationTasks);
+    // `dropsInvalid` is set for calls over Mesos' HTTP API, which never fail. Over NATS a call that
+    // launches no task fails, because no status update of a task would report the error.
     if (!dropsInvalid && tasks.length === 0 && operations.length > 0)
       throw createFieldError('accept.offer_ids', NOT_OPEN);
     const message = `accept.offer_ids: ${NOT_OPEN}: one was used or rescinded`;

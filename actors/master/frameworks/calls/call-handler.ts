@@ -205,6 +205,7 @@ export class CallHandler {
 
   private kill(framework: Framework, { kill }: CallOf<'KILL'>): void {
     const launch = framework.launches.get(kill.task_id.value);
+    // If the task has ended or is unknown, we send the framework its state instead.
     if (launch?.chart.isActive)
       this.deps.launchLifecycle.kill(launch, getPolicyGraceMs(kill.kill_policy), kill.requeues);
     else this.deps.reconciler.reconcileTask(framework, kill);

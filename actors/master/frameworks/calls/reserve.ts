@@ -203,6 +203,7 @@ export function createReservationLimitCheck(
     if (type !== 'RESERVE' && type !== 'UNRESERVE') return undefined;
     const [key, existing] = [reservationKey(reservation), reservations.on(agentId)];
     const before = (changed.get(key) ?? existing.get(key))?.resources ?? NOTHING;
+    // The operation names more than is reserved, which the check of the resources rejects next.
     if (type === 'UNRESERVE' && !contains(before, resources)) return undefined;
     const after = (type === 'RESERVE' ? addResources : subtractResources)(before, resources);
     changed.set(key, { reservation, resources: after });
@@ -319,6 +320,8 @@ function launch(available: Available, info: unknown): void {
   const parsed = taskInfo.shape.resources.safeParse(
     (info as { resources?: unknown } | null)?.resources,
   );
+  // A task that is invalid or does not fit is rejected by itself when the operation is applied, and
+  // leaves the resources to the following operations.
   if (!parsed.success) return;
   const used = [...sumByReservation(omitRevocable(parsed.data))];
   if (used.every(([key, resources]) => contains(available.get(key) ?? NOTHING, resources)))

@@ -343,6 +343,10 @@ export class Allocator implements LedgerListener {
     this.hasSurplusGrown = true;
   }
 
+  /**
+   * A pool with a `reservation` has resources that are reserved for one role, as in Mesos. That is
+   * unrelated to the backfill reservations in `this.reservations`.
+   */
   private onReservedCapacityIncreased(pool: ResourcePool): void {
     for (const queue of this.pending.queues.values()) {
       if (!isReservedFor(queue.account.role, pool)) continue;

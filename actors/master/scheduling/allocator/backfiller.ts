@@ -164,6 +164,7 @@ export class Backfiller {
     );
     if (reservations.replan()) this.isPassDue = true;
     for (const { request } of reservations.all) {
+      // The instance of a service can hold a reservation too, but instance-scheduler.ts places it.
       if (request.instance !== undefined) continue;
       const entry = pending.get(request.requestId)!;
       while (!entry.isRemoved) {
@@ -345,6 +346,7 @@ export class Backfiller {
           reservations.find(entry.request) !== undefined ||
           reservations.add(entry.request, entry.group.requestClass, agentIds));
       if (isResumed) this.isPassDue = true;
+      // `nowMs` is the wall clock, which may have been set back.
       if (isResumed || Math.abs(nowMs() - sinceMs) > SUSPENDED_MS_MAX)
         this.suspended.delete(requestId);
     }

@@ -280,6 +280,10 @@ export class EquivalenceClass implements PlacementPredicate, Demand {
     return false;
   }
 
+  /**
+   * Returns all that one rank needs in the pool. A pool has no `agent` while it is closed, for
+   * example because the agent is unreachable or drained. Its size and GPU models are then unknown.
+   */
   protected getFullResources(pool: ResourcePool): RankResources {
     const rank = this.getResourcesForSize(pool);
     if (rank.resources.gpus === 0 || pool.agent === undefined) return rank;

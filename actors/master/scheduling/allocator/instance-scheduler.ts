@@ -147,6 +147,7 @@ export class InstanceScheduler {
     this.refreshChanged();
     const request = pending.listForPlace(place.id).find(({ instance }) => !instance!.isTask);
     const entry = request && pending.get(request.requestId);
+    // There is no entry if the place is not asking for room, for example because it is secured.
     if (entry === undefined || quotas.findBlockingRole(entry) !== undefined) return;
     const fitsPreferred = preferred !== undefined && entry.group.requestClass.fitsOn(preferred);
     const pool = fitsPreferred ? preferred : this.findPool(entry);
@@ -195,6 +196,7 @@ export class InstanceScheduler {
   /** Passes the allocation of an instance's task to its place, or releases it. */
   onTaskEnded(attemptId: string, allocation: Allocation): void {
     const placeId = this.listener?.findPlaceId(attemptId);
+    // The task has no place if its service no longer counts it as the task of an instance.
     if (placeId === undefined) this.deps.ledger.release(allocation);
     else this.places.onTaskEnded(placeId, allocation);
   }
@@ -206,6 +208,8 @@ export class InstanceScheduler {
   onPreempted(allocation: Allocation, claimant: Role): void {
     const keeper = this.places.findKeeper(allocation);
     this.claimants.set(allocation.pool, claimant);
+    // Without a keeper, a running task has the allocation, and it is released when that task has
+    // ended. Otherwise it is only room that a place keeps, which we can release at once.
     if (keeper === undefined) this.places.preempted.add(allocation);
     else this.places.release(keeper);
   }

@@ -77,6 +77,7 @@ export class OfferQueue {
     // A reservation may consist of disk only, so the minimum does not apply.
     if (pool.reservation !== undefined) return this.acceptsReserved(pool);
     // In a large cluster most agents are full, so the cheapest test comes first.
+    // A pool has no `agent` while it is closed, for example because the agent is unreachable.
     if (!this.isAllocatable(pool.free) || pool.agent === undefined) return false;
     const available = this.getOfferable(pool);
     // A backfill reservation that takes all free cpus leaves nothing that a task could use.

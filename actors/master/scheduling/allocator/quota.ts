@@ -68,6 +68,8 @@ export class QuotaEnforcer {
       )
         return role;
       const { userLimit } = role.settings;
+      // An instance that already counts as a task of the role only replaces that task, so the user
+      // limit does not apply to it.
       if (userLimit === undefined || group.requestClass.getOwnUse(role)?.tasks) continue;
       const allocated = this.ledger.getTotalsByUser(role);
       if (isOverLimit(userLimit, roles, role, allocated, request.user)) return role;
@@ -181,6 +183,7 @@ export class QuotaEnforcer {
     if (awaited === undefined) return use;
     const sum = { ...use, quantities: { ...quantities } };
     for (const instance of awaited) {
+      // The instance was placed or withdrawn after the last call of `setAwaited`.
       if (instance.isRemoved) continue;
       const missing = getMissing(instance.group, role);
       add(sum.quantities, missing.quantities);

@@ -126,6 +126,8 @@ export class RoleUsers {
 
   private update(userQueue: UserQueue): void {
     const { queue, usage } = userQueue;
+    // There is no head while the framework is inactive, or while all the user's requests are
+    // blocked by a quota or fit nowhere.
     const head = queue.isActive ? userQueue.findHead() : undefined;
     if (head === undefined) {
       this.withdraw(userQueue);

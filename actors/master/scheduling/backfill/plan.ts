@@ -174,6 +174,7 @@ function computeCertainRelease(
     const missing = needed[scarce]! - (free[scarce] ?? 0);
     if (missing <= 0) continue;
     const holders = running.filter(({ quantities }) => (quantities[scarce] ?? 0) > 0);
+    // For example, the agent is overcommitted. Even a resource that no task holds is not free then.
     if (holders.length === 0) continue;
     for (const name in needed) {
       let [smallest, lowestRatio] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];

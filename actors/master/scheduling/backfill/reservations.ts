@@ -354,6 +354,9 @@ export class BackfillReservations {
     return new Set([...compared, ...(demand.placeOn(listFitting(), () => 1) ?? [])]);
   }
 
+  /**
+   * Returns undefined while the agent takes no tasks, for example until it has registered again.
+   */
   private findOpenPool(agentId: AgentId): ResourcePool | undefined {
     const pool = this.deps.ledger.get(agentId);
     return pool?.agent && pool;

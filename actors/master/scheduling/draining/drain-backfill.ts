@@ -175,6 +175,10 @@ function getLeftMs({ ledger, clock }: DrainBackfillDeps, { agentId }: ResourcePo
   return ledger.draining.get(agentId)!.untilMs - clock.wallMs() - LAUNCH_MS;
 }
 
+/**
+ * `isBundled` means that the master launches the task itself, so that its time limit is certain. A
+ * promotion is the request of a task that already runs, on lent cpus.
+ */
 function isBatchTask({ request, group }: QueueEntry): boolean {
   return request.isBundled === true && !group.isForInstances && !group.isForPromotions;
 }

@@ -88,6 +88,7 @@ export class StartForecast {
 
   private isFresh(simulation: Simulation, requestId: RequestId, nowMs: number): boolean {
     const { work, starts } = simulation;
+    // The wall clock may have been set back.
     const ageMs = Math.abs(nowMs - this.cachedAtMs);
     const reuseMs = work * REUSE_MS_PER_WORK;
     if (this.cachedVersion === this.deps.allocator.version) return ageMs < Math.max(1_000, reuseMs);
@@ -192,6 +193,7 @@ class Simulation {
         this.listPools(requestClass).slice(0, COMPARED_MAX + requestClass.gang.ranks),
       );
     this.hasWithheld = true;
+    // The agent may have closed since the allocator last planned this reservation.
     for (const [pool, claim] of plan?.claims ?? [])
       if (pool.agent !== undefined)
         this.getAvailability(pool).withhold(computeFinalWithheld(pool, claim, getEndMs));

@@ -179,6 +179,8 @@ export class Reservations {
 
   onDirectoryRemoved(agentId: AgentId, id: string): void {
     const left = this.destroyed.get(agentId)?.filter((one) => one !== id);
+    // We repeat the order to remove a directory until it is confirmed, so an agent may confirm
+    // twice.
     if (left === undefined) return;
     this.setDestroyed(agentId, left);
     this.persist(agentId);

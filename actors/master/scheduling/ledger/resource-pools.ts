@@ -63,7 +63,10 @@ export abstract class ResourcePools {
     this.roles = roles;
   }
 
-  /** Returns the agent's unreserved pool. */
+  /**
+   * Returns the agent's unreserved pool. Undefined if the agent is closed, and has neither
+   * allocations nor loans there.
+   */
   get(agentId: AgentId): ResourcePool | undefined {
     return this.pools.get(agentId);
   }

@@ -100,6 +100,8 @@ export class LendingPass {
     for (let next = borrowers.pop(); next !== undefined; next = borrowers.pop()) {
       const { entry, roleCpus, userCpus } = next;
       const current = this.rank(entry.group);
+      // If this pass has lent to the same role or user since the entry was pushed, its place in the
+      // heap is out of date, and we push it again.
       if (current.roleCpus === roleCpus && current.userCpus === userCpus) {
         const loan = this.lend(entry);
         if (loan === undefined) refused.add(entry.group);
@@ -126,7 +128,10 @@ export class LendingPass {
     );
   }
 
-  /** Returns the time until the request may borrow again; 0 if it may now. */
+  /**
+   * Returns the time until the request may borrow again; 0 if it may now. Only a task that has been
+   * evicted from loans again and again has such a pause.
+   */
   getPauseMs({ request }: QueueEntry): number {
     return Math.max(0, (request.borrowsAfterMs ?? 0) - this.deps.nowMs());
   }
@@ -136,6 +141,7 @@ export class LendingPass {
     const { ledger, allocator } = this.deps;
     const { queue, user, requestClass } = entry.group;
     const blocking = allocator.quotas.findBlockingRole(entry);
+    // The root, which has no parent, stands for the unused guarantees of other roles.
     if (blocking?.parent !== undefined) return blocking;
     return findLimitingRole(ledger, queue.account.role, user, requestClass.quantities);
   }

@@ -51,6 +51,7 @@ export function createShortfallFinder(
   const near = all && omitFromSpread(all, owned);
   return (pool) => {
     const { agent, attempts, allocations } = pool;
+    // The pool is closed, for example because its agent is unreachable or drained.
     if (agent === undefined) return [];
     const own = owned.filter((one) => one.pool === pool);
     const free = own.length === 0 ? pool.free : addResources(pool.free, sumResources(own));

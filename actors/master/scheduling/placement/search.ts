@@ -23,7 +23,10 @@ export class Search {
   private scanned = 0;
   /** The examined candidates that fitted at the time, in round-robin order. */
   private readonly found = new Rotation<ResourcePool>();
-  /** The same for the agents of last resort, which are not in `found`. */
+  /**
+   * The same for the agents of last resort, which are not in `found`. For a request without GPUs,
+   * those are the agents with GPUs, which would be useless without the host's cpus.
+   */
   private readonly lastResorts = new Rotation<ResourcePool>();
 
   constructor(candidates: Candidates, predicate: PlacementPredicate) {

@@ -210,6 +210,8 @@ export class PreemptionPlan {
     if (best === undefined) return undefined;
     for (const allocation of best.victims) this.confirmVictim(allocation);
     const { pool, victims } = best;
+    // An offer-based framework states no need. We assume that it takes the one offer that it
+    // revokes.
     const placed = needOn(pool) ?? victims[0]!.quantities;
     this.place(pool, role, placed, 1);
     return { victims, pool, need: placed };

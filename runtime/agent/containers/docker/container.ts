@@ -69,7 +69,9 @@ export class Container {
   private readonly relay: Relay;
   private weightUpdate = Promise.resolve();
   private readonly checkpoint: ContainerCheckpoint;
+  /** Undefined if the checkpoint's file is damaged, as after a full disk or a power loss. */
   private readonly created: CreatedContainer | undefined;
+  /** Stays 0 if the container has not started, or had already exited when the relay looked. */
   private firstPid = 0;
   /** Undefined if the processes are not visible, as when the agent itself runs in a container. */
   private listMembers: MemberList | undefined;
@@ -116,6 +118,8 @@ export class Container {
       // not signal the processes. We retry while the engine is unavailable, and also while init has
       // not forked the command yet.
       if (signal === undefined || this.listMembers === undefined || !members.every(maySignal)) {
+        // An earlier agent process has sent the signal. Many servers take a second one as an order
+        // to abandon their work.
         if (!record.isEmpty) return;
         if (await this.signalByEngine(name)) return record.add(['task']);
       } else if (this.excludeInit(members).length > 0)
@@ -132,6 +136,7 @@ export class Container {
     const weightUpdate: Promise<void> = this.weightUpdate
       .then(() => (this.weightUpdate === weightUpdate ? update() : undefined))
       .catch(({ message: reason }: Error) => {
+        // Once the relay has exited, the container has normally ended, and a failure is expected.
         if (this.hasRelay)
           this.deps.log.warn('failed to update the CPU shares of a container', {
             id: this.id,
@@ -237,6 +242,7 @@ export class Container {
   private async finalize(relayEnd: ProcessEnd): Promise<ProcessEnd> {
     this.hasRelay = false;
     await this.started;
+    // The checkpoint has the end if an earlier agent process recorded it and then stopped.
     const end =
       this.checkpoint.read('end') ?? this.readStartFailure() ?? (await this.awaitEnd(relayEnd));
     this.hasEnded = true;
@@ -309,6 +315,8 @@ export class Container {
     // The prelude failed, or the relay was killed.
     if (state.Status === 'created')
       return relayEnd.kind === 'exited' ? relayEnd : { kind: 'vanished' };
+    // A program may also exit with this code. If the relay has not exited normally either, as after
+    // a crash of the host, we assume that nobody has seen the exit.
     const isUnknown = state.ExitCode === UNKNOWN_EXIT_CODE;
     if (isUnknown && relayEnd.kind !== 'exited')
       return relayEnd.kind === 'vanished' ? relayEnd : { kind: 'vanished' };
@@ -332,6 +340,7 @@ export class Container {
   }
 
   private async ranOutOfMemory({ OOMKilled, ExitCode }: Inspected['State']): Promise<boolean> {
+    // The container has no memory limit that it could have exceeded.
     if (this.created?.memBytes === undefined) return false;
     if (OOMKilled || ExitCode !== KILLED || this.endingSignal !== undefined) return OOMKilled;
     const until = (Date.now() + LATE_EVENT_MS) / 1000;

@@ -36,6 +36,10 @@ export interface ResolvedLaunch {
   readonly cgroupParent?: string | undefined;
 }
 
+/**
+ * `container.declared` is set for a service's container, which runs as its image declares (decision
+ * 128). A batch task's container gets our defaults instead.
+ */
 export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: ResolvedLaunch) {
   const { image, account, userMode, profile } = resolved;
   const parameters = new RunParameters(container.parameters);
@@ -116,6 +120,8 @@ function buildEnvironment(
 }
 
 function buildPortBindings({ published, direct = [] }: ImageSpec) {
+  // An unbound port exists only for checks. `direct` has the ports that Docker binds although they
+  // are not among the task's resources.
   const bound = [...published.filter(({ isUnbound }) => !isUnbound), ...direct];
   const groups = Map.groupBy(bound, ({ port, protocol }) => `${port}/${protocol}`);
   return Object.fromEntries(

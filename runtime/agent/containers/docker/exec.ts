@@ -113,6 +113,7 @@ export class DockerExec implements ExecProcess {
     };
     const route = `POST /containers/${this.container}/exec`;
     this.id = (await this.engine.request(route, { body, reply: record({ Id: objectId }) })).Id;
+    // The caller has given up while the engine was creating the command, so we do not start it.
     if (this.isDestroyed) return { exitCode: KILLED };
     const socket = await this.engine.upgrade(`POST /exec/${this.id}/start`, { Tty });
     const closed = new Promise((resolve) => socket.on('close', resolve));
@@ -138,6 +139,7 @@ export class DockerExec implements ExecProcess {
   private async awaitEnd(): Promise<ExecExit> {
     for (let polls = 0; polls < POLLS_MAX; polls++) {
       const state = await this.state();
+      // The engine no longer knows the command, as when its container has been removed.
       if (state === undefined) return { exitCode: KILLED };
       if (typeof state.ExitCode === 'number') return { exitCode: state.ExitCode };
       this.signalSession(state.Pid, 'SIGKILL');

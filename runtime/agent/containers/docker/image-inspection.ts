@@ -68,6 +68,7 @@ export async function fetchImage(
     if (pull !== 'never')
       await ensureImage(engine, { image: name, alwaysPull: pull === 'always' }, signal);
     const found = await engine.find(`GET /images/${name}/json`, { signal, reply });
+    // This host lacks the image, and the master has asked us not to pull it.
     if (found === undefined) return {};
     const digest = findDigest(name, found.RepoDigests ?? []);
     // A digest normally shows that the image came from a registry, where other agents can pull it.

@@ -35,6 +35,7 @@ export async function prepareContainer(
   const { user, mounts, work, signal } = context;
   const profile = await profiler.identify();
   if (profile.refusal !== undefined) throw new MesozooError('LAUNCH_FAILED', profile.refusal);
+  // `user` is undefined if the task runs as the agent's own account.
   const account = user ?? {
     uid: process.getuid!(),
     gid: process.getgid!(),
@@ -55,6 +56,7 @@ export async function prepareContainer(
       'LAUNCH_FAILED',
       `the image ${container.image} has no command: specify one`,
     );
+  // Only a service's container has `declared`. Its empty volumes are prepared from the image.
   if (container.declared)
     await prepareVolumes({ engine, inventory }, container.image, userMode, context);
   const { labels } = inventory;

@@ -142,6 +142,7 @@ export class PrivateNetworks {
         const IPAM = { Config: [planSubnet(await this.probeSubnet(`${name}.probe`))] };
         return await this.create(name, key, { Internal: isInternal, IPAM });
       } catch (cause) {
+        // Without a status the engine has not answered. We retry only what it has refused.
         if (!(cause instanceof EngineError) || cause.status === undefined) throw cause;
         if (tries < CREATE_TRIES) continue;
         throw new MesozooError(
@@ -157,6 +158,7 @@ export class PrivateNetworks {
    * addresses only in a subnet that the client has named. So a temporary network finds one.
    */
   private async probeSubnet(name: string): Promise<string> {
+    // The temporary network exists already if an earlier try was interrupted before its removal.
     const probe = (await this.find(name)) ?? (await this.create(name, 'probe', {}));
     await this.engine.find(`DELETE /networks/${probe.Id}`);
     return getSubnet(probe);

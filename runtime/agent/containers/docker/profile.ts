@@ -56,6 +56,10 @@ export interface EngineProfile {
 /** Remembers the profile, because an engine runs several programs to describe itself. */
 export class EngineProfiler {
   private readonly engine: Engine;
+  /**
+   * Makes an unsupported engine a warning instead of a refusal. It is set, for example, if the
+   * operator has given the agent the attribute `docker` with the value `yes`.
+   */
   private readonly acceptsAny: boolean;
   private known: { socketMs: number | undefined; profile: EngineProfile } | undefined;
 

@@ -61,6 +61,7 @@ sub run_prelude {
     exec @prelude or exit 126;
   }
   close $_ for $stdout, $stderr, $ready_writer;
+  # The prelude has failed, for example because it cannot open an output file. The container is then never started.
   readline $ready_reader or exit 1;
   return $child;
 }

@@ -36,6 +36,8 @@ export function createHostUsage(
     const checkError = healthCheck && (await runHealthCheck(program, healthCheck));
     if (!readsGpus) return { checkError };
     const gpus = await nvidia.read();
+    // The driver did not answer at the agent's start, so we have been using a list that an earlier
+    // run saved. Now it answers, and we detect the real GPUs.
     if (nvidia.isAssumed && !gpus.isUnanswered)
       detection.current = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
     await detectNewGpus(nvidia, detection, [...gpus.samples.keys()]);

@@ -198,6 +198,7 @@ export class Nvidia {
       .map((name, index) => ({ id: name, index, deviceNode: resolve(gpuDevices, name) }));
   }
 
+  /** Returns undefined if the host has no such node. Access to that GPU then cannot be denied. */
   private findDeviceNode(name: string): string | undefined {
     const path = resolve(this.options.gpuDevices, name);
     return existsSync(path) ? path : undefined;

@@ -67,6 +67,8 @@ export function Tasks(): VNode {
   const rowCount = page?.rowCount ?? start?.rowCount ?? 0;
   const cursor = Math.max(0, Math.min(requestedCursor, rowCount - 1));
   const rowAt = (index: number) => page?.rows[index - page.offset];
+  // Returns undefined for a row that is not loaded yet, and for a task that was pruned from the
+  // history after the master had listed it.
   const taskAt = (index: number) => {
     const row = rowAt(index);
     return row === undefined || 'pruned' in row ? undefined : row;

@@ -165,6 +165,8 @@ function useCopiedTask(taskId: string | undefined): string | undefined {
   useEffect(() => {
     if (task === undefined) return;
     const { texts, omitted } = toTexts(stripDefaults(task.request));
+    // Another user's task may be `redacted`, and then lacks its command. Only an agent can decrypt
+    // the values in a `payload`.
     const lost = [
       ...omitted,
       ...(task.redacted ? ['its command'] : []),

@@ -183,6 +183,7 @@ function toDataUrl(blob: Blob): Promise<string> {
 function Sandboxed({ title, page }: { title: string; page: string }): VNode {
   const isSent = useRef(false);
   const send = ({ currentTarget }: Event) => {
+    // The frame can fire `load` again, after it has written the page or when the page navigates.
     if (!isSent.current) (currentTarget as HTMLIFrameElement).contentWindow!.postMessage(page, '*');
     isSent.current = true;
   };

@@ -248,6 +248,7 @@ function Matches({ read, term, show }: MatchesProps): VNode {
 
 function highlightMatch(text: string, term: string): Content {
   const at = text.toLowerCase().indexOf(term.toLowerCase());
+  // A match has only the text around its start, which can cut off a very long term.
   if (at < 0) return text;
   const end = at + term.length;
   return html`${text.slice(0, at)}<mark>${text.slice(at, end)}</mark>${text.slice(end)}`;

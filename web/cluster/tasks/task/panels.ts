@@ -101,6 +101,7 @@ export function ResourceUsage({ task }: Props): VNode {
   const { taskId, request, attempt, array, state } = task;
   const isRunning = state === 'TASK_RUNNING' && array === undefined;
   const { value: stats } = useRequest('task.stats', isRunning ? { taskId } : undefined);
+  // A rank has no `used` before its first sample, and while its agent is unreachable.
   const samples = isRunning ? (stats?.tasks.flatMap(({ used }) => used ?? []) ?? []) : [];
   const { startedAtMs, endedAtMs, used, resources: allocated } = attempt ?? {};
   const wallMs = startedAtMs && (endedAtMs ?? nowMs.value) - startedAtMs;

@@ -42,6 +42,8 @@ async function load(taskId: string): Promise<TaskDetails> {
   // If an array only waits for its own elements, the Elements panel is explanation enough.
   if (explanation.waitingFor === 'end') return { task };
   const { summary, before, agents } = explanation;
+  // We look up the tasks that the explanation mentions, to show their names. If that fails, for
+  // example for a task that has been pruned, the text keeps its id.
   const named = await Promise.all(
     listTaskIds(JSON.stringify([summary, before, agents])).map((id) =>
       sendRequest('task.get', { taskId: id }).catch(() => undefined),
@@ -74,6 +76,7 @@ function LoadedTask({ task, explanation }: TaskDetails): VNode {
   const { query } = route.value;
   const rank = parseInteger(query.rank, 0, (request.gang?.ranks ?? 1) - 1) ?? 0;
   const directory = useDirectory(task, rank);
+  // The master redacts another user's task, unless we are an operator or manage its role.
   const denied =
     task.redacted && `Only its owner ${owner}, managers of ${request.queue} and operators`;
   const hasRun = array === undefined && attempt !== undefined;

@@ -71,8 +71,9 @@ export interface GatewaySettings {
   /** Any client may change the membership, regardless of the ACL of `/zookeeper/config`. */
   readonly reconfigByAnyone: boolean;
   /**
-   * While this returns true, `reconfigByAnyone` applies only to NATS, which has its own per-user
-   * permissions, and the system's znodes are withheld (api/access/system-paths.ts).
+   * Returns true while NATS requires credentials. `reconfigByAnyone` then applies only to NATS,
+   * which has its own per-user permissions, and the system's znodes are withheld
+   * (api/access/system-paths.ts).
    */
   readonly isLocked?: () => boolean;
   /**

@@ -164,6 +164,7 @@ export class ZooCfgValues {
   }
 
   invalid(key: SupportedKey, reason: string): MesozooError {
+    // The key may be absent from the file, if its default conflicts with the value of another key.
     const property = this.properties.get(key);
     // Keep passwords and hashes out of the log, even invalid ones.
     const isSecret = /password|digest/i.test(key);

@@ -23,6 +23,7 @@ function certificateIdentities(
   { subject }: Origin,
   { x509SuperUser }: GatewaySettings,
 ): Identity[] {
+  // The connection is plaintext, or its client has presented no certificate.
   if (subject === undefined) return [];
   const identity = { scheme: 'x509', id: subject };
   return subject === x509SuperUser ? [superIdentity, identity] : [identity];
@@ -45,6 +46,7 @@ export function authenticate(
   settings: GatewaySettings,
 ): Identity[] | typeof WRONG_ENSEMBLE | undefined {
   switch (scheme) {
+    // Every connection has the identity of its address from the start.
     case 'ip':
       return [];
     case 'x509':

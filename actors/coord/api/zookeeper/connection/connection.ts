@@ -41,6 +41,10 @@ export class ClientConnection implements TcpHandlers {
   timeoutMs = 0;
   /** True for a read-only session on a coord without a quorum. */
   isReadOnly = false;
+  /**
+   * `opening`: the ConnectRequest waits for the quorum. `closing`: the client has asked to close
+   * its session, or has sent a four-letter word, and only the answer is left to send.
+   */
   state: 'handshaking' | 'opening' | 'open' | 'closing' | 'closed' = 'handshaking';
   isDirty = false;
   /** Whether `out` has a reply, and not only watch events. */
@@ -53,6 +57,7 @@ export class ClientConnection implements TcpHandlers {
   private readonly requests: RequestQueue;
   /** When the ConnectRequest arrived. */
   private connectRequestMs = 0;
+  /** Undefined during the handshake, and for a read-only session. Output is never held then. */
   private lease: SessionLease | undefined;
   /** When the session lease first held back a reply that is still unsent. */
   private replyHeldSinceMs: number | undefined;

@@ -69,6 +69,7 @@ export class Handshake {
   /** Throws MARSHALLING_ERROR. */
   read(reader: JuteReader): void {
     const { quorum, admits, reject } = this.options;
+    // This skips the protocol version.
     reader.int();
     const seenZxid = reader.long();
     const requestedTimeoutMs = reader.int();

@@ -103,6 +103,7 @@ export class RequestQueue implements FrameConsumer {
     else if (type === opcodes.multi) this.runSteps(this.writeMulti(xid, frame));
     else if (isWrite(type)) this.write(xid, type, frame);
     else if (this.needsReadIndex(type)) this.frames.awaitReadIndex(frame);
+    // Only ZooKeeper's servers send this request, to each other.
     else if (type === opcodes.deleteContainer) this.reject(xid, type, 'BAD_REQUEST');
     else if (type === opcodes.reconfig && !this.options.settings.reconfigEnabled)
       this.reject(xid, type, 'RECONFIG_DISABLED');
@@ -243,6 +244,8 @@ export class RequestQueue implements FrameConsumer {
   }
 
   private handleApplied(request: QueuedRequest, result: OperationResult, zxid: Zxid): void {
+    // The connection has closed while the write was in the quorum, and `drop` has emptied the
+    // queue.
     if (this.connection.state !== 'open' && this.connection.state !== 'closing') return;
     // The session has expired or moved, so none of this connection's later requests can succeed.
     if (result.kind === 'error' && isSessionError(result.error.code)) {

@@ -9,6 +9,7 @@ import {
 import { countItems } from '../stats/text-output.ts';
 import { javaDate } from './java-date.ts';
 
+/** A connection has no session during its handshake, or if it only sends a four-letter word. */
 export function connectionLine(connection: ConnectionReport, isFull: boolean): string {
   const { address, port, queued, received, sent, session } = connection;
   const host = address.includes(':') ? `[${address}]` : address;
@@ -119,6 +120,8 @@ export function* sessionsDump(report: ServerReport): Generator<string> {
   for (const { address, port, session } of report.connections) {
     yield '';
     if (session === undefined) continue;
+    // A read-only session is local to this coord, and so is not among the sessions above. Nor is
+    // one that was opened while this long answer was being written.
     const date = expiryDates.get(session.sessionId) ?? javaDate(0);
     lines.push(
       `1 expire at ${date}:\n\tip: /${address}:${port} sessionId: ${hex(session.sessionId)}\n`,

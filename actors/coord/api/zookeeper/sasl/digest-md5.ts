@@ -32,6 +32,7 @@ export class DigestMd5Server implements SaslMechanism {
 
   evaluate(token: Buffer): SaslStep {
     const { state } = this;
+    // The server speaks first in this mechanism, so the client begins with an empty token.
     if (state === 'new' && token.length === 0) {
       this.state = 'challenged';
       return { kind: 'challenge', token: Buffer.from(this.challenge()) };

@@ -71,6 +71,7 @@ export class GssapiServer implements SaslMechanism {
   private accept(token: Buffer): SaslStep {
     this.tokens += 1;
     const { token: answer, principal } = this.context.step(token);
+    // Kerberos has not authenticated the client yet, and needs another token from it.
     if (principal === undefined)
       return this.tokens < TOKENS_MAX ? challenge(answer) : refused('too many tokens');
     this.principal = principal;

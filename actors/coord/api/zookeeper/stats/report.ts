@@ -18,6 +18,7 @@ export interface ServerReport {
   readonly isServing: boolean;
   readonly mode: ServerMode;
   readonly serverId: number;
+  /** Undefined while this coord knows no leader: during an election, or without a quorum. */
   readonly leaderId: number | undefined;
   /** The leader's client address, for example `127.0.0.1`. */
   readonly leaderAddress: string | undefined;
@@ -105,7 +106,7 @@ export interface ConnectionReport {
   readonly queued: number;
   readonly received: number;
   readonly sent: number;
-  /** Undefined before the ConnectRequest, and for the connection of a four-letter word. */
+  /** Undefined until the handshake is complete, and for the connection of a four-letter word. */
   readonly session: ConnectedReport | undefined;
 }
 

@@ -12,6 +12,10 @@ export interface ReadContext {
   readonly state: ZnodeState;
   readonly session: SessionId;
   readonly identities: readonly Identity[];
+  /**
+   * Whether the path is denied whatever its ACL says. If NATS requires credentials, this keeps the
+   * system's znodes from ZooKeeper clients that have none.
+   */
   readonly isWithheld: (path: string, access: 'read') => boolean;
   readonly watches: WatchTable;
   /** Sends an event for an earlier change, ahead of the current reply. */

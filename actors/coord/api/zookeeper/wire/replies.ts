@@ -61,6 +61,8 @@ function writeMultiReply(
   result: OperationResult,
   zxid: number,
 ): void {
+  // The request has failed as a whole and not at one operation, for example as malformed or too
+  // large.
   if (result.kind === 'error' && result.failures === undefined) {
     out.reply(xid, zxid, errorNumber(result.error.code));
     out.end();

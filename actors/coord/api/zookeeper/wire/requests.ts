@@ -25,6 +25,10 @@ import { createFlags, opcodes } from './opcodes.ts';
 
 export interface Caller {
   readonly identities: readonly Identity[];
+  /**
+   * Whether the path is denied whatever its ACL says. If NATS requires credentials, this keeps the
+   * system's znodes from ZooKeeper clients that have none.
+   */
   readonly isWithheld: (path: string, access: 'write') => boolean;
   readonly settings: GatewaySettings;
   /** The paths of existing znodes, whose strings can be reused. */
@@ -131,6 +135,7 @@ export function expandMultiResult(
   types: readonly number[],
   refused: Refused | undefined,
 ): OperationResult {
+  // An error without `failures` concerns the whole request, as when the session has expired.
   if (refused === undefined || result.kind !== 'error' || result.failures === undefined)
     return result;
   const failed = result.failures.findIndex((failure) => failure !== undefined);

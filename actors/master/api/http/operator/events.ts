@@ -120,6 +120,7 @@ export class OperatorEvents {
 
   private scheduleHeartbeat(subscriber: Subscriber): void {
     subscriber.heartbeat = this.kernel.clock.after(HEARTBEAT_SECONDS * 1000, () => {
+      // A master that is cut off may have been deposed, so it sends no heartbeats.
       if (this.kernel.leader.isReachable()) subscriber.stream?.send({ type: 'HEARTBEAT' });
       this.scheduleHeartbeat(subscriber);
     });
@@ -142,6 +143,7 @@ export class OperatorEvents {
 
   private broadcast(change: ClusterEvent): void {
     const { kernel } = this;
+    // A stream is authenticated only when it opens, and its user may have been removed since.
     for (const one of this.subscribers) if (!kernel.users.has(one.caller.name)) this.drop(one);
     const encoded = new Map<string, Uint8Array | undefined>();
     const getRecord = ({ caller, mediaType }: Subscriber | InitialRecords) => {

@@ -85,6 +85,7 @@ function taskStatus(
   const isPartitionAware = framework.hasCapability('PARTITION_AWARE');
   const inForm = (status: TaskStatus) =>
     toWireStatus(status, isPartitionAware) as Mesos<'TaskStatus'>;
+  // Only a reply to a reconciliation or the rejection of a launch has a cause.
   if (cause === undefined) return inForm(internal);
   if (cause.kind === 'unknown') {
     const [state, text] = unknownTasks[cause.agent];
@@ -97,6 +98,7 @@ function taskStatus(
   if (cause.kind === 'latest') {
     // A reconciliation reply must not overtake unacknowledged updates.
     const latest = cause.unacknowledged ?? internal.state;
+    // TASK_KILLING and TASK_UNREACHABLE are shown only to a framework with the capability.
     const state = supportsState(framework, latest) ? latest : 'TASK_RUNNING';
     const launch = framework.launches.get(internal.task_id.value);
     const executor_id = launch?.membership && internal.executor_id;

@@ -48,6 +48,7 @@ export function translateAccept(
       'PAYLOAD_TOO_LARGE',
       `An ACCEPT has ${ITEMS_MAX} tasks and operations at most, ${RESERVATION_OPERATIONS_MAX} of them on reservations and volumes: use the next offer for the others`,
     );
+  // Undefined if the offer was used or rescinded. The kernel then rejects all operations.
   const role = offers.get(framework, offer_ids[0]?.value ?? '')?.role;
   const launcher = { frameworkId: framework.id, principal: framework.info.principal, role };
   const internal = operations.flatMap((one) => translate(one, launcher));

@@ -33,6 +33,7 @@ export class SchedulerStream implements EventStream {
   readonly id: string;
   readonly usesMesosTiming = true;
   readonly acknowledgements: AcknowledgementBatcher;
+  /** Set by `of`. It stays undefined in a stream whose subscription is refused before that. */
   framework!: Framework;
   private readonly context: LeaderContext;
   private readonly kernel: Kernel;

@@ -100,6 +100,7 @@ export class Snapshot {
     // The bundled framework comes last, because scripts assume that the first framework is the one
     // they started.
     const all = [...kernel.frameworks.all()].sort((a, b) => +a.isBundled - +b.isBundled);
+    // A new framework has no `registeredAtMs` until its first subscription is committed.
     for (const framework of all)
       if (framework.registeredAtMs !== undefined)
         (framework.isTornDown ? this.completed : this.frameworks).push(
@@ -120,6 +121,7 @@ export class Snapshot {
         }
       };
       for (const offer of [...framework.offers]) {
+        // The offer was answered or rescinded between two of our steps.
         if (!framework.offers.has(offer)) continue;
         offers.push(this.kernel.offers.toMessage(offer));
         add('offered', offer.allocations);
