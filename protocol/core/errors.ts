@@ -226,7 +226,8 @@ export const errorCatalogue = {
   NOT_RUNNING: { definite: true, meaning: 'the task is not running' },
   NO_OUTPUT: {
     definite: true,
-    meaning: "the task has no output yet, it has been deleted, or the file is not owned by the task's account",
+    meaning:
+      "the task has no output yet, it has been deleted, or the file is not owned by the task's account",
   },
   NO_FILE: {
     definite: true,
