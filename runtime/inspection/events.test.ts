@@ -98,6 +98,7 @@ describe('charts', () => {
     ...['mayVote', 'held', 'failuresMax', 'failures', 'round', 'wokenMs', 'deadlineMs', 'nowMs'],
     ...['closing', 'isDrained', 'isStopping', 'isRestarting', 'isInMassFailure', 'backoffMs'],
     ...['signal', 'isFatal', 'mayRollBack', 'crashes', 'id', 'isHeld'],
+    ...['isHandover', 'isJoined', 'tasks', 'isDuplicate'],
   ]);
 
   it.each(charts.map((chart) => [chart.name, chart] as const))(

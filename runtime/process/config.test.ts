@@ -25,6 +25,8 @@ describe('process options', () => {
       systemSecret: 's_s',
       member: 2,
       data: '/d',
+      coordsPerHost: 1,
+      zookeeperLogin: 'optional',
     });
   });
 

@@ -119,7 +119,7 @@ describe('nothing goes around the admission', () => {
     [/lifecycle\.admit\(/, ['lifecycle/arrays.ts', 'submit/submit.ts']],
     [/\.reopen(Element)?\(/, ['actions/reopen.ts', 'lifecycle/arrays.ts']],
     [/lifecycle\.change\(/, ['actions/change.ts', 'lifecycle/arrays.ts']],
-    [/send\([^)]*'REQUEUE_REQUESTED'/, ['actions/kill.ts', 'lifecycle/attempts.ts']],
+    [/send\([^)]*'REQUEUE_REQUESTED'/, ['actions/kill.ts']],
   ])('only known files call %s, and those outside the lifecycle admit', (pattern, files) => {
     expect(listUsers(pattern)).toEqual(files);
     const outside = files.filter((path) => !path.startsWith('lifecycle/'));

@@ -81,8 +81,8 @@ export const clientMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/client/session/write-queue.ts',
-        find: 'next.complete === undefined) break;',
-        replace: 'next.complete === undefined) continue;',
+        find: 'next.result === undefined) break;',
+        replace: 'next.result === undefined) continue;',
       },
     ],
   },
