@@ -39,6 +39,7 @@ export interface Transfer {
 export interface UriFetch {
   readonly attemptId: string;
   readonly info: TaskInfo;
+  /** Undefined if the task runs under the agent's own account. */
   readonly user?: AccountId | undefined;
   /** 0 if the task requests no disk. */
   readonly diskMiB: number;
@@ -63,7 +64,8 @@ export interface OutputRotation {
 export interface TaskFiles {
   /**
    * Must be called first. Starts serving on the agent's subject, and deletes the inputs of all
-   * attempts not listed. A copy of the agent has the same subject, hence `mayAnswer`.
+   * attempts not listed. An agent that starts from a copied data directory has the same subject as
+   * its original, and both would answer. `mayAnswer` is false while this one may be such a copy.
    */
   open(agentId: string, attemptIds: readonly string[], mayAnswer?: () => boolean): void;
   /** Handles a `fileRequest` that arrived over HTTP. */

@@ -15,6 +15,7 @@ export type OutboxEntry =
       readonly what: 'begun';
       readonly capture: ActorCapture;
       readonly detail: InspectionDetail;
+      /** The number of entries lost in an overflow, if the actor is sent again because of one. */
       readonly dropped?: number;
     }
   | {

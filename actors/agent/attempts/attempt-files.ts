@@ -1,6 +1,7 @@
 /**
  * File handling around an attempt's process: fetches inputs before the start, and stores artifacts
- * after the exit. Most attempts need neither.
+ * after the exit. Most attempts need neither. `files` is undefined only in tests and in the
+ * simulation, where an agent may run without that port.
  */
 
 import type { LaunchFailure } from '../../ports/processes.ts';
@@ -117,6 +118,8 @@ function findEndCauses(
   // The task of an abandoned attempt may be running again, with the same file.
   if (stopping.cause === 'abandoned') return undefined;
   if (stopping.cause === 'agentShutdown') return { isOom, stop: 'nodeFailure' };
+  // The master names a cause only for a requeue or a preemption. The cause is not checkpointed, so
+  // after a restart of the agent those also count as a request.
   return { isOom, stop: stopping.cause === 'timedOut' ? 'timeLimit' : (killCause ?? 'request') };
 }
 

@@ -162,5 +162,7 @@ function nextRecordOffset(bytes: Uint8Array, from: number, file: number): number
 
 function checksum(header: Uint8Array, payload: Uint8Array): number {
   const head = crc32(header.subarray(at.magic));
+  // For an empty array without allocated memory, Node's `crc32` returns 0 instead of `head`. The
+  // checksum of a record without a payload would then not cover its header.
   return payload.length === 0 ? head : crc32(payload, head);
 }

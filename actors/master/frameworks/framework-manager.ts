@@ -147,6 +147,8 @@ export class FrameworkManager implements PermissionListener {
     const bundled = this.store.get(id);
     const framework =
       bundled ?? this.create(id, node.owner ?? LOCAL_USER, node.info, node.subscribedAtMs);
+    // `registeredAtMs` is set only after the first subscription is committed, so the znode of that
+    // commit lacks it.
     framework.registeredAtMs = node.registeredAtMs ?? node.subscribedAtMs;
     framework.tornDownAtMs = node.tornDownAtMs;
     this.store.markRecovered(framework, node);
@@ -247,6 +249,8 @@ export class FrameworkManager implements PermissionListener {
     const failoverTimeoutMs = info.failover_timeout * 1000;
     framework.lifecycle.send({ type: 'UPDATED', failoverTimeoutMs });
     const { roles } = framework;
+    // The update may have removed a role, whose offers we take back. An offer that answers explicit
+    // resource requests of the framework stays.
     for (const offer of [...framework.offers])
       if (offer.requests.length === 0 && !roles.includes(offer.role))
         this.deps.offers.rescind(offer);
@@ -326,6 +330,7 @@ export class FrameworkManager implements PermissionListener {
     for (const framework of this.store.all())
       if (framework.offerRoles.size > 0 && framework.filters.pollExpired())
         this.deps.allocator.resetOfferSearch(framework.id);
+    // A stream's `tick` returns false when a framework on NATS has been silent for too long.
     for (const framework of [...this.store.all()])
       if (framework.lifecycle.matches('subscribed') && framework.stream?.tick() === false)
         this.disconnect(framework);
@@ -433,6 +438,7 @@ export class FrameworkManager implements PermissionListener {
     if (message === undefined) stream.end();
     else {
       stream.deliver({ type: 'ERROR', error: { message } });
+      // The event is sent only after the commit, and a NATS stream that has ended would drop it.
       this.deps.writes.afterCommit(() => stream.end());
     }
   }

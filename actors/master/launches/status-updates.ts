@@ -80,7 +80,8 @@ function chooseEvent(
   { state, details, reason }: StatusUpdate,
 ) {
   // Also as in Mesos, the task stays in staging while its files and image are fetched; see
-  // `synthesizeStarting`.
+  // `synthesizeStarting`. An update has `details` only if a custom executor has sent it, and that
+  // executor's TASK_STARTING is passed on.
   if (state === 'TASK_STARTING' && details === undefined && !framework.isBundled) return undefined;
   const isLost =
     (evictionReason ?? reason) === 'REASON_CONTAINER_PREEMPTED' && !framework.isBundled;
@@ -117,6 +118,8 @@ export class StatusUpdateHandler {
     const launch = this.deps.agents.get(agentId)?.attempts.get(update.attemptId);
     if (launch === undefined) {
       this.deps.eventBus.counts.add('updates of unknown tasks');
+      // An orphan is an attempt that the agent has reported, but that belongs to no launch. Its
+      // resources stay allocated until it ends.
       if (isFinal(update.state)) this.deps.agents.releaseOrphan(agentId, update.attemptId);
       // We do not know the attempt because the record of its task is damaged. A later leader
       // continues it once the record is repaired, so the agent must keep the process and its
@@ -138,13 +141,15 @@ export class StatusUpdateHandler {
     launch.pid ??= update.pid;
     this.deps.volumes.onStatus(launch, update);
     // The attempt runs on cpus that the agent had reported as unused, and it got too little cpu
-    // time or was rejected. That report was wrong, so we lend nothing more there until the next
-    // one.
+    // time or was rejected. That report was wrong, so we pause lending there for a fixed time,
+    // which is long enough for the next report to arrive.
     if (launch.loan !== undefined && (update.revocation === 'starved' || isLaunchRejection(update)))
       this.deps.lending.pause(launch.agentId);
     this.synthesizeStarting(launch, update);
     if (update.container !== undefined) launch.container = update.container;
     if (update.checks !== undefined) launch.checks = update.checks;
+    // A running task reports TASK_RUNNING again when the result of a check changes, or when its
+    // custom executor sends another status. That is no transition, but the framework must get it.
     if (
       (update.checks ?? update.details) &&
       update.state === 'TASK_RUNNING' &&

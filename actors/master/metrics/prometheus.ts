@@ -250,13 +250,17 @@ function roleLabels(role: string): Labels {
   return role === ALL ? {} : { role };
 }
 
+/** `of` is optional only in the API's type. The master's own report always has it. */
 function shares(of: ResourceShares | Ratios['resourceLentRatio'], labels: Labels) {
   return Object.entries(of ?? {}).flatMap(([resource, value]) =>
     sample(value, { ...labels, resource }),
   );
 }
 
-/** Omits the sample if the ratio is undefined. */
+/**
+ * Omits the sample if there is no value: a volume has not been measured, or a ratio is 0 ÷ 0, for
+ * example the success rate of a window in which no task has ended.
+ */
 function sample(value: number | null, labels: Labels): readonly MetricSample[] {
   return value === null ? [] : [{ value, labels }];
 }

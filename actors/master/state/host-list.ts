@@ -89,6 +89,8 @@ export class HostList {
   begin(): void {
     this.applyRegistry(this.recoveredRegistry);
     this.deps.client.follow('get', treePaths.hostRegistry, (answer) => {
+      // The read fails while no registry exists, or when our session has expired. Neither shows
+      // that a host has left, so we keep the list.
       if (answer.ok && answer.value.kind === 'get') this.applyRegistry(answer.value.data);
     });
   }
@@ -201,10 +203,13 @@ export class HostList {
   private moveDrain(agentId: AgentId, successor: Agent): void {
     const { agents, maintenance } = this.deps;
     const drain = maintenance.getDrain(agentId);
+    // A drain with `thenGone` removes the former agent for good, and is not for a repair.
+    // Inheriting it would mark the new agent as gone too.
     if (drain === undefined || drain.thenGone) return;
     maintenance.remove(agentId);
     const agent = agents.get(agentId);
     if (agent !== undefined) agents.send(agent, 'UNDRAINED');
+    // The new id is already drained or marked as gone, and we must not overwrite that.
     if (maintenance.get(successor.id) !== undefined) return;
     maintenance.set(successor.id, drain);
     this.onDrainInherited?.(successor);

@@ -170,6 +170,8 @@ class Session {
       // Terminal input is meant for the current attempt, so it is not replayed after a retry.
       joins: options.joins === true || isTerminal,
       redraws: options.joins === true,
+      // Part of stdin is lost, because the agent has restarted, or because a retry needs bytes that
+      // we no longer have. The task must not run on partial input.
       onBroken: (reason) => {
         context.report(`mesozoo: killing task ${this.number}: ${reason}`);
         this.kill();
@@ -215,6 +217,8 @@ class Session {
   private async interruptTask(): Promise<void> {
     const { connection } = this.context;
     const { ranks } = this.options;
+    // If our input is attached to the first rank, that attachment carries the signal. Every other
+    // rank needs an attachment of its own.
     const others = this.input?.interrupt() === true ? ranks.slice(1) : ranks;
     try {
       for (const rank of others) {

@@ -99,7 +99,9 @@ function probeVersion2(
   const base =
     root === undefined ? (placement?.base ?? chooseBase(hierarchy)) : join(hierarchy.top, root);
   const leaf = placement?.kind === 'scope' ? placement.leaf : CONTROL_PLANE_LEAF;
-  // A child of the agent may be unable to enter the scope, but the launcher is inside already.
+  // If the agent runs outside the user manager that owns the scope, the kernel does not let its
+  // child enter the scope, and the trial would fail. We skip it, because tasks are started by the
+  // launcher, which is inside already.
   if (placement?.kind === 'scope') probed.bases.cgroup = base;
   else probeController(probed, 'cgroup', base, name);
   if (errors.cgroup === undefined && base === hierarchy.own) vacate(base, leaf);
@@ -196,6 +198,7 @@ function enterWithChild(joinFile: string): void {
 }
 
 function writeAll(group: string, settings: Settings): string[] {
+  // A kernel without swap accounting has no swap files, but the memory controller is still usable.
   const existing = settings.filter(
     ([file]) => !SWAP_FILES.includes(file) || existsSync(join(group, file)),
   );

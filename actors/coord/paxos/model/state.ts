@@ -139,11 +139,13 @@ export interface PaxosState {
   syncToken: number;
   decidedRecorded: Slot;
   deferred: DeferredMessage[];
+  /** The slots accepted in this turn, which one message acknowledges. Undefined if none wait. */
   accepted: { ballot: Ballot; slots: Slot[] } | undefined;
   messages: Outgoing[];
   decided: Decided[];
   confirmed: { readonly id: number; readonly slot: Slot }[];
   unconfirmed: number[];
+  /** Set when a peer has compacted entries that we lack, so that we need its snapshot. */
   snapshotWanted: { readonly from: MemberId } | undefined;
 }
 

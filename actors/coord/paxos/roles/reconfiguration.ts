@@ -94,6 +94,8 @@ export function checkAdmission(context: Context): void {
   const { state, me, disk } = context;
   if (state.mayVote || state.configurationSlot === 0) return;
   if (!votesIn(state.configuration, me, disk)) {
+    // An earlier configuration may have started an admission that still waits for its save. This
+    // one does not list the disk, so that save must not give it the vote.
     state.admissionToken = undefined;
   } else if (state.decidedUpTo > state.decidedRecorded) {
     // The commit index must be durable too: after a restart the admission is found only among
@@ -102,6 +104,7 @@ export function checkAdmission(context: Context): void {
     state.decidedRecorded = state.decidedUpTo;
     state.admissionToken = state.nextToken;
   } else {
+    // The commit index is recorded already, for example when we replay the log after a restart.
     state.admissionToken = durableToken(context);
   }
 }

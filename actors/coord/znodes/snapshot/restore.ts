@@ -82,6 +82,7 @@ function restoreSession(sessions: SessionStore, image: SessionImage): void {
  */
 function mayHaveBeenCreated(path: string): boolean {
   if (validatePath(path) === undefined) return true;
+  // The suffix is negative once the parent's 32-bit counter has overflowed, as in ZooKeeper.
   const prefix = path.replace(/(\d{10}|-\d{9,10})$/, '');
   return (
     path.length <= limits.pathBytes && prefix !== path && validatePath(prefix, true) === undefined

@@ -152,6 +152,7 @@ function* listSettingNotes(version: Version) {
   if (entrypoint !== undefined) yield entrypoint;
   if (request.command !== undefined && shell !== undefined && shell.join(' ') !== '/bin/sh -c')
     yield `command runs in /bin/sh, not in the image's SHELL ${shell[0]}: use argv for another shell`;
+  // A StopTimeout of -1 tells Docker to wait without a limit, which exceeds any grace period.
   if (stopTimeoutSeconds < 0 || stopTimeoutSeconds > request.killGraceSeconds)
     yield `the image's StopTimeout of ${stopTimeoutSeconds} s is not used: set killGraceSeconds`;
   if (exposedPorts !== undefined && getNetwork(request) === 'host')
