@@ -22,7 +22,7 @@ import { subscribeTestFramework } from './test-framework.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 /** No process of the cluster runs these as an actor (docs/reference/operations/web-ui.md). */
-const UNPUBLISHED = ['subscription', 'rotation', 'upgrade'];
+const UNPUBLISHED = ['subscription', 'rotation', 'supervisor', 'upgrade'];
 const PATIENT = { timeout: 90_000, interval: 100 };
 
 const listNodes = (node: AnyStateNode): AnyStateNode[] =>
