@@ -36,7 +36,7 @@ export const cleanupCases: Cases = {
     const { output } = await fixture.run(`${closed}; realpath "$TMPDIR"`, { sandbox: 'closed.1' });
     assert(!existsSync(output.trim()));
     fixture.processes.removeSandbox('closed.1');
-    await until(() => listEntries(fixture) === '.runs,.tmp,work');
+    await until(() => listEntries(fixture) === '.runs,.secret,.tmp,work');
   },
 
   async 'a stopped wrapper or launcher blocks nothing'(fixture) {
