@@ -1,5 +1,6 @@
 /** Fair share, priorities, holds and guarantees through the commands, as several users. */
 import { execFile } from 'node:child_process';
+import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { commandsDirectory } from '#cli/slurm/command.ts';
@@ -37,7 +38,7 @@ beforeAll(async () => {
     cluster: 'mz',
   });
   for (const name of ['oli', 'ada', 'bob']) {
-    await call('user.add', { name, account: String(process.getuid!()) });
+    await call('user.add', { name, account: userInfo().username });
     const { password } = await call('user.password', { name });
     addresses.set(name, cluster.natsUrl.replace('//', `//${name}:${password}@`));
   }
