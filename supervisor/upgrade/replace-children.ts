@@ -68,8 +68,12 @@ export async function replaceChildren(
         await pause(POLL_MS, undefined, { signal: stopping });
         for (const [each, identity] of started)
           if (identity === undefined || each.identity !== identity) throw fail(each, 'has exited');
+        // The time is for the whole host, so the children before this one may have used most of it.
         if (performance.now() > untilMs)
-          throw fail(child, `is not ready after ${timeoutMs / 1000} s`);
+          throw fail(
+            child,
+            `is not ready, and this host's --timeout of ${timeoutMs / 1000} s is over`,
+          );
       }
       reporter.success('restarted', child.name);
     }
