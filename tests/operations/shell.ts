@@ -7,17 +7,29 @@ import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
+import { tryReadText } from '#runtime/basics/try-read.ts';
 import { listGuideSteps } from '../guide-steps.ts';
 import { reserveLowPortOffset } from '../support/nats-server.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 
+/** Returns the ends of the logs that an error refers to, because they are removed with the test. */
+function readNamedLogs(output: string): string {
+  const readEnd = (path: string) => `\n${path} ends with:\n${tryReadText(path)?.slice(-4000)}`;
+  return (output.match(/(?<=see )\/\S+\.log/g) ?? []).map(readEnd).join('');
+}
+
 export async function openShell() {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-operations-'));
   const { offset: portOffset, release } = await reserveLowPortOffset(5, [4222, 5050, 5150, 5250]);
+  // UPGRADE_TIMEOUT replaces the default of a test that does not examine it. A host has two minutes
+  // for all of its servers, and seven restarts under load can take longer beside other clusters.
   const prelude = `exec 2>&1
 mesozoo() {
-  case $1 in up | join) set -- "$@" --port-offset ${portOffset} ;; esac
+  case "$1 $2" in
+    'up '* | 'join '*) set -- "$@" --port-offset ${portOffset} ;;
+    'upgrade rollback' | 'upgrade '*.tgz) set -- "$@" \${UPGRADE_TIMEOUT:+--timeout $UPGRADE_TIMEOUT} ;;
+  esac
   "${process.execPath}" "\${INSTALLATION:-${root}}/cli/launcher/mesozoo.mjs" "$@"
 }`;
   const natsUrl = `nats://127.0.0.1:${4222 + portOffset}`;
@@ -35,7 +47,8 @@ mesozoo() {
     );
   const expectOutcome = (isExpected: boolean) => async (command: string) => {
     const { isSuccess, output } = await attempt(command);
-    expect(isSuccess, `${command}\n${output}`).toBe(isExpected);
+    const logs = isSuccess === isExpected ? '' : readNamedLogs(output);
+    expect(isSuccess, `${command}\n${output}${logs}`).toBe(isExpected);
     return output;
   };
   const [run, fail] = [expectOutcome(true), expectOutcome(false)];

@@ -60,6 +60,7 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   // As for a user, the command on the PATH stays the previous one. Its login must work throughout.
   env.INSTALLATION = installation;
   env.MESOZOO_ANONYMOUS = 'off';
+  env.UPGRADE_TIMEOUT = '10m';
   copyFileSync(next, join(directory, 'mesozoo-next.tgz'));
   const listReleases = async () => [
     ...new Set((await run('mesozoo status')).match(/(?<= )\d+\.\d+\.\d+(-dev)?(?=\+|$)/gm)),
@@ -133,4 +134,4 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
       's',
     ),
   );
-}, 1_200_000);
+}, 2_400_000);

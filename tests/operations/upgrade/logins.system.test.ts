@@ -39,6 +39,7 @@ asyncio.run(main())'`;
 async function startCluster(anonymous: string) {
   const shell = await openShell();
   shell.env.MESOZOO_ANONYMOUS = anonymous;
+  shell.env.UPGRADE_TIMEOUT = '10m';
   await shell.run(`${UP} && mesozoo user add ada --account ${process.getuid!()}`);
   const data = new DataDirectory(join(shell.directory, '.mesozoo'));
   const supervisor = data.readProcesses().supervisor!;
