@@ -1,7 +1,8 @@
 /**
  * A series is a run of short tasks that the master sends in advance, so that the next one starts
- * without a round trip (decision 66). This class runs its attempts one after another. The master holds one allocation
- * for a series until all its attempts have ended, so only one of them has resources at a time.
+ * without a round trip (decision 66). This class runs its attempts one after another. The master
+ * holds one allocation for a series until all its attempts have ended, so only one of them has
+ * resources at a time.
  */
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -91,8 +92,12 @@ export class SeriesManager {
     for (const attempt of waiting) {
       waiting.delete(attempt);
       if (!isLive(attempt)) continue;
+      // We accept the later attempts of a series without checking that their resources are free.
+      // They are not, for example, if we have rejected the first attempt for lack of them. This
+      // attempt would then overcommit the host, so it goes back to the master.
       if (!this.deps.start(attempt)) this.deps.reject(attempt, returnedFromSeries);
-      // An instant executor has already finished.
+      // The attempt can end within `start`: the host is unfit to launch it, or its executor is
+      // `noop`, which runs no process. The next one then takes its place at once.
       else if (isLive(attempt)) return attempt;
     }
     return undefined;

@@ -40,8 +40,10 @@ export class Inbox {
 
   /**
    * True when the coords together have forwarded operations faster than the leader can propose
-   * them. `operationsWaiting` and `waitingBytes` limit the queue of one coord, and the inbox holds
-   * twice that for all of them.
+   * them. `operationsWaiting` and `waitingBytes` limit the queue of one coord, which the cluster's
+   * own servers may exceed by a quarter. The inbox holds twice the limits, so that one busy coord
+   * cannot fill it and have the operations of the others dropped. The exact factor is not critical:
+   * it bounds the leader's memory, and a coord resends what was dropped.
    */
   isFull(): boolean {
     return this.size >= 2 * limits.operationsWaiting || this.bytes >= 2 * limits.waitingBytes;

@@ -5,6 +5,9 @@
  * An *incarnation* is an agent's data directory during one boot of one machine. A second one
  * appears after a reboot, or when a disk was copied. A copy would run every task twice, so we
  * challenge the registered incarnation, and refuse the newcomer if that answers.
+ *
+ * Every agent since release 1.3 names its incarnation. An older one is not supported, but may still
+ * register, and then gets no tasks. Its incarnation is undefined, so we cannot detect its copy.
  */
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '#protocol/agents/messages.ts';

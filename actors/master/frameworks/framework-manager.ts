@@ -154,6 +154,9 @@ export class FrameworkManager implements PermissionListener {
     this.store.markRecovered(framework, node);
     for (const status of node.operations ?? [])
       framework.operations.set(status.operation_id.value, status);
+    // No master tears down the bundled framework, which runs the submitted tasks. Its record says
+    // so only if someone has edited the znode. We ignore that, because a teardown is final, and
+    // `begin` must activate this framework.
     if (!node.tornDown || bundled !== undefined) return framework;
     framework.lifecycle.send({ type: 'TORN_DOWN' });
     // It has no launches left to kill.

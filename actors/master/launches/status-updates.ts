@@ -197,7 +197,10 @@ export class StatusUpdateHandler {
   }
 
   private acknowledge(agentId: AgentId, { attemptId, number }: StatusUpdate): void {
-    // The key includes the agent, because another agent may name the same attempt.
+    // The agent of a joined host is not trusted, and can send an update with the id of another
+    // agent's attempt, which `receive` acknowledges as unknown. With one entry per attempt, it
+    // could replace the other agent's acknowledgement, or raise its number so that the other agent
+    // drops updates that we never got. So the key includes the agent.
     const key = `${agentId} ${attemptId}`;
     const before = this.acknowledgements.get(key)?.number ?? 0;
     this.acknowledgements.set(key, { agentId, attemptId, number: Math.max(before, number) });

@@ -63,6 +63,9 @@ export class Recovery {
         readLaunches(reader, id, (found) => recoveredLaunches.addFound(found, framework));
     };
     reader.get(treePaths.framework(id), (data) => {
+      // The znode was listed a moment ago. No master can have deleted it since: the former leader
+      // is fenced, and we have not begun to write. So an operator has, with a ZooKeeper client. We
+      // continue as if that had happened before the listing.
       if (data !== undefined)
         reader.get(treePaths.launches(id), (launches) => read(data, launches !== undefined));
     });

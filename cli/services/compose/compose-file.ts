@@ -153,6 +153,8 @@ export class ComposeFile {
     const flags = ['--project-directory', dirname(this.paths[0]!), '-f', '-'];
     const { services, 'x-entries': entries } = this.readConfig(flags, JSON.stringify(document));
     return {
+      // Compose prints an empty list as null. Ours is empty if no secret or config of the project
+      // comes from a variable.
       variables: Object.fromEntries(entries ?? []),
       createsHostPathByDefault: !services.probe.volumes[0].bind.create_host_path,
     };

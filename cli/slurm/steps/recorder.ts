@@ -96,6 +96,8 @@ async function updateReport(
       .map((step) => toEnded(step, constants.signals.SIGKILL));
     const step = build(before);
     const report = [...killed, step].reduce(withRecord, before);
+    // The default mode is 0o600. The report is no secret, so the job's umask decides who may read
+    // it, as for any other file that the job creates.
     replaceFileSync(path, formatReport(report), { draft, mode: 0o666 });
     return step;
   } finally {

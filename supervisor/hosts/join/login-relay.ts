@@ -73,6 +73,9 @@ export class LoginRelay {
       agentUrl: `http://${formatHostPort(agentHost, getHttpPort('agent', 1, portOffset))}`,
       url: formatNatsUrls(servers),
       ca,
+      // The file exists from the join until the host leaves, unless someone has removed it. Without
+      // it clients cannot verify the servers, but they still need the other fields, for example to
+      // name the cluster in an error. They ignore a membership that lacks a field, so we send ''.
       caPem: tryReadText(ca) ?? '',
     };
   }
