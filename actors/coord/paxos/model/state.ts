@@ -163,12 +163,11 @@ export interface Context {
 export function recoveredState(options: PaxosOptions): PaxosState {
   const { recovered, nowMs } = options;
   const decidedUpTo = Math.max(recovered.decidedUpTo, recovered.snapshotSlot) as Slot;
-  let promised = recovered.promised;
+  const { promised } = recovered;
   const log = emptyLog(recovered.snapshotSlot);
   for (const { slot, ballot, value } of recovered.accepted) {
     if (slot <= recovered.snapshotSlot) continue;
     putEntry(log, { slot, ballot, value, decided: slot <= decidedUpTo });
-    if (ballot > promised) promised = ballot;
   }
   return {
     nowMs,

@@ -143,10 +143,11 @@ function acknowledgePending(context: Context): void {
     if (ballot === leaderBallot) acknowledgeAccept(context, ballot, slot);
 }
 
+/** Called on each tick of a member that does not lead. */
 export function requestAdmission(context: Context): void {
   const { state, me, disk, options } = context;
   const { configuration } = state;
-  if (state.leader === undefined || state.leader === me) return;
+  if (state.leader === undefined) return;
   // A new disk knows no configuration yet. A wiped or damaged one finds its member listed with the
   // former disk id. A member that is not listed at all must be added by an operator.
   const isUnknown = configuration.members.length === 0;
