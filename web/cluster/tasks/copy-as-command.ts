@@ -54,7 +54,7 @@ export function formatSeconds(seconds: number): string {
   return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
 }
 
-/** Returns one `--where` rule per condition of the constraint. */
+/** Returns one `--where` rule per condition of the constraint. No rule can express its `or`. */
 export function formatRules(constraint: Constraint): readonly string[] {
   const { attribute, equals, not, like, exists, unique, atMost } = constraint;
   const suffixes = [
@@ -67,6 +67,12 @@ export function formatRules(constraint: Constraint): readonly string[] {
     atMost !== undefined && `:${atMost}`,
   ];
   return suffixes.filter((suffix) => suffix !== false).map((suffix) => attribute + suffix);
+}
+
+/** For display: `ssd or rack=r1`. */
+export function describeConstraint(constraint: Constraint): string {
+  const others = (constraint.or ?? []).map((one) => formatRules(one)[0] ?? one.attribute);
+  return [formatRules(constraint).join('  '), ...others].filter(Boolean).join(' or ');
 }
 
 /** `1-500%20` */
@@ -150,6 +156,8 @@ export function formatSubmitCommand(request: SubmitInput): {
   const omitted = [
     ...Object.keys(others),
     ...(constraints.some(({ exists }) => exists === false) ? ['constraints'] : []),
+    // The command keeps the first alternative, so its task runs only where the original could.
+    ...(constraints.some(({ or }) => or?.length) ? ['alternative constraints'] : []),
   ];
   return { text: wrapCommand(['mesozoo submit', ...pieces]), omitted };
 }

@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest';
 import { toValidationError } from '../../../../protocol/core/validation.ts';
 import { submitRequest } from '../../../../protocol/tasks/task-request.ts';
-import { formatNatsRequest, formatSubmitCommand, stripDefaults } from '../copy-as-command.ts';
+import {
+  describeConstraint,
+  formatNatsRequest,
+  formatSubmitCommand,
+  stripDefaults,
+} from '../copy-as-command.ts';
 import { advancedFields, mainFields, toFieldError, toRequest, toTexts } from './form.ts';
 
 const filled = {
@@ -67,6 +72,17 @@ test('lists the settings that the form or the command cannot express', () => {
     omitted: ['exclusive', 'labels'],
   });
   expect(formatSubmitCommand(request).omitted).toEqual(['labels']);
+});
+
+test('says that the command lacks the alternatives of a constraint, and describes them', () => {
+  const either = { attribute: 'ssd', exists: true, or: [{ attribute: 'rack', equals: 'r1' }] };
+  const { text, omitted } = formatSubmitCommand({ name: 'n', constraints: [either] });
+  expect(text).toContain('--where ssd');
+  expect(omitted).toEqual(['alternative constraints']);
+  expect(describeConstraint(either)).toBe('ssd or rack=r1');
+  expect(describeConstraint({ attribute: 'a', equals: '1', or: [{ attribute: 'b' }] })).toBe(
+    'a=1 or b',
+  );
 });
 
 test("a NATS request uses the user's own subject and inbox", () => {

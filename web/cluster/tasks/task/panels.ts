@@ -29,8 +29,8 @@ import { StatusIcon } from '../../components/status-icon.ts';
 import { Clock, nowMs, Since } from '../../components/time.ts';
 import { buildHref } from '../../navigation/route.ts';
 import {
+  describeConstraint,
   formatNatsRequest,
-  formatRules,
   formatSubmitCommand,
   stripDefaults,
 } from '../copy-as-command.ts';
@@ -129,7 +129,7 @@ export function ResourceUsage({ task }: Props): VNode {
   const gpuUsage = samples.map(formatGpuUsage).filter(Boolean).join('; ');
   const limitMs = request.timeoutSeconds && request.timeoutSeconds * 1000;
   const rest = Object.entries(others).filter(([, number]) => number > 0);
-  const rules = request.constraints.flatMap(formatRules);
+  const rules = request.constraints.map(describeConstraint).filter(Boolean);
   const note = isRunning ? 'now' : used && `mean CPU and peak memory of attempt ${task.attempts}`;
   return html`<${Panel} title=${attempt ? 'Resource usage' : 'Requested resources'} note=${array ? 'per element' : note} class="usage">
     <dl class="properties pad">
