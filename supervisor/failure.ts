@@ -2,6 +2,7 @@
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import { EXIT_INTERNAL, EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
+import { isOutOfSpace } from '#runtime/storage/out-of-space.ts';
 import type { DataDirectory } from './config/data-directory.ts';
 import type { Reporter } from './core/reporter.ts';
 
@@ -13,7 +14,7 @@ export function reportFailure(
   data: DataDirectory,
   reporter: Pick<Reporter, 'error'>,
 ): number {
-  if (error.code === 'ENOSPC' || error.code === 'EDQUOT') {
+  if (isOutOfSpace(error)) {
     reporter.error(
       `cannot write to ${error.path ?? data.path} (${error.message}): free some space, and start again`,
     );

@@ -14,7 +14,13 @@ const disk = vi.hoisted(() => ({
 vi.mock('node:fs', async (original) => {
   const actual = await original<typeof import('node:fs')>();
   const { promisify } = await import('node:util');
-  const failure = (code: string) => Object.assign(new Error(code), { code });
+  const { errno } = (await import('node:os')).constants;
+  // Node has no name for EDQUOT, and reports it by its number.
+  const failure = (name: string) => {
+    const number = -errno[name as keyof typeof errno];
+    const code = name === 'EDQUOT' ? `Unknown system error ${number}` : name;
+    return Object.assign(new Error(code), { code, errno: number });
+  };
   const write = (where: string, descriptor: number, pieces: Uint8Array[], at: number) => {
     if (disk.writeError !== undefined) throw failure(disk.writeError);
     disk.calls.push(`write${where}`);
@@ -46,9 +52,9 @@ beforeEach(() => {
 });
 
 describe('writes', () => {
-  function directory() {
+  function directory(awaitSpace?: () => Promise<void>) {
     const path = mkdtempSync(join(tmpdir(), 'mesozoo-'));
-    const storage = openFileStorage(path);
+    const storage = openFileStorage(path, awaitSpace);
     onTestFinished(async () => {
       await storage.close();
       rmSync(path, { recursive: true });
@@ -128,12 +134,22 @@ describe('writes', () => {
 
   it.each([
     ['ENOSPC', 'DISK_FULL'],
+    ['EDQUOT', 'DISK_FULL'],
     ['EIO', 'DISK_FAILED'],
   ])('are not retried when they fail with %s', async (error, code) => {
     const { write, content } = directory();
     await write(0, Buffer.from('head'));
     disk.writeError = error;
     expect(await write(4, Buffer.alloc(BLOCK - 4, 1))).toBe(code);
+    expect(content().toString()).toBe('head');
+  });
+
+  it.each(['ENOSPC', 'EDQUOT', 'EROFS'])('can wait for space after %s', async (error) => {
+    const { write, content } = directory(async () => {
+      disk.writeError = undefined;
+    });
+    disk.writeError = error;
+    expect(await write(0, Buffer.from('head'))).toBeUndefined();
     expect(content().toString()).toBe('head');
   });
 

@@ -33,6 +33,7 @@ import type {
 import { assert, InvariantError, MesozooError } from '#protocol/core/errors.ts';
 import { readRangeSync, syncDirectorySync, truncateAndSync } from './blocking-files.ts';
 import { type FileWrite, OpenFile } from './open-file.ts';
+import { isOutOfSpace } from './out-of-space.ts';
 import { TemporaryFile } from './temporary-file.ts';
 import { writeFully } from './write-fully.ts';
 
@@ -323,7 +324,7 @@ class FileStorage implements Storage {
       try {
         return await write();
       } catch (error) {
-        const isRefused = ['ENOSPC', 'EROFS'].includes((error as NodeJS.ErrnoException).code!);
+        const isRefused = isOutOfSpace(error) || (error as NodeJS.ErrnoException).code === 'EROFS';
         if (!isRefused || this.awaitSpace === undefined || this.closed) throw error;
         await this.awaitSpace();
       }
@@ -382,7 +383,6 @@ function withStorageErrors<Result>(action: string, run: () => Result): Result {
 }
 
 function toStorageFailure(action: string, error: unknown): StorageFailure {
-  const { code, message } = error as NodeJS.ErrnoException;
-  const full = code === 'ENOSPC' || code === 'EDQUOT';
-  return { code: full ? 'DISK_FULL' : 'DISK_FAILED', message: `${action}: ${message}` };
+  const code = isOutOfSpace(error) ? 'DISK_FULL' : 'DISK_FAILED';
+  return { code, message: `${action}: ${(error as Error).message}` };
 }

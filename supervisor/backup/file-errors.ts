@@ -2,12 +2,11 @@
 import { getSystemErrorMessage } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { toDatabaseFailure } from '#runtime/storage/history/database.ts';
+import { isOutOfSpace } from '#runtime/storage/out-of-space.ts';
 
 export function isDiskFull(error: unknown): boolean {
-  const { code = '' } = error as NodeJS.ErrnoException;
-  return (
-    ['ENOSPC', 'EDQUOT', 'DISK_FULL'].includes(code) || toDatabaseFailure(error).kind === 'full'
-  );
+  const { code } = error as NodeJS.ErrnoException;
+  return isOutOfSpace(error) || code === 'DISK_FULL' || toDatabaseFailure(error).kind === 'full';
 }
 
 /** Turns an error of a file into DISK_FULL or DISK_FAILED, "cannot `action`: …". Returns any other. */

@@ -17,6 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { isOutOfSpace } from '#runtime/storage/out-of-space.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { EXTERNAL_NATS_FILE } from '../core/paths.ts';
 
@@ -81,10 +82,9 @@ export async function writeBundle(
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
     if (code === undefined) throw cause;
-    const remedy =
-      code === 'ENOSPC'
-        ? 'put it and TMPDIR on a disk with room'
-        : 'name a new file in a writable directory';
+    const remedy = isOutOfSpace(cause)
+      ? 'put it and TMPDIR on a disk with room'
+      : 'name a new file in a writable directory';
     throw new MesozooError('BAD_ARGUMENT', `cannot write ${file} (${code}): ${remedy}`, { cause });
   } finally {
     if (work !== undefined) rmSync(work, { recursive: true, force: true });

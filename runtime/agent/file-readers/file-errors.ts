@@ -1,10 +1,9 @@
 /** Converts file system errors into MesozooErrors. */
-import { constants } from 'node:os';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { isOutOfSpace } from '../../storage/out-of-space.ts';
 
 export function isFull(error: unknown): boolean {
-  const { code, errno } = error as NodeJS.ErrnoException;
-  return code === 'ENOSPC' || code === 'DISK_FULL' || errno === -constants.errno.EDQUOT;
+  return isOutOfSpace(error) || (error as NodeJS.ErrnoException).code === 'DISK_FULL';
 }
 
 /**
