@@ -1,7 +1,8 @@
 /** Reconfiguration of a whole quorum under virtual time, while clients write and members crash. */
 import { describe, expect, it } from 'vitest';
-import type { MemberId } from '#protocol/core/ids.ts';
+import type { DiskId, MemberId } from '#protocol/core/ids.ts';
 import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
+import { encodeQuorumMessage } from '../paxos/model/messages.ts';
 import type { ReconfigRequest } from '../peers/peer-messages.ts';
 import { type Client, Cluster, errorCode, subjects } from '../testing/cluster.ts';
 import {
@@ -30,6 +31,20 @@ describe('a quorum', () => {
     expect(describeMembers(cluster)).toBe('1,2,3 4');
     reconfigureTo(cluster, client, [1, 2, 3]);
     addObserver();
+    expect(describeMembers(cluster)).toBe('1,2,3');
+  });
+
+  it('lets a reconfig request wait for the admission of a disk, also after an earlier request', () => {
+    const cluster = new Cluster({ seed: 1, spare: 1 }).ready();
+    const client = cluster.client();
+    reconfigureTo(cluster, client, [1, 2, 3], [4]);
+    cluster.run(500);
+    const leader = cluster.leader()!.id;
+    const from = (leader === 3 ? 2 : 3) as MemberId;
+    const admission = { type: 'admissionRequest', from, disk: 'another' as DiskId } as const;
+    client.send(subjects.quorumMember(leader), encodeQuorumMessage(admission));
+    requestReconfig(cluster, client, 'second', { leaving: '4' });
+    cluster.run(2000);
     expect(describeMembers(cluster)).toBe('1,2,3');
   });
 

@@ -82,7 +82,7 @@ export class MembershipManager {
    * change that takes effect. A late copy could also undo a later change.
    */
   private readonly received = new Set<string>();
-  /** At the leader: the id of the request that it proposed last. */
+  /** At the leader: the id of the request whose configuration is proposed and not yet decided. */
   private proposed: string | undefined;
   /**
    * Slot of an applied configuration. Other members wait for this one to announce that it is
@@ -315,6 +315,10 @@ export class MembershipManager {
 
   /** Called in each turn. */
   decideRequests(): void {
+    // Our proposal is decided, or we have lost the leadership. If we kept its id, we would take the
+    // next admission of a disk for a client's reconfig, and refuse the requests that arrive then.
+    if (this.proposed !== undefined && !this.deps.paxos.status().isReconfiguring)
+      this.proposed = undefined;
     if (this.requests.length === 0) return;
     const requests = this.requests;
     this.requests = [];
