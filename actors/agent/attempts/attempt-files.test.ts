@@ -1,6 +1,8 @@
 import { expect, test, vi } from 'vitest';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { TaskFiles } from '../../ports/task-files.ts';
 import type { Attempt } from '../model/attempt.ts';
+import { AgentWorld } from '../testing/world.ts';
 import { storeResults } from './attempt-files.ts';
 
 test.each([
@@ -17,4 +19,22 @@ test.each([
     vi.fn(),
   );
   expect(finalize.mock.lastCall![0].causes).toMatchObject({ stop });
+});
+
+test('the output of a job that ends while its agent is down still blames the preemption', () => {
+  const world = AgentWorld.registered();
+  world.processes.onSignal = () => undefined;
+  const output = { endReport: { number: 1, hostname: 'host-1' } };
+  world.launch('a.1', { info: { command: { value: 'true', output } } });
+  const attemptId = 'a.1' as AttemptId;
+  world.sendFromMaster({ type: 'kill', attemptId, graceMs: 30_000, cause: 'preemption' });
+  world.run(1_000);
+  world.crash();
+  world.processes.end('a.1', { kind: 'exited', exitCode: 1 });
+  const finalize = vi.fn();
+  const rotation = { started: vi.fn(), ended: vi.fn() };
+  const files = { open: vi.fn(), reclaimDisk: vi.fn(), rotation, finalize };
+  world.morePorts = { files: files as unknown as TaskFiles };
+  world.restart();
+  expect(finalize.mock.lastCall![0].causes).toMatchObject({ stop: 'preemption' });
 });

@@ -118,8 +118,7 @@ function findEndCauses(
   // The task of an abandoned attempt may be running again, with the same file.
   if (stopping.cause === 'abandoned') return undefined;
   if (stopping.cause === 'agentShutdown') return { isOom, stop: 'nodeFailure' };
-  // The master names a cause only for a requeue or a preemption. The cause is not checkpointed, so
-  // after a restart of the agent those also count as a request.
+  // The master names a cause only for a requeue or a preemption.
   return { isOom, stop: stopping.cause === 'timedOut' ? 'timeLimit' : (killCause ?? 'request') };
 }
 

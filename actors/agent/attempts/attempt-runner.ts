@@ -382,6 +382,7 @@ export class AttemptRunner implements AttemptControl {
   }
 
   private checkpointStopping(attempt: Attempt, reason: Stopping): void {
+    if (attempt.killCause !== undefined) reason = { ...reason, killCause: attempt.killCause };
     const stopping = { ...reason, saved: false };
     if (attempt.stopping?.atAgeMs !== undefined) attempt.deadline?.cancel();
     attempt.stopping = stopping;

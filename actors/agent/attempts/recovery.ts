@@ -65,6 +65,7 @@ function recoverLive(
   const attempt = deps.admit(attemptId, task, started === undefined ? undefined : 'running');
   attempt.stopping = stopping && { ...stopping, saved: true };
   attempt.started = started;
+  attempt.killCause = stopping?.killCause;
   attempt.allowed = checkpoint.allowed;
   attempt.amendment = checkpoint.amendment;
   attempt.isPromoted = checkpoint.isPromoted;

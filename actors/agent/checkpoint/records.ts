@@ -178,11 +178,12 @@ export function hasEnded(attempt: CheckpointedAttempt): boolean {
 }
 
 /** Copies only the fields of `Stopping`. */
-export function pickStopping({ cause, graceMs, atAgeMs, verdict }: Stopping): Stopping {
+export function pickStopping({ cause, graceMs, atAgeMs, verdict, killCause }: Stopping): Stopping {
   return {
     cause,
     graceMs,
     ...(atAgeMs !== undefined && { atAgeMs }),
     ...(verdict !== undefined && { verdict }),
+    ...(killCause !== undefined && { killCause }),
   };
 }

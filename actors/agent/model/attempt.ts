@@ -65,7 +65,7 @@ export interface Attempt {
   isPromoted?: boolean | undefined;
   /** Set once the warning signal was sent: the time limit at that moment, or 0 without one. */
   warnedLimitMs?: number | undefined;
-  /** Why the master kills the attempt, if not simply on request. Not checkpointed. */
+  /** Why the master kills the attempt, if not simply on request. Checkpointed with `stopping`. */
   killCause?: MasterMessages['kill']['cause'];
   /** `saved` is true once the stop reason is checkpointed. */
   stopping?: Stopping & { readonly saved: boolean };
