@@ -51,7 +51,6 @@ export type LogRecord =
 /** The state recovered from the log at startup. */
 export interface Recovered {
   readonly disk: DiskId;
-  /** At least the ballot of each entry in `accepted`, even if the promise's own record is lost. */
   readonly promised: Ballot;
   /** The last accept of each slot above `snapshotSlot`, in ascending order. */
   readonly accepted: readonly {

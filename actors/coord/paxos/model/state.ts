@@ -163,11 +163,15 @@ export interface Context {
 export function recoveredState(options: PaxosOptions): PaxosState {
   const { recovered, nowMs } = options;
   const decidedUpTo = Math.max(recovered.decidedUpTo, recovered.snapshotSlot) as Slot;
-  const { promised } = recovered;
+  let promised = recovered.promised;
   const log = emptyLog(recovered.snapshotSlot);
   for (const { slot, ballot, value } of recovered.accepted) {
     if (slot <= recovered.snapshotSlot) continue;
     putEntry(log, { slot, ballot, value, decided: slot <= decidedUpTo });
+    // An accepted entry implies the promise of its ballot. The coord's log applies that itself
+    // when it recovers, so this matters only for a store that returns just its promise records. We
+    // repeat it, because with a lower promise an older leader could overwrite the entry.
+    if (ballot > promised) promised = ballot;
   }
   return {
     nowMs,
