@@ -270,6 +270,8 @@ export class FrameworkManager implements PermissionListener {
     const suppressed = new Set(roles);
     framework.suppressed = suppressed;
     const wantsNone = suppressed.size > 0 && framework.roles.every((role) => suppressed.has(role));
+    // The chart refuses the event if it is in that state already, for example after a REVIVE from a
+    // framework that has suppressed nothing.
     framework.lifecycle.trySend({ type: wantsNone ? 'SUPPRESSED' : 'REVIVED' });
     syncOfferQueues(this.deps, framework);
   }

@@ -42,6 +42,8 @@ const eventByState: Readonly<Record<AttemptState, LaunchEventType | undefined>> 
  * unless the launch has hung.
  */
 export function isLaunchRejection({ number, state, reason, obstacle }: StatusUpdate): boolean {
+  // An obstacle is something that the task needs and the host lacks, such as a mounted directory.
+  // The agent may find it only while the launch hangs, after it has reported TASK_STARTING.
   if (obstacle !== undefined) return true;
   return (
     number === 1 && state === 'TASK_LOST' && reason !== undefined && refusalReasons.includes(reason)
@@ -67,6 +69,8 @@ function withEvictionReason(
     revocable === 'lent'
       ? "evicted: it was revocable, and its role's limits left no room for it"
       : 'preempted for a role that was below its guarantee';
+  // The ranks of a gang are evicted together. If the drain was on another rank's agent,
+  // `evictedWith` names that agent.
   const message =
     evictionReason === 'REASON_AGENT_DRAINING'
       ? `the agent ${evictedWith ?? agentId} is drained`
@@ -83,6 +87,8 @@ function chooseEvent(
   // `synthesizeStarting`. An update has `details` only if a custom executor has sent it, and that
   // executor's TASK_STARTING is passed on.
   if (state === 'TASK_STARTING' && details === undefined && !framework.isBundled) return undefined;
+  // `evictionReason` is set if we have evicted the task. An agent also evicts revocable tasks on
+  // its own, for example when an ordinary task needs their memory, and then says so in `reason`.
   const isLost =
     (evictionReason ?? reason) === 'REASON_CONTAINER_PREEMPTED' && !framework.isBundled;
   return isLost && state === 'TASK_KILLED' ? 'ATTEMPT_LOST' : eventByState[state];

@@ -34,7 +34,11 @@ import { formatLogFailure, type ProcessReply, queryProcesses } from '../cluster/
 
 /** Long enough for a leader election on a busy host. */
 const TIMEOUT_MS = 10_000;
-/** A supervisor that does not answer is a finding. */
+/**
+ * A local login comes from the supervisor, which may be alive and not answer: it is being upgraded,
+ * is suspended, or is stuck. By default a login waits five minutes for it. We give up much sooner,
+ * and report the silence as a finding.
+ */
 const LOGIN_TIMEOUT_MS = 15_000;
 
 export interface ClusterReport extends AssessedStatus {

@@ -156,6 +156,8 @@ export class ComposeFile {
       // Compose prints an empty list as null. Ours is empty if no secret or config of the project
       // comes from a variable.
       variables: Object.fromEntries(entries ?? []),
+      // Our mount has the short syntax, for which `create_host_path` is true. Compose 2 prints that
+      // and omits false, while Compose 5 omits true. So if it is missing here, missing means true.
       createsHostPathByDefault: !services.probe.volumes[0].bind.create_host_path,
     };
   }

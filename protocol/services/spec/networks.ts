@@ -65,7 +65,10 @@ export type PrivateNetworkSettings = z.output<z.ZodObject<typeof privateNetworkF
 export interface NetworkAttachment {
   /** Never empty. The internal ones come last. */
   readonly networks: readonly AttachedNetwork[];
-  /** Selects the fixed address in each network, from 0. Without it, Docker assigns another. */
+  /**
+   * Selects an instance's fixed address in each network, from 0. A one-off command of the service
+   * has none, and Docker assigns it another address.
+   */
   readonly addressIndex?: number | undefined;
   /** The n of each `$PORTn` that is bound on the host. */
   readonly boundPortIndexes: readonly number[];

@@ -180,7 +180,10 @@ function probeController(
   try {
     remove(group);
     mkdirSync(group);
-    // Only these two can reject a process whose owner created the cgroup.
+    // Only these two can reject a process whose owner created the cgroup. The cpu controller of v1
+    // rejects a real-time process if the kernel budgets real-time cpu per cgroup, because a new one
+    // has no budget. In v2, a move needs write access to `cgroup.procs` in the common ancestor of
+    // both cgroups, which we may lack if the agent runs outside the delegated subtree.
     if (probed.version === 1 && controller === 'cpu') enterWithChild(join(group, 'tasks'));
     else if (controller === 'cgroup') enterWithChild(join(group, 'cgroup.procs'));
     for (const file of writeAll(group, settings)) probed.files.add(file);

@@ -92,6 +92,8 @@ function resetReplacedDisks({ state }: Context, configuration: Configuration): v
  */
 export function checkAdmission(context: Context): void {
   const { state, me, disk } = context;
+  // The slot is 0 when we start without a snapshot, and so know only the bootstrap's configuration
+  // or none. A disk that is new or has lost data then waits for the log to bring one that lists it.
   if (state.mayVote || state.configurationSlot === 0) return;
   if (!votesIn(state.configuration, me, disk)) {
     // An earlier configuration may have started an admission that still waits for its save. This
