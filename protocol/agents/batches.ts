@@ -78,10 +78,10 @@ export function toBatch(items: readonly BatchItem[]): MasterMessageBody {
  */
 export function splitMasterMessage(message: MasterMessage): readonly SingleMasterMessage[] {
   if (message.type !== 'batch') return [message];
-  const { masterId, epoch, launches, acknowledgements } = message;
+  const { masterId, epoch, afterSerial, launches, acknowledgements } = message;
   const single: SingleMasterMessage[] = [];
   for (const { first, others } of launches) {
-    const launch = { ...first, type: 'launch', masterId, epoch } as const;
+    const launch = { ...first, type: 'launch', masterId, epoch, afterSerial } as const;
     single.push(launch, ...others.map((difference) => applyDifference(launch, difference)));
   }
   for (const { attemptId, number } of acknowledgements)

@@ -172,7 +172,11 @@ const incarnation = optional(token);
 /** An incarnation that wants to register in place of another. */
 const newcomer = record({ incarnation: token, location });
 
-const fromMaster = { masterId, epoch, incarnation };
+/**
+ * `afterSerial` is the `serial` of the agent's last registration when the message was sent. An agent
+ * ignores a launch from before the last reply that it has seen. Release 1.3 neither sends nor reads it.
+ */
+const fromMaster = { masterId, epoch, incarnation, afterSerial: optional(number) };
 
 const masterMessages = {
   /**

@@ -178,6 +178,49 @@ describe('registration', () => {
     expect(world.processes.launches).toMatchObject([{ sandbox: 'b.1' }]);
   });
 
+  describe('of an agent that was removed between its registration and a retry of it', () => {
+    /** The master has sent the launch of `a.1` after its first reply, and has given it up since. */
+    function receiveFirstReply() {
+      const world = AgentWorld.registered();
+      world.answers = false;
+      world.run(7_000);
+      const { round } = world.messages('register').at(-1)!;
+      const reply = (serial: number) => {
+        const timing = { pingIntervalMs: 1000, pingTimeoutMs: 5000 };
+        world.sendFromMaster({ type: 'registered', round, serial, abandon: [], ...timing });
+      };
+      const launch = (afterSerial: number) => {
+        const message = { ...master('m1', 10), ...launchMessage('a.1'), afterSerial };
+        world.deliver(`mz.agent.to.${world.agent.agentId}`, pack(message));
+        world.run(10);
+      };
+      reply(1);
+      return { world, reply, launch };
+    }
+
+    it('is not confirmed if the report lacks a launch that has arrived since', () => {
+      const { world, reply, launch } = receiveFirstReply();
+      launch(1);
+      reply(2);
+      expect(world.messages('epochAccepted').at(-1)).toMatchObject({ serial: 1 });
+      world.answers = true;
+      world.sendFromMaster({ type: 'registerAgain' });
+      world.run(1000);
+      expect(world.messages('register').at(-1)!.attempts).toMatchObject([{ attemptId: 'a.1' }]);
+      expect(world.messages('epochAccepted')).toHaveLength(3);
+    });
+
+    it('voids a launch that its reply has overtaken', () => {
+      const { world, reply, launch } = receiveFirstReply();
+      reply(2);
+      expect(world.messages('epochAccepted').at(-1)).toMatchObject({ serial: 2 });
+      launch(1);
+      expect(world.processes.launches).toEqual([]);
+      launch(2);
+      expect(world.processes.launches).toHaveLength(1);
+    });
+  });
+
   it('does not reuse a round after a restart, because a reply to it may still be in flight', () => {
     const world = AgentWorld.registered();
     world.crash();

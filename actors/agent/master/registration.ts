@@ -105,6 +105,10 @@ export class Registration {
    * each completed registration, from a value that differs between restarts.
    */
   private round: number;
+  /** The value of `round` when the last launch was accepted. Earlier rounds' reports lack it. */
+  private lastLaunchRound = 0;
+  /** Set from a completed registration until the pings are missed. */
+  private isInContact = false;
   /** Set if the leader has announced the end of its recovery. */
   private spreadMs: number | undefined;
   private lastMessageAtMs = 0;
@@ -162,6 +166,11 @@ export class Registration {
   /** Whether the agent is registered and was not rejected. */
   get isAdmitted(): boolean {
     return this.lifecycle.matches('registered') && !this.isRejected;
+  }
+
+  /** Whether a master may have given up our attempts, and not have told us yet. */
+  get mayBeGivenUp(): boolean {
+    return !this.isInContact || this.hasMissedPings();
   }
 
   /** The leading master, if the agent is registered with it. Status updates and usage go there. */
@@ -231,7 +240,10 @@ export class Registration {
       else this.pingsMissed();
     }
     if (isFromLeader) this.lastMessageAtMs = this.deps.clock.monotonicMs();
-    if (message.type === 'launch' && !this.mayLaunch()) return false;
+    if (message.type === 'launch') {
+      if (!this.mayLaunch() || this.isOvertaken(message)) return false;
+      this.lastLaunchRound = this.round;
+    }
     // These answer a registration, so they arrive before the leader's epoch is checkpointed.
     if (['registered', 'registerAgain', 'duplicate'].includes(message.type)) return isFromLeader;
     return message.epoch <= this.epoch;
@@ -239,12 +251,20 @@ export class Registration {
 
   /**
    * A launch that was in flight while the agent was partitioned or paused may have been abandoned
-   * since. All older messages arrive before the reply to the next registration, and the master
-   * resends the launches that it still wants.
+   * since. So none is accepted before the reply to the next registration, and the master resends
+   * the launches that it still wants.
    */
   mayLaunch(): boolean {
     if (this.hasMissedPings()) return false;
     return this.lifecycle.matches('registered') || this.lifecycle.matches('leaving');
+  }
+
+  /**
+   * Whether a later reply to a registration has arrived before this launch, as can happen after a
+   * reconnection. That reply could not abandon the attempt, because our report did not list it.
+   */
+  private isOvertaken({ epoch, afterSerial = Infinity }: MasterMessage): boolean {
+    return this.lastReply?.epoch === epoch && afterSerial < this.lastReply.serial;
   }
 
   registered(message: MasterMessages['registered']): void {
@@ -390,9 +410,15 @@ export class Registration {
     }
     const first = this.registeredEpoch !== epoch || !this.lifecycle.matches('registered');
     this.registeredEpoch = epoch;
+    this.isInContact = true;
     this.spreadMs = undefined;
     this.deps.onRegistered(abandon, this.sentAllUpdates);
     this.lifecycle.trySend({ type: 'REGISTERED' });
+    // This answers a retry of a registration that an earlier reply has completed, and we have
+    // accepted a launch since. The master may have given that launch up between the two replies.
+    // It does not know that the attempt runs here, and would start its replacement beside it if we
+    // confirmed. If it is waiting for the confirmation, it will ask us for a new report.
+    if (round !== undefined && round < this.lastLaunchRound) return;
     // Report this before the master offers the agent; the first ping comes later.
     const withdrawal = this.deps.withdrawal();
     if (withdrawal.externallyUsed || withdrawal.fault)
@@ -437,6 +463,7 @@ export class Registration {
   }
 
   private pingsMissed(): void {
+    this.isInContact = false;
     this.silentSinceMs = this.deps.clock.monotonicMs();
     if (!this.lifecycle.trySend({ type: 'PINGS_MISSED' }) || this.isRejected) return;
     this.deps.log.warn('ping timeout: registering with the master again', {

@@ -3,7 +3,7 @@
  * master's launches.
  *
  * - Reported, but with no active launch: an orphan. The agent is told to abandon it, unless the
- *   record of its task awaits repair.
+ *   record of its task awaits repair. If it has succeeded, its updates are processed first.
  * - Active, not reported, and without any status update: the launch message was lost or is in
  *   transit. It is resent with the same attempt id. That is safe: the agent checkpoints an attempt
  *   before starting it, and remembers a finished one until its last update is acknowledged, after
@@ -29,7 +29,7 @@ import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { ObstacleTracker } from '../launches/obstacles.ts';
 import { isLaunchRejection, type StatusUpdateHandler } from '../launches/status-updates.ts';
-import type { Agent } from '../model/agent.ts';
+import { type Agent, isConnected } from '../model/agent.ts';
 import type { Launch } from '../model/launch.ts';
 import type { LaunchEventType } from '../model/launch-chart.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
@@ -103,6 +103,7 @@ export class RegistrationHandler {
     // has confirmed our reply (`onEpochAccepted`).
     offers.rescindOfAgent(agentId);
     ledger.close(agentId);
+    const wasConnected = isConnected(agent);
     agents.send(agent, 'REGISTERED');
     agent.info = info;
     agents.recordLendable(agent);
@@ -110,6 +111,7 @@ export class RegistrationHandler {
     agent.registrationCount += 1;
     agent.incarnation = message.incarnation;
     this.serial += 1;
+    agent.serial = this.serial;
     agent.lastSeenAtMs = clock.monotonicMs();
     agent.reportRequestedAtMs = agent.lastSeenAtMs;
     // Delays the first ping, which saves a new leader from pinging thousands of agents at once.
@@ -123,7 +125,11 @@ export class RegistrationHandler {
     // The agent is activated only when it confirms a reply that names all of its orphans. It
     // repeats its registration while our reply waits for a slow commit. If each repeat raised the
     // required serial, every confirmation would be out of date, so only a new orphan raises it.
-    if (!knownOrphans.isSupersetOf(agent.orphans)) agent.abandonSerial = this.serial;
+    // So does the agent's return. We may have given up a launch while it was away, which it has
+    // started since it made this report, after a delayed reply from before. Its confirmation of
+    // that reply must not count.
+    if (!wasConnected || !knownOrphans.isSupersetOf(agent.orphans))
+      agent.abandonSerial = this.serial;
     this.reconcileMissing(agent, attempts, afterSerial);
     this.scheduleReportRequest(agent);
     this.deps.hosts.recordPresence(agent);
@@ -187,6 +193,9 @@ export class RegistrationHandler {
       const launch = agent.attempts.get(report.attemptId);
       if (launch === undefined) {
         if (!this.deps.skipped.awaitsRepair(report.attemptId)) abandon.push(report.attemptId);
+        // The success ends its task now, before this agent is opened and the task could start again.
+        if (report.state === 'TASK_FINISHED')
+          for (const update of report.unacknowledged) this.deps.updates.receive(agent.id, update);
         if (report.state !== 'TASK_STAGING' && isFinal(report.state)) continue;
         // The orphan still runs, so its resources count as allocated until it exits. If it is a
         // lost instance of a service, its place (what the service keeps for its next task) may hold

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { MasterMessage } from '#protocol/agents/messages.ts';
 import { unpack } from '#protocol/core/codec.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
@@ -66,6 +67,31 @@ describe('agents that become unreachable', () => {
     cluster.run(15_000);
     expect(agent.abandoned).toContain(orphan);
     expect(agent.started).toHaveLength(2);
+  });
+
+  test('a removed one whose report lacks a delayed launch is not activated by an old confirmation', () => {
+    const { cluster, agents } = withUnreachableAgents(1, 1);
+    const agent = agents[0]!;
+    const launches: unknown[] = [];
+    agent.ports.transport.subscribe(`mz.agent.to.${agent.agentId}`, ({ payload }) => {
+      const message = unpack(payload) as MasterMessage;
+      if (message.type === 'launch') launches.push(message.afterSerial);
+    });
+    cluster.submit({ name: 'once', unreachableSeconds: 0 });
+    cluster.run(42_000);
+    expect(new Set(launches.splice(0))).toEqual(new Set([1]));
+
+    agent.silent = false;
+    agent.register();
+    agent.send({ type: 'epochAccepted', epoch: agent.epoch, serial: 1 });
+    agent.silent = true;
+    cluster.run(100);
+    expect(launches).toEqual([]);
+
+    agent.silent = false;
+    agent.send({ type: 'epochAccepted', epoch: agent.epoch, serial: 2 });
+    cluster.run(100);
+    expect(launches).toEqual([2]);
   });
 
   test('one that registers again can tell which of its registrations a reply answers', () => {

@@ -74,7 +74,9 @@ export interface Agent {
    * allocated until they have exited.
    */
   readonly orphans: Map<AttemptId, Allocation>;
-  /** The serial of the last registration that has reported a new orphan, or 0. */
+  /** The serial of its last registration with this leader. */
+  serial?: number;
+  /** The serial of the last registration with which it has returned or reported a new orphan, or 0. */
   abandonSerial: number;
   /** Consecutive requests for a new report, for exponential backoff. */
   reportRequests: number;

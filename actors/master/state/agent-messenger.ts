@@ -66,7 +66,9 @@ export class AgentMessenger {
     incarnation = this.deps.agents.get(agentId)?.incarnation,
   ): void {
     const { transport, subjects, masterId, epoch } = this.deps;
-    transport.publish(subjects.toAgent(agentId), pack({ ...body, masterId, epoch, incarnation }));
+    const afterSerial = this.deps.agents.get(agentId)?.serial;
+    const message = { ...body, masterId, epoch, incarnation, afterSerial };
+    transport.publish(subjects.toAgent(agentId), pack(message));
   }
 
   private resealForAgent(agentId: AgentId, info: TaskInfo): TaskInfo {
