@@ -18,6 +18,7 @@ const events = [
   'AGENT_LOST',
   'LAUNCHED',
   'RETRY_DUE',
+  'LOST_ATTEMPT_FINISHED',
   'KILL_REQUESTED',
   'HELD',
   'RELEASED',
@@ -37,6 +38,7 @@ const events = [
 /** The target state of each accepted event, with one attempt left and no kill requested. */
 const table: Record<string, Partial<Record<(typeof events)[number], string>>> = {
   blocked: {
+    LOST_ATTEMPT_FINISHED: 'finished',
     DEPENDENCIES_FINISHED: 'queued',
     DEPENDENCY_FAILED: 'error',
     KILL_REQUESTED: 'killed',
@@ -46,6 +48,7 @@ const table: Record<string, Partial<Record<(typeof events)[number], string>>> = 
     RELEASED: 'blocked',
   },
   scheduled: {
+    LOST_ATTEMPT_FINISHED: 'finished',
     BEGIN_REACHED: 'queued',
     KILL_REQUESTED: 'killed',
     POSTPONED: 'scheduled',
@@ -54,12 +57,14 @@ const table: Record<string, Partial<Record<(typeof events)[number], string>>> = 
     RELEASED: 'scheduled',
   },
   held: {
+    LOST_ATTEMPT_FINISHED: 'finished',
     RELEASED: 'queued',
     KILL_REQUESTED: 'killed',
     POSTPONED: 'scheduled',
     DEPENDENCIES_CHANGED: 'blocked',
   },
   queued: {
+    LOST_ATTEMPT_FINISHED: 'finished',
     LAUNCHED: 'staging',
     KILL_REQUESTED: 'killed',
     POSTPONED: 'scheduled',
@@ -67,6 +72,7 @@ const table: Record<string, Partial<Record<(typeof events)[number], string>>> = 
     HELD: 'held',
   },
   retrying: {
+    LOST_ATTEMPT_FINISHED: 'finished',
     RETRY_DUE: 'queued',
     KILL_REQUESTED: 'killed',
     POSTPONED: 'scheduled',

@@ -46,6 +46,8 @@ export const taskMachine = setup({
       | { type: 'ATTEMPT_LOST' }
       | { type: 'ATTEMPT_REFUSED' }
       | { type: 'ATTEMPT_DRAINED' }
+      /** An attempt that was given up with its agent has succeeded, and no later one has started. */
+      | { type: 'LOST_ATTEMPT_FINISHED' }
       | { type: 'AGENT_LOST' }
       | { type: 'AGENT_UNREACHABLE' },
   },
@@ -90,6 +92,7 @@ export const taskMachine = setup({
         KILL_REQUESTED: '#task.killed',
         POSTPONED: '.scheduled',
         DEPENDENCIES_CHANGED: '.blocked',
+        LOST_ATTEMPT_FINISHED: '#task.finished',
       },
       states: {
         blocked: {

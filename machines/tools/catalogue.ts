@@ -219,6 +219,8 @@ export const charts: readonly Chart[] = [
         'the attempt was lost with its host, or to its host’s lack of memory, and the task may be requeued; the attempt does not count against its retries',
       LAUNCHED: 'the allocator has placed the task on an agent, and the launch is committed',
       RETRY_DUE: 'the delay before the next attempt has elapsed',
+      LOST_ATTEMPT_FINISHED:
+        'an attempt that was given up with its agent has succeeded, and no later one has started',
       KILL_REQUESTED: 'a kill has been requested',
       HELD: 'a user has put the task on hold',
       RELEASED: 'the hold has been released',

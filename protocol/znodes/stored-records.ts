@@ -100,6 +100,7 @@ export const storedTaskState = record({
   endedAtMs: optional(anyNumber),
   changes: optional(anyRecord),
   earlier: optional(record({ attempts: list(anyRecord), spent: anyRecord })),
+  givenUp: optional(record({ attemptId: anyText, spentBefore: optional(anyRecord) })),
   array: optional(record({ next: integer() })),
   attempt: optional(
     record({

@@ -8,6 +8,7 @@
  * series is several short tasks that run one after another in one allocation. A revocable task runs
  * on lent cpus, which other tasks have been allocated but do not use.
  */
+import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Revocation } from '#protocol/agents/revocation.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
@@ -131,6 +132,11 @@ export interface LaunchListener {
   onPromoted(attemptId: AttemptId): void;
   /** Each status is reported once. TASK_KILLING may be reported from within `LaunchHost.kill`. */
   onStatus(status: TaskStatus, revocation?: Revocation): void;
+  /**
+   * An agent reports on an attempt that has no launch, such as one that was given up. Nothing has
+   * checked that the attempt exists, or that it ran on this agent.
+   */
+  onLateUpdate(agentId: AgentId, update: StatusUpdate): void;
   /** Returns undefined for a task of a service. */
   findBatchTask(attemptId: AttemptId): BatchTask | undefined;
   /** The next commit must include the launch's record. */

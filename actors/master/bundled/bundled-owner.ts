@@ -65,6 +65,7 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     this.relay = kernel.relay;
     this.obstacles = kernel.obstacles;
     this.framework = kernel.frameworks.addBundled(id, info, this);
+    kernel.updates.onLateUpdate = (agentId, update) => this.listener.onLateUpdate(agentId, update);
   }
 
   request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void {

@@ -4,7 +4,7 @@
  *
  * Updates are identified by attempt and number. An update for an attempt that is no longer active
  * is acknowledged too, so that the agent drops it; if the attempt still runs, the agent is told to
- * abandon it.
+ * abandon it. The bundled framework sees such an update first, because a success still counts.
  */
 
 import type { AttemptState, StatusUpdate } from '#protocol/agents/messages.ts';
@@ -89,6 +89,8 @@ function chooseEvent(
 }
 
 export class StatusUpdateHandler {
+  /** Gets the updates of attempts that have no launch. */
+  onLateUpdate: ((agentId: AgentId, update: StatusUpdate) => void) | undefined;
   /**
    * Acknowledgements of this turn. They are cumulative: one covers all of an attempt's updates up
    * to its number.
@@ -125,6 +127,7 @@ export class StatusUpdateHandler {
       // continues it once the record is repaired, so the agent must keep the process and its
       // updates.
       if (this.deps.skipped.awaitsRepair(update.attemptId)) return;
+      this.onLateUpdate?.(agentId, update);
       this.acknowledge(agentId, update);
       if (!isFinal(update.state)) this.abandon(agentId, update);
       return;

@@ -16,9 +16,10 @@ import type {
 } from '#actors/client/system/launch-host.ts';
 import type { ServiceHost } from '#actors/client/system/service-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
+import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Revocation } from '#protocol/agents/revocation.ts';
-import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
+import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { addResources, NOTHING } from '#protocol/resources/resources.ts';
@@ -32,7 +33,13 @@ import { buildAttemptId, buildRankId } from '../model/identity.ts';
 import { hasBorrowed } from '../model/revocable.ts';
 import type { Attempt, Gang, Rank, Task, TransitionDetails } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
-import { GangController } from './gangs.ts';
+import { GangController, sumUsage } from './gangs.ts';
+import {
+  findLateSuccess,
+  recordLateUpdate,
+  restoreAsLast,
+  trackGivenUp,
+} from './given-up-attempts.ts';
 import { listLaunched } from './launches.ts';
 import type { MetricsCollector } from './metrics.ts';
 import { toPrefetchedId } from './prefetcher.ts';
@@ -176,8 +183,37 @@ export class AttemptController implements LaunchListener {
     const wallSeconds = status.used?.wallSeconds;
     if (wallSeconds !== undefined)
       attempt.startedAtMs &&= Math.round((status.timestamp - wallSeconds) * 1000);
+    trackGivenUp(task, status);
     if (rank === undefined) this.applyStatus(task, attempt, status);
     else this.gangs.applyStatus(task, attempt as Gang, rank, status);
+    this.finishAfterLateSuccess(task);
+  }
+
+  onLateUpdate(agentId: AgentId, update: StatusUpdate): void {
+    const task = this.findTask(update.attemptId);
+    if (task === undefined || !recordLateUpdate(task, agentId, update)) return;
+    this.deps.taskStore.changed(task, task.chart.state);
+    this.finishAfterLateSuccess(task);
+  }
+
+  /**
+   * Ends a waiting task whose attempt has succeeded after it was given up. If a later launch is
+   * under way, we cannot know whether its command has started, so its agent's answer decides: a
+   * start supersedes the success, and after a rejection we get here again.
+   */
+  private finishAfterLateSuccess(task: Task): void {
+    const attempt = findLateSuccess(task);
+    if (attempt === undefined || task.chart.isActive) return;
+    restoreAsLast(task, attempt);
+    const { ranks } = attempt;
+    if (ranks !== undefined) {
+      attempt.startedAtMs ??= Math.max(...ranks.map(({ startedAtMs }) => startedAtMs!));
+      attempt.endedAtMs = Math.max(...ranks.map(({ endedAtMs }) => endedAtMs!));
+      attempt.used = sumUsage(ranks);
+      attempt.exitCode = 0;
+    }
+    const details = { atMs: attempt.endedAtMs!, exitCode: 0 };
+    this.deps.lifecycle.send(task, 'LOST_ATTEMPT_FINISHED', details);
   }
 
   /**

@@ -160,7 +160,7 @@ function explainsFailure(task: Task, { firstFailure }: Gang, status: TaskStatus)
 }
 
 /** Sums the ranks' usage. Memory is an upper bound, because their peaks need not coincide. */
-function sumUsage(ranks: readonly Rank[]): Used {
+export function sumUsage(ranks: readonly Rank[]): Used {
   const sum = (select: (used: Used | undefined) => number | undefined) =>
     ranks.reduce((all, { used }) => all + (select(used) ?? 0), 0);
   return { cpuSeconds: sum((used) => used?.cpuSeconds), memMiB: sum((used) => used?.memMiB) };

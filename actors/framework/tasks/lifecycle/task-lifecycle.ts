@@ -31,6 +31,7 @@ import type { TaskStore } from '../store/task-store.ts';
 import { ArrayController } from './arrays.ts';
 import { DependencyTracker } from './dependency-tracker.ts';
 import type { TaskEventPublisher } from './events.ts';
+import { excuseFailure } from './given-up-attempts.ts';
 import { amendLaunches, killLaunches, listLaunched } from './launches.ts';
 import { LeaseTracker } from './lease-tracker.ts';
 import type { MetricsCollector } from './metrics.ts';
@@ -110,6 +111,11 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   send(task: Task, event: TaskEventType, details: TransitionDetails): void {
+    const excused = excuseFailure(task, event, details);
+    if (excused !== undefined) {
+      this.send(task, 'ATTEMPT_DRAINED', excused);
+      return;
+    }
     const before = task.chart;
     const { next, actions } = taskChart.advance(before, event);
     task.chart = next;
@@ -376,7 +382,7 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   private complete(task: Task): void {
-    task.heldBy = undefined;
+    task.heldBy = task.givenUp = task.overlap = undefined;
     this.deps.metrics.onEnded(task);
     this.leases.untrack(task);
     this.armTimers(task);

@@ -50,7 +50,7 @@ export function getAttempt({ id, attempts, attempt, earlier }: Task, number: num
 }
 
 /** Returns the total usage of the task's ended attempts. */
-export function sumSpent({ attempt, earlier }: Task): Spent {
+export function sumSpent({ attempt, earlier }: Pick<Task, 'attempt' | 'earlier'>): Spent {
   const { startedAtMs, endedAtMs = 0, used, resources } = attempt ?? {};
   const wallSeconds = Math.max(0, endedAtMs - (startedAtMs ?? endedAtMs)) / 1000;
   return addUsageRecords(earlier?.spent, {

@@ -63,6 +63,13 @@ export interface StoredTaskFields {
   leaseEnd?: string;
   attempt?: Attempt;
   earlier?: EarlierAttempts;
+  /**
+   * The attempt that was given up with its agent, while its success would still end the task, and
+   * the usage of the attempts before it. Release 1.3 drops this field and the next, which is safe.
+   */
+  givenUp?: { readonly attemptId: string; readonly spentBefore: Spent | undefined } | undefined;
+  /** An attempt that was given up may run beside later ones. That excuses one failure. */
+  overlap?: 'possible' | 'excused' | undefined;
   /** Oldest first. An end from before the cluster version 1.2 has no entry. */
   ends?: readonly StoredEnd[] | undefined;
   /** Set when a task with `notify` has ended. */
