@@ -84,6 +84,11 @@ export interface LaunchSpec extends ProcessSettings {
   readonly directory?: string;
   /** Checked just before the start. */
   readonly prerequisites?: readonly Prerequisite[] | undefined;
+  /**
+   * If the command runs for longer and succeeds, the file systems of its sandbox and of the paths in
+   * `prerequisites` are synced before its end is reported.
+   */
+  readonly syncAfterMs?: number | undefined;
   /** Files written to the sandbox before the start. Paths are relative to the sandbox. */
   readonly files?: readonly {
     readonly path: string;

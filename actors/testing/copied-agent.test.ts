@@ -131,7 +131,7 @@ test.each(['the same', 'a new'])(
     copy.transport.setConnected(true);
     cluster.run(10_000);
     expect(original.errors).toMatchObject(REFUSED);
-    expect([...original.processes.all.values()]).toMatchObject([{ signals: ['SIGTERM'] }]);
+    expect([...original.processes.all.values()]).toMatchObject([{ signals: ['SIGKILL'] }]);
     expect(copy.errors).toEqual([]);
     expectRunning(2);
   },

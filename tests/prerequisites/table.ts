@@ -89,6 +89,7 @@ const table = {
       'tests/cluster/slurm/login.',
       'tests/cluster/lending.',
       'tests/zookeeper/stalls.',
+      'runtime/agent/wrapper/sync.',
     ],
     explainMissing: () => (process.getuid?.() === 0 ? undefined : 'run the command as root'),
   },
@@ -198,7 +199,7 @@ const table = {
     },
   },
   'ext4 tools': {
-    suites: ['tests/soak/', 'tests/zookeeper/stalls.'],
+    suites: ['tests/soak/', 'tests/zookeeper/stalls.', 'runtime/agent/wrapper/sync.'],
     packages: { e2fsprogs: 'mkfs.ext4' },
   },
   lab: {

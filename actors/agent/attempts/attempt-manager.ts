@@ -61,6 +61,7 @@ import { buildAttemptReports, recoverAttempts, toCheckpoint } from './recovery.t
 import { RevocableLedger } from './revocable-ledger.ts';
 import { SeriesManager } from './series-manager.ts';
 import { Tombstones } from './tombstones.ts';
+import { UnreadResults } from './unread-results.ts';
 
 export interface AttemptManagerDeps extends LaunchQueueDeps, HostFailureDeps {
   getTotal(): Resources;
@@ -102,6 +103,7 @@ export class AttemptManager implements AttemptLookup {
   });
   private readonly parser: TaskParser;
   private readonly tombstones: Tombstones;
+  private readonly unread: UnreadResults;
   private readonly launchQueue: LaunchQueue;
   private readonly machine: typeof attemptMachine;
   /** The resources of all live ordinary attempts. Only this class changes it. */
@@ -117,6 +119,7 @@ export class AttemptManager implements AttemptLookup {
     this.launchQueue = new LaunchQueue(deps, this.runner);
     this.parser = new TaskParser(deps.seal);
     this.tombstones = new Tombstones(deps.journal);
+    this.unread = new UnreadResults(deps.updates, this.runner);
     this.series = new SeriesManager({
       clock: deps.clock,
       getAttempt: (attemptId) => this.attempts.get(attemptId),
@@ -162,6 +165,10 @@ export class AttemptManager implements AttemptLookup {
       this.reject(attemptId, alreadyLaunched);
       return;
     }
+    const verdict = this.unread.checkLaunch(attemptId);
+    if (verdict === 'reject')
+      this.reject(attemptId, insufficientResources('an earlier attempt had not been reported yet'));
+    if (verdict !== undefined) return;
     const parsed = message.membership?.isCustom
       ? parseCustomTask(info)
       : this.parser.parse(message);
@@ -248,7 +255,7 @@ export class AttemptManager implements AttemptLookup {
       if (each && this.revocable.attempts.has(each)) this.runner.stop(each, 'failed', 0, verdict);
   }
 
-  /** Kills an attempt that the master has given up, without further status updates. */
+  /** Kills an attempt that the master has given up, without further status updates, unless it may have succeeded. */
   abandon(attemptId: AttemptId): void {
     const attempt = this.attempts.get(attemptId);
     if (attempt === undefined) {
@@ -256,6 +263,7 @@ export class AttemptManager implements AttemptLookup {
       this.tombstones.add(attemptId);
       return;
     }
+    if (this.unread.keep(attempt)) return;
     this.deps.updates.forget(attemptId);
     this.runner.abandon(attempt);
   }
@@ -301,6 +309,8 @@ export class AttemptManager implements AttemptLookup {
 
   /** Must be called before the journal's commit. */
   endTurn(): void {
+    // A kept attempt may have failed by now, or turned out to be still running.
+    for (const attemptId of this.unread.attemptIds) this.abandon(attemptId);
     // If we have lost contact with the master meanwhile, we drop the launch. The master sends it
     // again after our registration, unless it has given the launch up.
     for (const launch of this.revocable.takeWaiting())
@@ -407,6 +417,7 @@ export class AttemptManager implements AttemptLookup {
   private forget(attempt: Attempt): void {
     const { attemptId } = attempt;
     this.attempts.delete(attemptId);
+    this.unread.attemptIds.delete(attemptId);
     this.deps.updates.forget(attemptId);
     this.tombstones.add(attemptId);
     if (attempt.task?.info.command?.inputs) this.deps.files?.dropInputs(attemptId);

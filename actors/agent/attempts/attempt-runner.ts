@@ -32,9 +32,11 @@ import {
   type Attempt,
   getInstance,
   getKillGraceMs,
+  isBatch,
   isRevocable,
   isUnderWay,
   isWaiting,
+  mayBeSuperseded,
   toTerminalStatus,
   withForcedKill,
 } from '../model/attempt.ts';
@@ -349,7 +351,7 @@ export class AttemptRunner implements AttemptControl {
   /** Kills the attempt and suppresses its terminal update, overriding any earlier stop cause. */
   abandon(attempt: Attempt): void {
     if (attempt.stopping?.cause === 'abandoned') return;
-    const graceMs = getKillGraceMs(attempt);
+    const graceMs = isBatch(attempt) ? 0 : getKillGraceMs(attempt);
     this.checkpointStopping(attempt, { cause: 'abandoned', graceMs });
     attempt.lifecycle.send({ type: 'ABANDONED', graceMs });
   }
@@ -366,9 +368,9 @@ export class AttemptRunner implements AttemptControl {
     // Who gets the first signal depends on the kind of task; SIGKILL always goes to all processes.
     const { terminatesCommandOnly, killSignal } = attempt.task?.info.command ?? {};
     const isInstance = getInstance(attempt) !== undefined;
-    if (signal === 'SIGKILL') {
+    if (signal === 'SIGKILL' || mayBeSuperseded(attempt)) {
       if (isInstance) attempt.killedAfterMs ??= attempt.lifecycle.snapshot().context.graceMs;
-      executor.signal(handle, signal);
+      executor.signal(handle, 'SIGKILL');
       // A killed process needs cpu time to exit.
       this.raisePriority(attempt);
     } else if (executor.terminate === undefined) executor.signal(handle, signal);

@@ -20,7 +20,11 @@ import {
   buildVolumeLinkLines,
   withPrelude,
 } from '../launch/prelude.ts';
+import { isBatch } from '../model/attempt.ts';
 import type { ProcessBackedExecutor } from './contract.ts';
+
+/** A sync can take seconds. A shorter task would be slowed by it, and is cheap to run again. */
+const SYNC_AFTER_MS = 60_000;
 
 export function processExecutor(
   processes: Processes,
@@ -40,7 +44,9 @@ export function processExecutor(
         lines.unshift(...buildVolumeLinkLines(task.volumes));
       if (task.program !== undefined) lines.push('export MESOS_DIRECTORY="$MESOS_SANDBOX"');
       if (inputs !== undefined) lines.unshift(...buildInputLines(inputs, spec));
-      processes.launch({ ...withPrelude(spec, lines), prerequisites: task.prerequisites }, started);
+      const { prerequisites } = task;
+      const syncAfterMs = isBatch({ task }) ? SYNC_AFTER_MS : undefined;
+      processes.launch({ ...withPrelude(spec, lines), prerequisites, syncAfterMs }, started);
     },
     execInTask: (task, _, exec, handlers) => {
       const filled = buildInterpolatedSpec(task, host, seal, exec);

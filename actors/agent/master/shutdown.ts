@@ -10,6 +10,7 @@ import {
   type Attempt,
   getInstance,
   getKillGraceMs,
+  isBatch,
   isUnderWay,
   isWaiting,
 } from '../model/attempt.ts';
@@ -69,7 +70,7 @@ export class Shutdown {
   }
 
   begin(): void {
-    const { attempts, timing, clock } = this.deps;
+    const { attempts, timing, clock, registration } = this.deps;
     attempts.stopAdmitting();
     const live = [...attempts.live()];
     if (this.tasks !== 'keep') this.ended = live.filter(({ started }) => started).length;
@@ -79,6 +80,8 @@ export class Shutdown {
       const hasBegun = !isWaiting(attempt);
       if (hasBegun && this.tasks === 'keep') continue;
       if (hasBegun && getInstance(attempt) !== undefined) instances.push(attempt);
+      // We have lost the master, so the task may be running elsewhere by now: see `mayBeSuperseded`.
+      else if (isBatch(attempt) && registration.mayBeGivenUp) this.stop(attempt, 0);
       else this.stop(attempt, Math.min(timing.stopGraceMaxMs, getKillGraceMs(attempt)));
     }
     // A process may survive even SIGKILL, as on a hung file system. We then exit without its end,

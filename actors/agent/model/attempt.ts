@@ -139,6 +139,23 @@ export function getInstance({
   return service === undefined || index === undefined ? undefined : { service, index };
 }
 
+/** Whether the attempt is of a submitted task, and neither a service's nor a framework's. */
+export function isBatch(attempt: Pick<Attempt, 'task'>): boolean {
+  return attempt.task?.prerequisites !== undefined && getInstance(attempt) === undefined;
+}
+
+/**
+ * Whether the attempt is being stopped while a later attempt of its task may run, or have run: the
+ * master has abandoned it, or the agent shuts down without a master and so allows no grace period.
+ * It gets only SIGKILL, because a handler that cleans up would remove the later attempt's files.
+ */
+export function mayBeSuperseded(attempt: Attempt): boolean {
+  const { cause, graceMs } = attempt.stopping ?? {};
+  return (
+    (cause === 'abandoned' || (cause === 'agentShutdown' && graceMs === 0)) && isBatch(attempt)
+  );
+}
+
 /** Makes the terminal status of an instance say that it needed SIGKILL. */
 export function withForcedKill(status: Status, { killedAfterMs, stopping }: Attempt): Status {
   if (killedAfterMs === undefined) return status;

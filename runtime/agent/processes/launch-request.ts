@@ -61,10 +61,8 @@ export function buildWrapperRequest(
   const environment = buildEnvironment(spec, context);
   const toCreate = joinFiles === undefined ? temporary : undefined;
   const owner = formatOwner(user);
-  // A container's relay does not have the task's account.
-  const checks = ((!spec.runsAsAgent && spec.prerequisites) || []).flatMap(
-    ({ kind, path }, index) =>
-      path !== undefined || kind === 'sandbox' ? [String(index), kind, path ?? work] : [],
+  const checks = (spec.prerequisites ?? []).flatMap(({ kind, path }, index) =>
+    path !== undefined || kind === 'sandbox' ? [String(index), kind, path ?? work] : [],
   );
   const named: NamedFields = {
     records: getRecordPath(run, ''),
@@ -77,6 +75,7 @@ export function buildWrapperRequest(
     // Killing a container's relay would free no memory, and lose the container's output.
     oom_adjustment: spec.runsAsAgent ? '' : String(computeOomAdjustment(spec, context.sharedMiB)),
     limits: buildLimits(spec),
+    sync_after_ms: String(spec.syncAfterMs ?? ''),
     tmp: toCreate?.directory ?? '',
     tmp_link: toCreate?.link ?? '',
     join_files: joinFiles?.join('\t') ?? '',

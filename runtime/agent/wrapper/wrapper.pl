@@ -24,7 +24,7 @@ my $role = shift;
 my ($boot, @numbers) = @ARGV;
 our %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @numbers;
 our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
-require "$HERE/$_" for qw(inheritance.pl launcher.pl cgroups.pl exec.pl probe.pl connection.pl);
+require "$HERE/$_" for qw(inheritance.pl launcher.pl cgroups.pl exec.pl probe.pl connection.pl sync.pl);
 # Read now, because an upgrade may remove the file while a command runs.
 my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
 # The names of a request's first values, in order. Perl has no JSON parser without modules, so we take each line's key.
@@ -115,6 +115,10 @@ sub run {
   my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
   my @host_state = $is_calm ? () : read_host_state();
   remove_temporary();
+  # This comes after the question, or a shutdown that begins during the sync would turn the success into a loss. A
+  # command that the agent is stopping has not succeeded, whatever its status.
+  my $is_long = length $request->{sync_after_ms} && ($now - $started_at) * 10 > $request->{sync_after_ms};
+  $is_clean = 0 if $is_long and not $status and not -l "$request->{records}grace" and not sync_file_systems($request);
   my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded, @host_state;
   return $end;
 }
@@ -186,7 +190,8 @@ sub become_command {
   syscall $NUMBER{setsid};
   attach_terminal() if $request->{terminal};
   my $uid = $request->{owner} && !$request->{keeps_account} ? leave_agent_account(split ' ', $request->{owner}) : undef;
-  require_directories($uid, @{ $request->{checks} }) if @{ $request->{checks} };
+  # A container's relay does not have the task's account.
+  require_directories($uid, @{ $request->{checks} }) if @{ $request->{checks} } and not $request->{keeps_account};
   enter_directory($request, $uid);
   umask(length $request->{umask} ? oct $request->{umask} : 022);
   my $started = join ' ', $$, start_time(), $wrapper, $boot;

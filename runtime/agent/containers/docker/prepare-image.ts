@@ -82,7 +82,8 @@ export async function prepareContainer(
     },
     spec: {
       ...spec,
-      ...(userMode === 'image' && { user: undefined }),
+      // Without an account, root would open the task's directories to sync them.
+      ...(userMode === 'image' && { user: undefined, syncAfterMs: undefined }),
       // These settings apply to the container, not to the relay.
       cgroupLimits: undefined,
       isRevocable: undefined,
