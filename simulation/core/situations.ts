@@ -48,6 +48,8 @@ const situations = {
   'a kill waits for an unreachable agent': /^chart task active.unreachable > active.killing/,
   'a task is killed between two attempts': /^chart task waiting.retrying > killed/,
   'a task is lost for good': /^chart task \S+ > lost/,
+  'a late success ends a task': /^chart task waiting\S+ > finished/,
+  'a superseded attempt is killed': 'reported',
   'a user reads an archived task': 'reported',
 
   // Agents

@@ -37,6 +37,10 @@ export type CheckerName =
   | 'attempt-outcome-true'
   | 'task-retries'
   | 'task-result-true'
+  /** No attempt is launched after a master has received the success of the one before. */
+  | 'success-is-final'
+  /** A batch attempt that the master has given up gets SIGKILL, and no SIGTERM. */
+  | 'superseded-without-grace'
   | 'no-end-missed'
   | 'epoch-fencing'
   /** An agent starts, stops and reports only what is durable on its disk. */

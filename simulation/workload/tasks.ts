@@ -10,6 +10,7 @@ import { EpochChecker } from '../checkers/epoch-fencing.ts';
 import { AgentContact } from '../checkers/tasks/agent-contact.ts';
 import { EndChecker } from '../checkers/tasks/ends.ts';
 import type { StoredTask } from '../checkers/tasks/stored-task.ts';
+import { ReceivedSuccesses } from '../checkers/tasks/successes.ts';
 import { TaskChecker } from '../checkers/tasks/task-checker.ts';
 import { toWallMs } from '../core/clock.ts';
 import type { SeededRandom } from '../core/random.ts';
@@ -98,12 +99,14 @@ export class TaskWorkload implements Workload {
     const { violations } = world;
     this.processes = new ProcessOracle(violations, AGENT);
     this.isAlone = !(profile.framework || profile.services || profile.day);
+    const successes = new ReceivedSuccesses();
     this.checker = new TaskChecker(
       violations,
       {
         records: this.records,
         processes: this.processes.byAttempt,
         agents: new AgentContact(world),
+        successes: successes.attemptIds,
         isAlone: this.isAlone,
         policy: drawPolicy(world),
         nowMs: () => world.nowMs,
@@ -135,7 +138,10 @@ export class TaskWorkload implements Workload {
       },
       after: (ms, run) => void world.scheduler.after(ms * 1000, run),
     });
-    world.server.onSent = (from, { subject, payload }) => epochs.sent(from, subject, payload);
+    world.server.onSent = (from, { subject, payload }) => {
+      epochs.sent(from, subject, payload);
+      successes.onSent(subject, payload);
+    };
     world.server.onDelivered = (to, { subject, payload }) => epochs.delivered(to, subject, payload);
     const numbers = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
     // A third of the runs ping their few agents like those of a large cluster (decision 97).

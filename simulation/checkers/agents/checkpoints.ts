@@ -42,7 +42,7 @@ export class CheckpointChecker {
       onLaunch: (attemptId) => this.expectDurable(`launch ${attemptId}`, 'starts a process'),
       onSignal: (attemptId, signal) => {
         this.readJournal();
-        this.stops.onSignal(attemptId);
+        this.stops.onSignal(attemptId, signal);
         const isStop = signal === 'SIGKILL' || signal === 'SIGTERM';
         if (isStop && !this.signalled.has(attemptId))
           this.expectDurable(`stopping ${attemptId}`, `sends ${signal}`);
@@ -128,7 +128,7 @@ function decodeRecords(payloads: readonly Uint8Array[]): JournalRecord[] {
   return payloads.flatMap((payload) => decodeRecord(payload) ?? []);
 }
 
-function listUpdates(message: AgentMessage): readonly StatusUpdate[] {
+export function listUpdates(message: AgentMessage): readonly StatusUpdate[] {
   if (message.type === 'status') return [message.update];
   if (message.type !== 'register') return [];
   return message.attempts.flatMap(({ unacknowledged }) => unacknowledged);

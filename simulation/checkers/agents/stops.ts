@@ -12,6 +12,7 @@ const TOLERANCE_MS = 500;
 const GRACE_PERIODS_MAX = 2;
 
 interface Stop {
+  isAbandoned?: boolean;
   graceMs: number;
   /** An upper bound of the time after a warning. */
   atAgeMs?: number | undefined;
@@ -50,12 +51,24 @@ export class StopChecker {
     // A second record follows when the time after a warning is over.
     if (stop.atAgeMs !== undefined) stop.waitedMs = 0;
     stop.atAgeMs = record.atAgeMs;
+    stop.isAbandoned = record.cause === 'abandoned';
     this.stops.set(record.attemptId, stop);
   }
 
-  onSignal(attemptId: string): void {
+  onSignal(attemptId: string, signal: string): void {
     const stop = this.stops.get(attemptId);
-    if (stop !== undefined) stop.isSignalled = true;
+    if (stop === undefined) return;
+    stop.isSignalled = true;
+    const { name, taskProcesses } = this.agent;
+    const spec = taskProcesses.running().find(({ sandbox }) => sandbox === attemptId)?.spec;
+    const isBatch = spec?.prerequisites !== undefined && spec.env.MESOZOO_SERVICE === undefined;
+    if (!stop.isAbandoned || !isBatch) return;
+    this.world.situations.reach('a superseded attempt is killed');
+    if (signal === 'SIGTERM')
+      this.world.violations.report(
+        'superseded-without-grace',
+        `${name} sends SIGTERM to ${attemptId}, which the master has given up`,
+      );
   }
 
   private poll(): void {

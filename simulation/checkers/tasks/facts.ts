@@ -16,6 +16,8 @@ export interface TaskFacts {
   /** By attempt id. */
   readonly processes: ReadonlyMap<string, VirtualProcess>;
   readonly agents: AgentContact;
+  /** The attempts whose success a master has acknowledged. */
+  readonly successes: ReadonlySet<string>;
   /** No other workload changes the policy, or drains or shuts down agents. */
   readonly isAlone: boolean;
   /** The initial scheduling policy. */

@@ -138,7 +138,7 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     rankIds.every((rank) => facts.processes.has(rank)),
   );
   const besideFaults = attempts.filter(({ outcome }) => outcome?.message?.includes(HOST_FAULT));
-  const excused = isRequeued ? count(failures, besideFaults) : 0;
+  const excused = isRequeued ? count(failures, besideFaults) + countOverlaps(task) : 0;
   const usedMin = used - excused + (isRequeued ? 0 : count(evictions, started));
   const partlyStarted = attempts.filter(({ rankIds }) =>
     rankIds.some((rank) => facts.processes.has(rank)),
@@ -158,6 +158,21 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
   if (request.retry.backoffFactor !== undefined && excused === 0)
     yield* validateRetryPolicy(facts, task, count(failures));
+}
+
+/**
+ * One failure does not count after an attempt was given up. The outcome of a gang or of a requeued
+ * task may hide that.
+ */
+function countOverlaps({ attempts }: StoredTask): number {
+  const first = attempts.findIndex(
+    ({ rankIds, outcome }) =>
+      rankIds.length > 1 ||
+      outcome?.reason === 'REASON_REQUEUED' ||
+      outcome?.reason === 'REASON_AGENT_REMOVED',
+  );
+  const later = first < 0 ? [] : attempts.slice(first + 1);
+  return later.some(({ outcome }) => outcome?.message?.includes('may have run beside')) ? 1 : 0;
 }
 
 /** A task avoids the host that has rejected it, for as long as the fault lasts. */

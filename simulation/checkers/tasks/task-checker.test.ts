@@ -20,6 +20,7 @@ function submit(fields: Partial<SubmitInput> = {}) {
     records,
     processes,
     agents: new AgentContact(world),
+    successes: new Set<string>(),
     isAlone: true,
     policy: 'drf',
     nowMs,

@@ -19,6 +19,7 @@ import {
 import { type Report, validateEffect, validatePage, validateReport } from './replies.ts';
 import { validateDependencies, validateProcess, validateStart } from './starts.ts';
 import { StoredTask } from './stored-task.ts';
+import { validateLateSuccess, validateNoSuccess } from './successes.ts';
 
 /** The users' submissions are well-formed. BAD_REQUEST is for a deadline that has passed. */
 const SUBMISSION_REFUSALS = ['LEASE_ENDED', 'GANG_TOO_LARGE', 'NO_DEPENDENCY', 'BAD_REQUEST'];
@@ -83,6 +84,7 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
       if (ended) this.report('attempt-outcome-true', task.id, validateOutcome(facts, task, ended));
       if (started && task.isActive)
         this.report('task-start-allowed', task.id, validateStart(facts, task));
+      if (started) this.report('success-is-final', task.id, validateNoSuccess(facts, task));
       if (started)
         this.checkWithOthers(task, () =>
           this.report('task-start-allowed', task.id, validateDependencies(facts, task)),
@@ -92,7 +94,11 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
           this.report('attempt-outcome-true', task.id, validateKill(facts, task)),
         );
       if (started ?? ended) this.report('task-retries', task.id, validateRetries(facts, task));
-      if (task.hasEnded && !hadEnded && task.attempts.at(-1)?.outcome?.state !== task.node.state)
+      const endsWhileWaiting =
+        task.hasEnded && !hadEnded && task.attempts.at(-1)?.outcome?.state !== task.node.state;
+      if (endsWhileWaiting && !task.isArray && task.node.state === 'TASK_FINISHED')
+        this.report('task-result-true', task.id, validateLateSuccess(facts, task));
+      else if (endsWhileWaiting)
         this.checkWithOthers(task, () =>
           this.report('task-result-true', task.id, validateResult(facts, task)),
         );

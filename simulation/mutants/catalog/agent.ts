@@ -14,6 +14,28 @@ export const agentMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'late-success-ignored',
+    description: 'The master discards the success of an attempt that it has given up.',
+    edits: [
+      {
+        file: 'actors/master/launches/status-updates.ts',
+        find: 'this.onLateUpdate?.(agentId, update);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'superseded-attempt-gets-sigterm',
+    description: 'An agent lets a batch attempt clean up although its task has moved on.',
+    edits: [
+      {
+        file: 'actors/agent/attempts/attempt-runner.ts',
+        find: ' || mayBeSuperseded(attempt)',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'stale-epoch-accepted',
     description: 'The agent obeys a deposed master.',
     edits: [
