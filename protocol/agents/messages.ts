@@ -403,7 +403,7 @@ const statusUpdate = record({
   details: optional(check<StatusDetails>(isMap)),
   exitCode: optional(integer(Number.MIN_SAFE_INTEGER)),
   signal: optional(text(32)),
-  /** The program was missing or not executable. */
+  /** The program was missing or not executable, or a submitted task's output could not be opened. */
   notExecuted: optional(flag),
   /** See `KillDetails`. */
   killedAfterSeconds: optional(numberIn(0, Number.MAX_SAFE_INTEGER)),

@@ -223,10 +223,7 @@ export const limits = {
   /** Waiting and running tasks. Limits the master's memory. */
   tasksLive: 200_000,
   dependenciesPerTask: 10_000,
-  /**
-   * Losses that a task may itself have caused. After so many, a failure beside a fault of its host
-   * counts as its own, and the loss of its wrapper delays it.
-   */
+  /** After so many losses of its wrapper, which a task may itself have caused, each delays it. */
   lossesPerTask: 5,
   /** Tasks in one job file. Use an array for more. */
   tasksPerJob: 10_000,

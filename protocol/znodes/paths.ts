@@ -22,6 +22,8 @@ export const treePaths = {
   maintenance: '/mesozoo/maintenance',
   /** Backfill reservations and the run times of recent tasks. Created on first use. */
   backfill: '/mesozoo/backfill',
+  /** The hosts on which tasks have failed that then succeeded elsewhere. Created on first use. */
+  suspectHosts: '/mesozoo/suspect-hosts',
   /** The users' fair-share usage. Created on first use. */
   fairShare: '/mesozoo/fair-share',
   /** Users, their permissions and the audit log. Each is created on first use. */

@@ -97,6 +97,7 @@ export const storedTaskState = record({
     held: optional(flag),
   }),
   attempts: count,
+  failedOn: optional(anyText),
   endedAtMs: optional(anyNumber),
   changes: optional(anyRecord),
   earlier: optional(record({ attempts: list(anyRecord), spent: anyRecord })),

@@ -3,6 +3,7 @@
  * launches and queued tasks.
  */
 
+import type { TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import type { LaunchNode } from '#actors/master/model/launch.ts';
 import type { Holder } from '#actors/master/scheduling/allocator/backfiller.ts';
 import type { MaintenanceRecord } from '#actors/master/state/maintenance.ts';
@@ -49,6 +50,9 @@ export class SchedulingOracle {
   reservations: readonly Holder[] = [];
   /** The requests that were submitted to a role with a longest time limit. */
   readonly timeLimited = new WeakSet<NamedRequest>();
+  private readonly failedOn = new Map<string, string | undefined>();
+  /** By host and task id: when the failed attempt was launched. */
+  private readonly failures = new Map<string, Map<string, number>>();
   private readonly roleChangesMs = new Map<string, number>();
   private readonly requests = new Map<string, NamedRequest>();
   private readonly launchChanges = new LaunchChanges();
@@ -103,7 +107,28 @@ export class SchedulingOracle {
       if (request !== undefined && this.hasTimeLimit(request.queue)) this.timeLimited.add(request);
       // Any other state follows in the same multi.
       this.onTaskState(rest, 'TASK_QUEUED');
-    } else this.onTaskState(rest, JSON.parse(text).state);
+    } else {
+      const node: TaskStateNode = JSON.parse(text);
+      this.onTaskState(rest, node.state);
+      this.recordFailures(rest, node);
+    }
+  }
+
+  /** Whether the task has failed on that host, or several others have since the last success there. */
+  mayAvoid(taskId: string, hostname: string): boolean {
+    return this.failedOn.get(taskId) === hostname || (this.failures.get(hostname)?.size ?? 0) >= 3;
+  }
+
+  private recordFailures(taskId: string, { state, attempt, failedOn }: TaskStateNode): void {
+    this.failedOn.set(taskId, failedOn);
+    if (attempt?.endedAtMs === undefined) return;
+    for (const { hostname } of attempt.ranks ?? [attempt]) {
+      const failures = this.failures.get(hostname) ?? new Map<string, number>();
+      this.failures.set(hostname, failures);
+      if (state !== 'TASK_FINISHED' && failedOn) failures.set(taskId, attempt.stagedAtMs);
+      else if (state === 'TASK_FINISHED' && attempt.stagedAtMs >= Math.max(...failures.values()))
+        failures.clear();
+    }
   }
 
   private hasTimeLimit(role: string): boolean {

@@ -43,23 +43,19 @@ test.each<[Partial<SubmitInput>, number, number, number]>([
 ])('%j with the limit %i and the peak %i has %i attempts', (request, limit, peak, attempts) => {
   const { cluster, getTask } = start(request, limit, peak);
   cluster.run(12_000);
-  expect(getTask()).toMatchObject({
-    attempts,
-    state: attempts > 1 ? 'TASK_BLOCKED' : 'TASK_FAILED',
-  });
+  expect(getTask()).toMatchObject({ attempts, state: 'TASK_FAILED' });
   expect(cluster.crashes).toEqual([]);
 });
 
-test('the delays grow across a failover, and the retries are left after five requeues', () => {
-  const { cluster, master, getTask } = start({ retry: { attempts: 2 } }, 0, 200);
+test('the second try leaves the retries, and a new leader grants no other', () => {
+  const { cluster, master, getTask } = start({ retry: { attempts: 2, delaySeconds: 20 } }, 0, 200);
+  expect(getTask()).toMatchObject({ attempts: 2, state: 'TASK_QUEUED' });
   cluster.failOver(master);
-  cluster.run(1_100_000);
-  expect(getTask()).toMatchObject({ attempts: 5, state: 'TASK_BLOCKED' });
-  cluster.run(150_000);
-  expect(getTask()).toMatchObject({ attempts: 7, state: 'TASK_FAILED' });
+  cluster.run(30_000);
+  expect(getTask()).toMatchObject({ attempts: 3, state: 'TASK_FAILED' });
 });
 
-test('a command that always fails beside a full disk is requeued five times', () => {
+test('a command that always fails beside a full disk runs twice', () => {
   const cluster = new SmallCluster();
   const master = cluster.master('m1');
   cluster.lead(master);
@@ -71,6 +67,6 @@ test('a command that always fails beside a full disk is requeued five times', ()
   };
   cluster.run(3500);
   const taskId = cluster.submit({ name: 'job' });
-  cluster.run(1_250_000);
-  expect(cluster.get(taskId)).toMatchObject({ attempts: 6, state: 'TASK_FAILED', exitCode: 1 });
+  cluster.run(15_000);
+  expect(cluster.get(taskId)).toMatchObject({ attempts: 2, state: 'TASK_FAILED', exitCode: 1 });
 });

@@ -1,24 +1,26 @@
 /** Tells a command that has failed beside a fault of its host from one that has failed alone. */
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
-import type { Processes } from '../../ports/processes.ts';
+import { NOT_EXECUTED, type Processes } from '../../ports/processes.ts';
+import { OUTPUT_NOT_OPENED } from '../launch/prelude.ts';
 import { type Attempt, getInstance } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
 import { probePrerequisites } from './preparation.ts';
 
 const MESSAGE_MAX = 1024;
-/** A command takes time to give up, and may free space when it does. */
-const DISK_PERIOD_MS = 60_000;
+/** Has room for the shell's own error, with a long path, before ours. */
+const STDERR_READ_BYTES = 16 * 1024;
 const COMMAND_FAILURES: readonly (TaskReason | undefined)[] = [
   'REASON_COMMAND_EXITED',
   'REASON_COMMAND_SIGNALLED',
   'REASON_RESULTS_MISSING',
+  'REASON_MAX_COMPLETION_TIME_REACHED',
 ];
 
 export interface HostFailureDeps {
-  readonly processes: Pick<Processes, 'probeDirectory'>;
-  /** Returns why no sandbox can be written now, or could be within the last `periodMs`. */
-  findDiskError(periodMs: number): string | undefined;
+  readonly processes: Pick<Processes, 'probeDirectory' | 'readOutput'>;
+  /** Returns why no sandbox can be written now. */
+  findDiskError(): string | undefined;
 }
 
 /**
@@ -28,18 +30,18 @@ export interface HostFailureDeps {
 export function checkHostAfterFailure(
   deps: HostFailureDeps,
   attempt: Attempt,
-  ageMs: number,
-  status: Status,
+  ended: Status,
   done: (status: Status) => void,
 ): void {
   const task = attempt.task!;
+  // Frameworks and services have their own rules for a restart.
+  const mayBeRequeued = task.prerequisites !== undefined && getInstance(attempt) === undefined;
+  const status = mayBeRequeued ? withNotExecuted(deps, attempt, ended) : ended;
   const report = (fault?: string) => {
     if (fault === undefined) return done(status);
     const message = `${status.message}; on its host, ${fault}`.slice(0, MESSAGE_MAX);
     done({ ...status, message, failedWithHost: true });
   };
-  // Frameworks and services have their own rules for a restart.
-  const mayBeRequeued = task.prerequisites !== undefined && getInstance(attempt) === undefined;
   // A rank is killed when another has failed, perhaps through a step or a peer on this host.
   const isKilledRank =
     attempt.stopping?.cause === 'requested' &&
@@ -48,12 +50,32 @@ export function checkHostAfterFailure(
     report();
     return;
   }
-  const diskError = deps.findDiskError(Math.min(ageMs, DISK_PERIOD_MS));
+  // The wrapper has removed the attempt's TMPDIR by now. If the disk has room again, the attempt
+  // has probably filled it itself.
+  const diskError = deps.findDiskError();
   if (diskError !== undefined) report(diskError);
   else
     probePrerequisites(deps.processes, task, (obstacle) =>
       report(obstacle && isFaultOfHost(obstacle) ? obstacle.message : undefined),
     );
+}
+
+/**
+ * Sets `notExecuted` only if the command has certainly not started, because the master then repeats
+ * even a task with `requeue: false`. A command that has run another task may have printed that
+ * task's error. But it cannot write to the sandbox's stderr if it has output files, and otherwise
+ * the error names another program.
+ */
+function withNotExecuted({ processes }: HostFailureDeps, attempt: Attempt, ended: Status): Status {
+  const { notExecuted, ...status } = ended;
+  const { output, value } = attempt.task!.info.command!;
+  const isRedirected = output?.stderr !== undefined;
+  if (isRedirected ? status.exitCode !== 1 : !notExecuted) return status;
+  const stderr = processes.readOutput(attempt.attemptId, 'stderr', 0, STDERR_READ_BYTES)?.bytes;
+  const error = isRedirected ? OUTPUT_NOT_OPENED : `${NOT_EXECUTED}${value}:`;
+  return new TextDecoder().decode(stderr).includes(error)
+    ? { ...status, notExecuted: true }
+    : status;
 }
 
 /** A command may delete its own directory, but not its account. */

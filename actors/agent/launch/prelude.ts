@@ -9,6 +9,7 @@ import type { LaunchSpec } from '../../ports/processes.ts';
 import type { Inputs } from '../../ports/task-files.ts';
 import type { AssignedVolume } from '../model/task.ts';
 
+export const OUTPUT_NOT_OPENED = 'mesozoo: the output cannot be written to ';
 /** Dash drops variables with any other name. */
 const SHELL_NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
@@ -56,7 +57,7 @@ export function buildRedirectionLines({ stdout, stderr }: OutputFiles, account: 
     if (at === 1 && file.path === stdout?.path) return ['exec 2>&1'];
     const name = quoteShellWord(path);
     const directory = quoteShellWord(path.slice(0, path.lastIndexOf('/') + 1) || '.');
-    const advice = `mesozoo: the output cannot be written to ${path}: name a file that ${account} may write, on a disk with free space`;
+    const advice = `${OUTPUT_NOT_OPENED}${path}: name a file that ${account} may write, on a disk with free space`;
     const steps = [
       `{ [ -d ${directory} ] || command -p mkdir -p -- ${directory}; }`,
       ...(file.append ? [] : [`{ [ ! -f ${name} ] || true >${name}; }`]),

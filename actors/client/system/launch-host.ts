@@ -82,12 +82,39 @@ export interface LaunchObstacles {
   ): NonNullable<Explanation['faults']>;
   /** Avoids the agent until it has answered a probe. */
   suspect(prerequisites: readonly Prerequisite[], agentId: AgentId): void;
+  /** Whether one of them has hung or been broken on the agent at any time since that wall time. */
+  hasFailed(prerequisites: readonly Prerequisite[], agentId: AgentId, sinceMs: number): boolean;
+}
+
+/** An attempt that has failed or succeeded. */
+export interface EndedRun {
+  readonly owner: string;
+  /** The task's number, as users write it. */
+  readonly task: string;
+  readonly stagedAtMs: number;
+  readonly durationMs: number;
+}
+
+/** Where an owner's tasks fail in a row. Implemented by master/launches/suspect-hosts.ts. */
+export interface SuspectHosts {
+  isAvoided(owner: string, agentId: AgentId): boolean;
+  /** Returns a constraint that excludes the hosts which the owner's tasks avoid now, if any. */
+  findConstraint(owner: string): Constraint | undefined;
+  /** Returns the number of the owner's failures in a row on that host. */
+  recordFailure(run: EndedRun, hostname: string): number;
+  /** The task that has failed on that host has now failed on another too. */
+  withdrawFailure(run: EndedRun, hostname: string): void;
+  /** The task that has failed on that host has now succeeded on another. May be repeated. */
+  confirmFailure(run: EndedRun, hostname: string): void;
+  /** May be repeated. */
+  recordSuccess(run: EndedRun, hostname: string): void;
 }
 
 /** Implemented by master/bundled/bundled-owner.ts. */
 export interface LaunchHost {
   readonly relay: AttemptRelay;
   readonly obstacles: LaunchObstacles;
+  readonly suspects: SuspectHosts;
   /** Returns the Unix account of a user; undefined for root. */
   getAccount(owner: string): string | undefined;
   /** Adds or replaces resource requests. */
@@ -114,6 +141,8 @@ export interface LaunchHost {
   explainLaunch(attemptId: AttemptId): Explanation | undefined;
   /** Whether one of the agents could run the request, or one rank of it, if it were idle. */
   couldFit(requested: ResourcesRequest, agentIds: readonly AgentId[]): boolean;
+  /** Whether the agents that are in service could run all ranks of the request, if they were idle. */
+  couldRun(requested: ResourcesRequest): boolean;
   /** Explains where and when a request would be placed, without making it. */
   dryRun(requested: ResourcesRequest, lending?: LendingFields): Explanation;
 }

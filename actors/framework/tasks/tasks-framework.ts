@@ -48,6 +48,7 @@ import { AttemptController } from './lifecycle/attempts.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
 import { MetricsCollector } from './lifecycle/metrics.ts';
 import { hasRequest, ResourceRequests } from './lifecycle/resource-requests.ts';
+import { SecondTries } from './lifecycle/second-tries.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
@@ -84,6 +85,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly subjects: Subjects;
   readonly events: TaskEventPublisher;
   private readonly requests: ResourceRequests;
+  private readonly secondTries: SecondTries;
   private readonly imageTasks: ImageTasks;
   private readonly recovery: TaskRecovery;
   readonly archiver: Archiver;
@@ -147,7 +149,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       observer: this,
     };
     this.lifecycle = new TaskLifecycle(lifecycleDeps);
-    this.attempts = new AttemptController({ ...deps, ...lifecycleDeps, lifecycle: this.lifecycle });
+    const attemptDeps = { ...deps, ...lifecycleDeps, lifecycle: this.lifecycle };
+    this.secondTries = new SecondTries(attemptDeps);
+    this.attempts = new AttemptController({ ...attemptDeps, secondTries: this.secondTries });
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
     this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory }, listBuckets);
     this.admission = new Admission(deps, taskStore);
@@ -263,6 +267,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   tick(): void {
     this.lifecycle.tick();
     this.lifecycle.arrays.tick();
+    this.secondTries.tick();
     this.output.tick();
     this.schedules.tick();
     this.waits.tick();

@@ -22,6 +22,7 @@ import type {
   LaunchRecord,
   LendingFields,
   PlacementRequest,
+  SuspectHosts,
   TaskPlacement,
 } from '../../client/system/launch-host.ts';
 import { DRY_RUN_ID } from '../frameworks/calls/call-handler.ts';
@@ -35,9 +36,14 @@ import type { Launch, TransitionDetails } from '../model/launch.ts';
 import { newLaunchChart } from '../model/launch-chart.ts';
 import type { LaunchChange, LaunchOwner } from '../model/launch-owner.ts';
 import { toMesosResources } from '../model/offer.ts';
-import { type Allocation, attemptsPerAgentMax } from '../scheduling/ledger/ledger.ts';
+import {
+  type Allocation,
+  attemptsPerAgentMax,
+  type OpenAgent,
+} from '../scheduling/ledger/ledger.ts';
 import type { Loan } from '../scheduling/ledger/loans.ts';
 import type { PlacedLoan } from '../scheduling/lending/lending-pass.ts';
+import { countRanksIfEmpty } from '../scheduling/placement/absent-agents.ts';
 import { Constraints } from '../scheduling/placement/constraints.ts';
 import { type PendingRequest, type Placement, toKind } from '../scheduling/placement/request.ts';
 import { toLaunchRecord } from './launch-record.ts';
@@ -53,6 +59,7 @@ const RESERVATION_BYTES_MAX = 128 * 1024;
 export class BundledOwner implements LaunchOwner, LaunchHost {
   readonly relay: AttemptRelay;
   readonly obstacles: LaunchObstacles;
+  readonly suspects: SuspectHosts;
   readonly framework: Framework;
   /** Set once the framework has been created, which needs this object. */
   listener!: LaunchListener;
@@ -64,6 +71,7 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     this.kernel = kernel;
     this.relay = kernel.relay;
     this.obstacles = kernel.obstacles;
+    this.suspects = kernel.suspects;
     this.framework = kernel.frameworks.addBundled(id, info, this);
   }
 
@@ -245,6 +253,28 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
         fits(info.total, resolveDefaults(info.total, request))
       );
     });
+  }
+
+  couldRun(requested: ResourcesRequest): boolean {
+    const { calls, agents, hosts, maintenance } = this.kernel;
+    const request = calls.createRequest(this.framework, DRY_RUN_ID, requested);
+    const rules = new Constraints(request.constraints);
+    let ranksLeft = request.gang?.ranks ?? 1;
+    const isEnough = (agentId: AgentId, info: Omit<OpenAgent, 'agentId'>) => {
+      if (maintenance.get(agentId) !== undefined) return false;
+      const agent = { ...info, agentId, avoided: agents.avoided.get(agentId) };
+      ranksLeft -= countRanksIfEmpty(request, rules, agent);
+      return ranksLeft <= 0;
+    };
+    for (const { id, chart, info, fault } of agents.all()) {
+      const isOpen = agents.isActive(id) && !chart.context.isStopping && fault?.scope !== 'host';
+      if (isOpen && info && isEnough(id, info)) return true;
+    }
+    // After a failover, the bad host may register and report its failures before the others are
+    // back. So a host counts until it is known to be down.
+    return hosts
+      .listAbsentAgents()
+      .some((one) => one.downSinceMs === undefined && isEnough(one.agentId, one));
   }
 
   dryRun(requested: ResourcesRequest, lending?: LendingFields): Explanation {

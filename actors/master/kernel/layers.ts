@@ -48,6 +48,7 @@ import { Preemptor } from '../launches/preemptor.ts';
 import { RevocableLaunches } from '../launches/revocable.ts';
 import { StatusSender } from '../launches/status-sender.ts';
 import { StatusUpdateHandler } from '../launches/status-updates.ts';
+import { SuspectHostTracker } from '../launches/suspect-hosts.ts';
 import { ClusterMetrics } from '../metrics/metrics.ts';
 import { InverseOfferManager } from '../offers/inverse-offers.ts';
 import { OfferBackoff } from '../offers/offer-backoff.ts';
@@ -215,6 +216,7 @@ export function addLaunchLayer(below: ReturnType<typeof addOfferLayer>) {
     launchLifecycle,
     externalOwner: createExternalOwner({ ...below, statuses }),
     obstacles,
+    suspects: new SuspectHostTracker(below),
     updates: new StatusUpdateHandler({ ...below, launchLifecycle, obstacles }),
     executors: new ExecutorManager({ ...below, launchLifecycle }),
     backfillStore: new BackfillStore(below),

@@ -57,6 +57,8 @@ interface Answer {
   readonly isExpected: boolean;
   /** From the last probe that found the directory. */
   readonly fingerprint: string | undefined;
+  /** The wall time of the last answer that the prerequisite hangs or is broken. */
+  readonly failedAtMs: number | undefined;
 }
 
 interface Entry {
@@ -132,6 +134,11 @@ export class ObstacleTracker implements LaunchObstacles {
       // That is no problem of the host until it says so.
       this.deps.agents.avoid(agentId, entry.key, undefined);
     }
+  }
+
+  hasFailed(prerequisites: readonly Prerequisite[], agentId: AgentId, sinceMs: number): boolean {
+    const getAnswer = (one: Prerequisite) => this.entries.get(toKey(one))?.answers.get(agentId);
+    return prerequisites.some((one) => (getAnswer(one)?.failedAtMs ?? -Infinity) > sinceMs);
   }
 
   /** Finds a host that has booted without its homes or accounts, before a task needs them. */
@@ -215,7 +222,7 @@ export class ObstacleTracker implements LaunchObstacles {
       const directories = attempts
         .values()
         .flatMap((launch) => launch.framework.launchOwner.listPrerequisites?.(launch) ?? [])
-        .filter(({ kind, isUnproved }) => kind === 'directory' && !isUnproved);
+        .filter(({ path, isUnproved }) => path !== undefined && !isUnproved);
       const distinct = [...new Map(directories.map((one) => [toKey(one), one])).values()];
       const first = (round % Math.ceil(distinct.length / IN_USE_PER_AGENT)) * IN_USE_PER_AGENT;
       for (const one of distinct.slice(first, first + IN_USE_PER_AGENT))
@@ -257,6 +264,7 @@ export class ObstacleTracker implements LaunchObstacles {
       sinceMs: before?.obstacle ? before.sinceMs : clock.monotonicMs(),
       isExpected: before?.isExpected || askedAtMs === undefined || obstacle === undefined,
       fingerprint: fingerprint ?? before?.fingerprint,
+      failedAtMs: obstacle && !obstacle.isMissing ? clock.wallMs() : before?.failedAtMs,
     };
     entry.answers.set(agentId, answer);
     if (isBlocking(answer) && !this.watched.has(entry)) this.watched.set(entry, atMs);

@@ -168,6 +168,7 @@ export class Leadership implements ServingLeadership {
         this.kernel.operators,
         this.kernel.schedule,
         this.kernel.hosts,
+        this.kernel.suspects,
         this.kernel.backfillStore,
         // After the operators, whose half-life applies to the stored usage.
         this.kernel.usageStore,
@@ -319,6 +320,7 @@ export class Leadership implements ServingLeadership {
       kernel.operators.takeChanges(this.acl),
       kernel.schedule.takeChanges(this.acl),
       kernel.hosts.takeChanges(this.acl),
+      kernel.suspects.takeChanges(this.acl),
       kernel.backfillStore.takeChanges(this.acl),
       kernel.usageStore.takeChanges(this.acl),
       kernel.ledger.reservations.takeChanges(this.acl),

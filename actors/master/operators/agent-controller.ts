@@ -16,6 +16,7 @@ import type { CatalogPublisher } from '../agents/catalog-publisher.ts';
 import type { LivenessMonitor } from '../agents/liveness.ts';
 import type { MasterTiming } from '../config/options.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
+import type { SuspectHostTracker } from '../launches/suspect-hosts.ts';
 import type { Agent } from '../model/agent.ts';
 import { getKillGraceMs, getTimeLimitMs, getWarningMs, type Launch } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
@@ -40,6 +41,7 @@ export interface AgentControllerDeps {
   readonly agents: AgentRegistry;
   readonly hosts: HostList;
   readonly launchLifecycle: LaunchLifecycle;
+  readonly suspects: Pick<SuspectHostTracker, 'clear'>;
   readonly liveness: Pick<LivenessMonitor, 'withdraw' | 'remove'>;
   readonly messenger: AgentMessenger;
   readonly ledger: Ledger;
@@ -99,12 +101,13 @@ export class AgentController {
     agents.open(agent);
   }
 
-  /** Does nothing if the agent is not being drained. Throws NO_AGENT or AGENT_GONE. */
+  /** Also forgets that tasks have failed on the agent's host. Throws NO_AGENT or AGENT_GONE. */
   undrain({ agentId: id }: Request<'undrain'>): AgentReplies['undrain'] {
     const { maintenance, agents, log } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
     this.rejectIfGone(agentId);
+    this.deps.suspects.clear(hostname);
     if (maintenance.getDrain(agentId) !== undefined) {
       maintenance.remove(agentId);
       log.info('undraining agent', { agentId });

@@ -102,7 +102,7 @@ Examples:
 function addUndrain(agent: Command, deps: CommandDeps): void {
   const command = agent
     .command('undrain')
-    .description('resume scheduling on a drained agent')
+    .description('resume scheduling on a drained agent, or on one where tasks have failed in a row')
     .argument('<agent>', agentArgument)
     .addHelpText('after', '\nExamples:\n  mesozoo agent undrain agent-2');
   setAction(deps, command, async (context, word: string) => {

@@ -101,7 +101,7 @@ export class SteadyStateChecker {
       if (this.isLimitedByQuota(request)) continue;
       const { resources } = request;
       const found = open.filter(
-        ({ agent, free }) => fits(free, resources) && this.mayRunOn(request, agent),
+        ({ agent, free }) => fits(free, resources) && this.mayRunOn(taskId, request, agent),
       );
       const areAllReserved = found.every(({ agent }) =>
         this.oracle.reservations.some(
@@ -154,7 +154,7 @@ export class SteadyStateChecker {
       if (!isOwed) continue;
       const found = open.filter(
         ({ agent, free }) =>
-          this.mayRunOn(request, agent) &&
+          this.mayRunOn(taskId, request, agent) &&
           [...oracle.launches.values()].some(
             ({ node }) =>
               node.agentId === agent.agentId &&
@@ -225,8 +225,9 @@ export class SteadyStateChecker {
     );
   }
 
-  private mayRunOn({ name, constraints }: NamedRequest, agent: AgentView): boolean {
+  private mayRunOn(taskId: string, { name, constraints }: NamedRequest, agent: AgentView): boolean {
     return (
+      !this.oracle.mayAvoid(taskId, agent.hostname) &&
       new Constraints(constraints).allow(agent) &&
       constraints.every((constraint) => {
         const { count, limit } = countColocated(

@@ -16,6 +16,9 @@ import type { StoredAttempt, StoredTask } from './stored-task.ts';
 /** Allows for the drift and the rounding of an agent's clock. */
 const CLOCK_TOLERANCE = 0.99;
 
+/** In the message of a failure that is repeated without using a retry. */
+const SECOND_TRY = 'and is tried once';
+
 const failures: readonly TaskReason[] = ['REASON_COMMAND_EXITED', 'REASON_COMMAND_SIGNALLED'];
 const losses: readonly TaskReason[] = [
   'REASON_AGENT_REMOVED',
@@ -137,14 +140,15 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   const started = attempts.filter(({ rankIds }) =>
     rankIds.every((rank) => facts.processes.has(rank)),
   );
-  const besideFaults = attempts.filter(({ outcome }) => outcome?.message?.includes(HOST_FAULT));
-  const excused = isRequeued ? count(failures, besideFaults) : 0;
+  const repeated = attempts.filter(({ outcome }) => outcome?.message?.includes(SECOND_TRY));
+  const excused = repeated.length;
+  yield* validateSecondTries(task, repeated);
   const usedMin = used - excused + (isRequeued ? 0 : count(evictions, started));
   const partlyStarted = attempts.filter(({ rankIds }) =>
     rankIds.some((rank) => facts.processes.has(rank)),
   );
   const refusals = count(['REASON_INSUFFICIENT_RESOURCES'], partlyStarted);
-  const usedMax = used + (isRequeued ? 0 : count(evictions) + refusals);
+  const usedMax = used - excused + (isRequeued ? 0 : count(evictions) + refusals);
   yield* validateRejections(facts, task);
   const allowed = request.retry.attempts;
   if (task.isActive && usedMin >= allowed)
@@ -158,6 +162,24 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
   if (request.retry.backoffFactor !== undefined && excused === 0)
     yield* validateRetryPolicy(facts, task, count(failures));
+}
+
+/**
+ * One failure may be repeated without using a retry. Unless its host had a fault, that is only for
+ * a task without retries, and on another host. No simulated command fails before its start.
+ */
+function* validateSecondTries(task: StoredTask, repeated: readonly StoredAttempt[]) {
+  const { request, node } = task;
+  const message = repeated[0]?.outcome?.message;
+  if (message === undefined) return;
+  if (repeated.length > 1) yield `has had ${repeated.length} second tries`;
+  if (request.requeue === false) yield 'is tried again, although it must not be requeued';
+  const hadFault = message.includes(HOST_FAULT) || message.includes('after an outage');
+  if (!hadFault && (request.retry.attempts > 1 || !message.endsWith('on another host')))
+    yield `is tried again without a reason (${message})`;
+  const hosts = task.isActive ? (node.attempt!.ranks ?? [node.attempt!]) : [];
+  if (hosts.some(({ hostname }) => hostname === node.failedOn))
+    yield `is tried again on ${node.failedOn}, where it has failed`;
 }
 
 /** A task avoids the host that has rejected it, for as long as the fault lasts. */

@@ -21,9 +21,12 @@ const SCRIPT_SECONDS = 280;
 export function createSlurmShell({
   cpusPerNode,
   gpusPerNode = 0,
+  hostnames,
 }: {
   cpusPerNode: number;
   gpusPerNode?: number;
+  /** Starts one node for each, as if on hosts of their own. */
+  hostnames?: readonly string[];
 }) {
   let cluster: TestCluster;
   const shell = async (script: string) => {
@@ -50,7 +53,8 @@ export function createSlurmShell({
     cluster = await startCluster({
       coords: 1,
       masters: 1,
-      agents: 2,
+      agents: hostnames?.length ?? 2,
+      hostnames,
       env: {
         MESOZOO_CPUS: String(cpusPerNode),
         MESOZOO_GPUS: String(gpusPerNode),

@@ -23,7 +23,9 @@ export function signalTask(
 ): void {
   if (task.chart.isFinal)
     throw new MesozooError('TASK_ENDED', `task ${task.id} has ended as ${task.chart.state}`);
-  const running = [...(task.array?.live.values() ?? [task])].flatMap(listLaunched);
+  const tasks = [...(task.array?.live.values() ?? [task])];
+  for (const one of tasks) one.signalledAttemptId = one.attempt?.attemptId;
+  const running = tasks.flatMap(listLaunched);
   let pending = running.length;
   let signalled = 0;
   let unanswered = 0;

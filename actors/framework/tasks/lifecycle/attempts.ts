@@ -32,13 +32,22 @@ import { buildAttemptId, buildRankId } from '../model/identity.ts';
 import { hasBorrowed } from '../model/revocable.ts';
 import type { Attempt, Gang, Rank, Task, TransitionDetails } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import { findSuspectsConstraint } from './avoided-hosts.ts';
 import { GangController } from './gangs.ts';
 import { listLaunched } from './launches.ts';
 import type { MetricsCollector } from './metrics.ts';
 import { toPrefetchedId } from './prefetcher.ts';
 import { hasStepServers, listPrerequisites } from './prerequisites.ts';
 import type { ResourceRequests } from './resource-requests.ts';
-import { buildMasterStatus, isLive, recordReport, toDetails, toTaskEvent } from './statuses.ts';
+import type { SecondTries } from './second-tries.ts';
+import {
+  buildMasterStatus,
+  isLive,
+  recordReport,
+  toDetails,
+  toOrigin,
+  toTaskEvent,
+} from './statuses.ts';
 import type { TaskLifecycle, TaskObserver } from './task-lifecycle.ts';
 import { toTaskInfo } from './translation.ts';
 
@@ -49,6 +58,7 @@ export interface AttemptControllerDeps {
   readonly metrics: MetricsCollector;
   readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
+  readonly secondTries: SecondTries;
   readonly observer: TaskObserver;
   readonly serviceHost: ServiceHost;
 }
@@ -182,11 +192,13 @@ export class AttemptController implements LaunchListener {
 
   /**
    * Whether one of the agents is known to lack something that the task needs, such as its account
-   * or directory. If that was found after the request was queued, the request did not exclude the
-   * agent.
+   * or directory, or fails its owner's tasks. If that was found after the request was queued, the
+   * request did not exclude the agent.
    */
   private isAvoided(task: Task, ranks: readonly TaskPlacement[]): boolean {
     const { launches } = this.deps;
+    const isSuspect = ranks.some(({ agentId }) => launches.suspects.isAvoided(task.owner, agentId));
+    if (isSuspect && findSuspectsConstraint(launches, task) !== undefined) return true;
     if (launches.obstacles.isEmpty) return false;
     const prerequisites = listPrerequisites(launches, task);
     return ranks.some(({ agentId }) => launches.obstacles.isAvoided(prerequisites, agentId));
@@ -287,7 +299,9 @@ export class AttemptController implements LaunchListener {
     }
     // The master kills tasks on a drained agent by itself; just wait for the terminal update.
     const isKilledByMaster = state === 'TASK_KILLING' && task.chart.value !== 'unreachable';
-    if (!isKilledByMaster && lifecycle.accepts(task, event)) lifecycle.send(task, event, details);
+    if (isKilledByMaster || !lifecycle.accepts(task, event)) return;
+    if (isEnd) this.deps.secondTries.endAttempt(task, event, details, toOrigin(attempt, status));
+    else lifecycle.send(task, event, details);
   }
 
   /** Queues a prefetched task again at once, as if it had never been launched. */

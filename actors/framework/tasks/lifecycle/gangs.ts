@@ -14,13 +14,22 @@ import type { Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { killLaunches } from './launches.ts';
 import { hasStepServers, listPrerequisites } from './prerequisites.ts';
-import { isLive, isLostWithAgent, recordReport, toDetails, toTaskEvent } from './statuses.ts';
+import type { SecondTries } from './second-tries.ts';
+import {
+  isLive,
+  isLostWithAgent,
+  recordReport,
+  toDetails,
+  toOrigin,
+  toTaskEvent,
+} from './statuses.ts';
 import type { TaskLifecycle } from './task-lifecycle.ts';
 
 export interface GangControllerDeps {
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
   readonly launches: LaunchHost;
+  readonly secondTries: SecondTries;
   /** All ranks have started. */
   readonly started: (task: Task, atMs: number) => void;
 }
@@ -40,7 +49,7 @@ export class GangController {
     const isCause = gang.firstFailure === undefined || explainsFailure(task, gang, status);
     if (!isLive(rank) && endsAll) {
       if (isCause) this.recordFirstFailure(task, gang, rank, status);
-      else if (status.failed_with_host) this.recordHostFault(task, gang, rank, status);
+      else if (status.failed_with_host) this.recordHostFault(gang, rank, status);
       // A rank that is being evicted has got its warning signal, and is saving its work. Our kill
       // would end that time, so we spare it, unless the end of rank 0 ends the whole gang.
       const isDue = (other: Rank) => isLive(other) && (isMain || other.state !== 'TASK_KILLING');
@@ -72,6 +81,7 @@ export class GangController {
     gang.firstFailure = {
       event: toTaskEvent(task, status),
       details: state === 'TASK_FINISHED' ? details : { ...details, message: description },
+      origin: toOrigin(rank, status),
     };
     gang.exitCode = rank.exitCode;
     gang.signal = rank.signal;
@@ -79,16 +89,15 @@ export class GangController {
 
   /**
    * One rank's command has failed, we have killed the others, and one of those now reports a fault
-   * of its host. That fault probably caused the first failure, so the attempt counts as lost with
-   * its agent, which uses no retry.
+   * of its host. That fault probably caused the first failure, so the attempt counts as failed with
+   * that host.
    */
-  private recordHostFault(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
-    const { event: before, details } = gang.firstFailure!;
-    if (!before.startsWith('ATTEMPT_FAILED') || !details.reason?.startsWith('REASON_COMMAND_'))
+  private recordHostFault(gang: Gang, rank: Rank, status: TaskStatus): void {
+    const { event, details } = gang.firstFailure!;
+    if (!event.startsWith('ATTEMPT_FAILED') || !details.reason?.startsWith('REASON_COMMAND_'))
       return;
-    const event = toTaskEvent(task, { ...status, state: 'TASK_FAILED' });
     const message = `rank ${gang.ranks.indexOf(rank)} on ${rank.hostname}: ${status.message}`;
-    if (event === 'AGENT_LOST') gang.firstFailure = { event, details: { ...details, message } };
+    gang.firstFailure = { event, details: { ...details, message }, origin: toOrigin(rank, status) };
   }
 
   /** Derives the task's state from the states of its ranks. */
@@ -104,7 +113,9 @@ export class GangController {
         lifecycle.send(task, 'ATTEMPT_FINISHED', details);
       } else {
         const event = this.mustCountRefusal(task, gang) ? 'ATTEMPT_LOST' : firstFailure.event;
-        lifecycle.send(task, event, { ...firstFailure.details, atMs: details.atMs });
+        const cause = { ...firstFailure.details, atMs: details.atMs };
+        const { origin = { hostname: gang.hostname } } = firstFailure;
+        this.deps.secondTries.endAttempt(task, event, cause, origin);
       }
       return;
     }
@@ -154,9 +165,10 @@ function explainsFailure(task: Task, { firstFailure }: Gang, status: TaskStatus)
     event === 'ATTEMPT_FINISHED' ||
     details.reason === 'REASON_MAX_COMPLETION_TIME_REACHED' ||
     details.reason?.startsWith('REASON_COMMAND_') === true;
-  return (
-    mayBeConsequence && (isLostWithAgent(status) || toTaskEvent(task, status) === 'AGENT_LOST')
-  );
+  const mayRunAgain =
+    task.request.requeue !== false && !task.hadSecondTry && !task.chart.context.killRequested;
+  const hasFailedWithHost = status.failed_with_host === true && status.state === 'TASK_FAILED';
+  return mayBeConsequence && (isLostWithAgent(status) || (hasFailedWithHost && mayRunAgain));
 }
 
 /** Sums the ranks' usage. Memory is an upper bound, because their peaks need not coincide. */

@@ -6,6 +6,7 @@ import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { getBorrowsAfterMs, toLendingFields } from '../model/revocable.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
+import { listAvoidingConstraints } from './avoided-hosts.ts';
 import { mayPrefetch } from './prefetcher.ts';
 import { listPrerequisites } from './prerequisites.ts';
 import { toResourceRequest } from './translation.ts';
@@ -104,10 +105,10 @@ function toPlacementRequest(host: LaunchHost, task: Task): PlacementRequest {
   const { id, order, element } = task;
   const { revocable, hasImage } = toLendingFields(task);
   const requested = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
-  if (!host.obstacles.isEmpty) {
-    const more = host.obstacles.listConstraints(listPrerequisites(host, task));
-    requested.constraints = [...(requested.constraints ?? []), ...more];
-  }
+  const more = listAvoidingConstraints(host, task);
+  if (!host.obstacles.isEmpty)
+    more.push(...host.obstacles.listConstraints(listPrerequisites(host, task)));
+  if (more.length > 0) requested.constraints = [...(requested.constraints ?? []), ...more];
   return {
     id,
     requested,

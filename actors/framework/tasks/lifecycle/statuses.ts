@@ -1,7 +1,6 @@
 /** Maps the master's status updates to events of the task statechart. */
 
 import type { Clock } from '#actors/ports/actor.ts';
-import { limits } from '#protocol/core/limits.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { HEALTH_REASON } from '#protocol/tasks/check-results.ts';
 import { agentLossReasons, refusalReasons, type TaskState } from '#protocol/tasks/task-states.ts';
@@ -9,6 +8,7 @@ import { withMemoryKill } from '#protocol/tasks/text/format-result.ts';
 import type { TaskChart, TaskEventType } from '../model/chart.ts';
 import {
   type Attempt,
+  type FailureOrigin,
   getSubmittedTask,
   isNonRetryable,
   type Task,
@@ -35,15 +35,10 @@ const eventsByState: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
 };
 
 export function toTaskEvent(
-  { request, chart, losses = 0 }: Task,
-  { state, reason, exit_code: exitCode, failed_with_host: failedWithHost }: TaskStatus,
+  { request }: Task,
+  { state, reason, exit_code: exitCode }: TaskStatus,
 ): TaskEventType {
   const mayRequeue = request.requeue !== false;
-  // The agent has found a fault of its host when the task failed, so the exit code says nothing
-  // about the task, and it runs again without using a retry. The task may cause such faults itself,
-  // so after `lossesPerTask` losses the failure counts as its own.
-  const isVictim = failedWithHost && state !== 'TASK_KILLED' && losses < limits.lossesPerTask;
-  if (isVictim && mayRequeue && !chart.context.killRequested) return 'AGENT_LOST';
   if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))
     return 'ATTEMPT_FAILED_PERMANENTLY';
   const isRejected = reason !== undefined && refusalReasons.includes(reason);
@@ -95,6 +90,10 @@ export function toDetails({
     killedAfterSeconds,
     memoryKill,
   };
+}
+
+export function toOrigin({ hostname }: { hostname: string }, status: TaskStatus): FailureOrigin {
+  return { hostname, failedWithHost: status.failed_with_host, notExecuted: status.not_executed };
 }
 
 export function recordReport(attempt: Attempt, status: TaskStatus): void {

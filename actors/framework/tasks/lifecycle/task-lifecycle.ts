@@ -13,7 +13,6 @@ import { taskMachine } from '#machines/scheduling/task.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
-import { agentLossReasons } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from '../model/chart.ts';
 import { recordChanges } from '../model/request.ts';
@@ -158,6 +157,7 @@ export class TaskLifecycle implements TaskTransitions {
     task.chart = createTaskChart(array ? 1 : request.retry.attempts, before.context.held);
     task.endedAtMs = task.exitCode = task.signal = task.losses = undefined;
     task.openDependencies = 0;
+    task.failedOn = task.hadSecondTry = undefined;
     task.restarts = (task.restarts ?? 0) + 1;
     this.leases.track(task);
     taskStore.reopened(task, before.state);
@@ -283,18 +283,14 @@ export class TaskLifecycle implements TaskTransitions {
 
   /**
    * An attempt that is lost with its agent uses no retry, so a loss that repeats would loop
-   * forever. Two kinds can repeat, and we count those and delay the task's next start.
-   *
-   * If the attempt failed together with its host, what exhausted that host may still run, so every
-   * loss delays. If only its exit is unknown, because its wrapper (the command's parent process)
-   * died, the task may be killing the wrapper itself. That delays after `limits.lossesPerTask`
-   * losses.
+   * forever. If only its exit is unknown, because its wrapper (the command's parent process) died,
+   * the task may be killing the wrapper itself. That delays its next start after
+   * `limits.lossesPerTask` losses.
    */
   private countLoss(task: Task, details: TransitionDetails): void {
-    const hasFailed = !agentLossReasons.includes(details.reason!);
-    if (!hasFailed && details.reason !== 'REASON_EXIT_UNKNOWN') return;
+    if (details.reason !== 'REASON_EXIT_UNKNOWN') return;
     task.losses = (task.losses ?? 0) + 1;
-    const delays = hasFailed ? task.losses : task.losses - limits.lossesPerTask;
+    const delays = task.losses - limits.lossesPerTask;
     // The task is not queued after the loss if it is held or its kill was requested.
     if (delays < 1 || task.chart.value !== 'queued') return;
     const exponent = Math.min(delays, limits.lossesPerTask) - 1;

@@ -44,8 +44,12 @@ export interface StoredTaskFields {
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
   attempts: number;
-  /** The number of attempts that were lost with their wrapper, or failed with their host. */
+  /** The number of attempts that were lost with their wrapper. */
   losses?: number;
+  /** The host on which the task has last failed, and which its next attempts avoid. */
+  failedOn?: string | undefined;
+  /** A failed attempt has been repeated without using a retry: see lifecycle/second-tries.ts. */
+  hadSecondTry?: true | undefined;
   /** An attempt on lent cpus has run out of time or memory, so the task borrows none again. */
   needsOwnCpus?: true | undefined;
   /**
@@ -111,6 +115,8 @@ export interface Task extends StoredTaskFields {
   // The remaining fields are not persisted.
   /** Unset until the task's state znode is written. */
   hasStateZnode?: boolean;
+  /** A user has sent this attempt a signal, which explains it if the attempt then fails. */
+  signalledAttemptId?: string | undefined;
   /** During recovery: see `TaskStateNode.launches`. */
   storedLaunches?: readonly (LaunchRecord | null)[] | undefined;
   /** Set while the task has a resource request. Only lifecycle/resource-requests.ts uses it. */
@@ -213,6 +219,17 @@ export interface Rank extends RankView {
 export interface FirstFailure {
   readonly event: TaskEventType;
   readonly details: TransitionDetails;
+  /** Release 1.3 has not stored it. */
+  readonly origin?: FailureOrigin;
+}
+
+/** Where an attempt has ended, and what the agent knows about the cause. */
+export interface FailureOrigin {
+  readonly hostname: string;
+  /** The agent has found a fault of its host. */
+  readonly failedWithHost?: boolean | undefined;
+  /** The program is missing or not executable, or its output file cannot be opened. */
+  readonly notExecuted?: boolean | undefined;
 }
 
 export type Gang = Attempt & { readonly ranks: readonly Rank[] };

@@ -19,17 +19,12 @@ export function explainAbsentAgents(
   absent: readonly (OpenAgent & { readonly host: string })[],
   countPossible: () => number,
 ): Pick<ExplainReply, 'summary' | 'waitingFor' | 'remedy' | 'downNodes'> | undefined {
-  const { ranks, perAgent } = request.gang ?? SINGLE_RANK;
+  const { ranks } = request.gang ?? SINGLE_RANK;
   // An agent confirms the directory when it returns.
   const rules = new Constraints(
     request.constraints.filter(({ requirement }) => requirement !== 'directory'),
   );
-  const countRanks = (agent: OpenAgent) => {
-    if (!canRunAs(agent.account, request.account) || !rules.allow(agent)) return 0;
-    const capacity = toQuantities({ ...agent.total, gpus: rules.countGpus(agent, agent.total) });
-    const rank = toQuantities(resolveDefaults(agent.total, request));
-    return Math.min(perAgent, countFitting(capacity, rank));
-  };
+  const countRanks = (agent: OpenAgent) => countRanksIfEmpty(request, rules, agent);
   const suitable = absent.filter((agent) => countRanks(agent) > 0);
   if (suitable.length === 0) return undefined;
   const missing = ranks - countPossible();
@@ -43,4 +38,11 @@ export function explainAbsentAgents(
     remedy: 'start that host, and undrain it if it is drained; see "mesozoo host ls"',
     downNodes: listed.map(({ hostname, attributes }) => attributes.nodeName ?? hostname),
   };
+}
+
+export function countRanksIfEmpty(request: PendingRequest, rules: Constraints, agent: OpenAgent) {
+  if (!canRunAs(agent.account, request.account) || !rules.allow(agent)) return 0;
+  const capacity = toQuantities({ ...agent.total, gpus: rules.countGpus(agent, agent.total) });
+  const rank = toQuantities(resolveDefaults(agent.total, request));
+  return Math.min((request.gang ?? SINGLE_RANK).perAgent, countFitting(capacity, rank));
 }

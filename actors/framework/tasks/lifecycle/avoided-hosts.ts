@@ -1,0 +1,44 @@
+/** Keeps a task from the hosts on which it, or its owner's other tasks, have failed (decision 157). */
+
+import type { LaunchHost } from '#actors/client/system/launch-host.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
+import { isSender } from '#protocol/tasks/notification-senders.ts';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
+import { listPrerequisites } from './prerequisites.ts';
+import { toResourceRequest } from './translation.ts';
+
+/** Whether a user has submitted the task, and not a service or the master. */
+export function isJob({ request }: Task): boolean {
+  return findServiceName(request) === undefined && !isSender(request);
+}
+
+/** Returns the constraints that the task's resource request needs beyond its own. */
+export function listAvoidingConstraints(host: LaunchHost, task: Task): Constraint[] {
+  const own = task.failedOn === undefined ? [] : [excludeHost(task.failedOn)];
+  const suspects = findSuspectsConstraint(host, task);
+  return suspects === undefined ? own : [...own, suspects];
+}
+
+/** Returns undefined unless the task can do without the hosts that are suspect for its owner. */
+export function findSuspectsConstraint(host: LaunchHost, task: Task): Constraint | undefined {
+  const suspects = host.suspects.findConstraint(task.owner);
+  if (suspects === undefined || !isJob(task)) return undefined;
+  const own = task.failedOn === undefined ? [] : [excludeHost(task.failedOn)];
+  return couldRunWith(host, task, [...own, suspects]) ? suspects : undefined;
+}
+
+export function couldRunWithout(host: LaunchHost, task: Task, hostname: string): boolean {
+  return couldRunWith(host, task, [excludeHost(hostname)]);
+}
+
+function couldRunWith(host: LaunchHost, task: Task, more: readonly Constraint[]): boolean {
+  const requested = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
+  const prepared = host.obstacles.listConstraints(listPrerequisites(host, task));
+  const constraints = [...(requested.constraints ?? []), ...prepared, ...more];
+  return host.couldRun({ ...requested, constraints });
+}
+
+function excludeHost(hostname: string): Constraint {
+  return { attribute: 'hostname', not: hostname, because: 'its last attempt has failed there' };
+}

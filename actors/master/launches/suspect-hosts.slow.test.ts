@@ -1,0 +1,300 @@
+/** A bad host is found by comparison, and costs no job (decision 157). */
+import { describe, expect, test } from 'vitest';
+import type { StatusUpdate } from '#protocol/agents/messages.ts';
+import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { assessHealth } from '#protocol/cluster/health.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { SmallCluster } from '../testing/small-cluster.ts';
+
+/** How an attempt fails. Without `afterMs`, its command does not start. */
+type Failure = Partial<StatusUpdate> & { readonly afterMs?: number };
+type Request = Partial<SubmitInput>;
+
+const RUN_MS = 2_000;
+const exit: Failure = { afterMs: 20, reason: 'REASON_COMMAND_EXITED', exitCode: 1 };
+const failures = {
+  exit,
+  'no start': { reason: 'REASON_LAUNCH_FAILED' },
+  'no program': { ...exit, exitCode: 127, notExecuted: true },
+  signal: { afterMs: 500, reason: 'REASON_COMMAND_SIGNALLED', signal: 'SIGSEGV' },
+  hang: { afterMs: 60_000, reason: 'REASON_MAX_COMPLETION_TIME_REACHED' },
+  memory: { afterMs: 500, reason: 'REASON_CONTAINER_LIMITATION_MEMORY', failedWithHost: true },
+  'no wrapper': { afterMs: 500, state: 'TASK_LOST', reason: 'REASON_EXIT_UNKNOWN' },
+} satisfies Record<string, Failure>;
+
+const getAgentId = (host: number) => `h${host}-000000-M01234567-S1`;
+const pinTo = (host: number) => ({
+  constraints: [{ attribute: 'agentId', equals: getAgentId(host) }],
+});
+
+/** Joined hosts of two cpus. `fail` decides how each attempt ends. */
+function createLab(hostCount = 3) {
+  const cluster = new SmallCluster();
+  const numbers = Array.from({ length: hostCount }, (_, host) => host);
+  const common = { address: '10.0.0.1', coords: [], masters: 0, joined: {} };
+  const hosts = numbers.map((host) => ({ ...common, id: `h${host}-000000`, name: `h${host}` }));
+  cluster.coord.write('create', { path: treePaths.hostRegistry, data: JSON.stringify({ hosts }) });
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const agents = numbers.map((host) => cluster.agent(getAgentId(host), master, { cpus: 2 }));
+  /** The hosts of each task's launches. */
+  const launches = new Map<string, number[]>();
+  const lab = {
+    ...{ cluster, master, agents, launches },
+    fail: (_host: number, _taskId: string, _name: string): Failure | undefined => undefined,
+    submitArray(request: Request = {}) {
+      const id = cluster.submit({ name: 'job', array: { indices: '1-30' }, ...request });
+      return Array.from({ length: 30 }, (_, at) => `${id}_${at + 1}`);
+    },
+    /** Each job may have failed before the next is submitted. */
+    submitEach: (request: Request = {}) =>
+      Array.from({ length: 30 }, (_, at) => {
+        cluster.run(300);
+        return cluster.submit({ name: `job-${at}`, ...request });
+      }),
+    listEnds: (ids: string[]) => [...new Set(ids.map((id) => cluster.listStates(id).at(-1)))],
+    countLaunchesMax: () => Math.max(...launches.values().map(({ length }) => length)),
+    listProblems() {
+      const state = cluster.ask('cluster.state', {}) as unknown as ClusterState;
+      const { problems } = assessHealth({ coords: [], hasQuorum: true, state });
+      return problems.flatMap(({ code, message }) => (code === 'AGENT_FAULT' ? message : []));
+    },
+  };
+  for (const [host, agent] of agents.entries())
+    agent.onLaunch = ({ attemptId, info }) => {
+      const taskId = attemptId.split('.')[0]!;
+      launches.set(taskId, [...(launches.get(taskId) ?? []), host]);
+      const failure = lab.fail(host, taskId, info.name);
+      const { afterMs, state = 'TASK_FAILED', ...fields } = failure ?? { afterMs: RUN_MS };
+      if (afterMs !== undefined) agent.run(attemptId);
+      agent.ports.clock.after(afterMs ?? 5, () => {
+        if (agent.killed.includes(attemptId)) return;
+        if (failure === undefined) agent.finish(attemptId);
+        else agent.status(attemptId, state, fields);
+      });
+    };
+  cluster.run(4_000);
+  return lab;
+}
+
+function createBadLab(failure: Failure = exit, bad = 0) {
+  const lab = createLab();
+  lab.fail = (host) => (host === bad ? failure : undefined);
+  return lab;
+}
+
+const naming = (host: number) => [
+  expect.stringMatching(
+    `^host h${host} .* tasks of local .*"mesozoo explain \\d+(_\\d+)?".*"mesozoo agent undrain h${host}-000000"`,
+  ),
+];
+
+describe('one bad host of three', () => {
+  describe.each(['submitArray', 'submitEach'] as const)('with %s', (submit) => {
+    test.each(Object.entries(failures))('costs no job, and is named: %s', (_, failure) => {
+      const lab = createBadLab(failure);
+      const ids = lab[submit]();
+      lab.cluster.run((failure as Failure).afterMs === 60_000 ? 65_000 : 25_000);
+      expect([lab.listEnds(ids), lab.countLaunchesMax()]).toEqual([['TASK_FINISHED'], 2]);
+      expect(lab.agents[0]!.started.length).toBeLessThanOrEqual(4);
+      expect(lab.listProblems()).toEqual(naming(0));
+    });
+  });
+
+  test('is found if it breaks in the middle of the queue', () => {
+    const lab = createLab();
+    const ids = lab.submitArray();
+    lab.cluster.run(4_500);
+    lab.fail = (host) => (host === 1 ? exit : undefined);
+    lab.cluster.run(20_000);
+    expect([lab.listEnds(ids), lab.listProblems()]).toEqual([['TASK_FINISHED'], naming(1)]);
+  });
+
+  test('is told from jobs that fail by themselves', () => {
+    const lab = createLab();
+    const isFaulty = (id: string) => Number(id.split('_')[1]) <= 12;
+    lab.fail = (host, id) => (host === 2 || isFaulty(id) ? exit : undefined);
+    const ids = lab.submitArray();
+    lab.cluster.run(20_000);
+    expect(lab.listEnds(ids.filter(isFaulty))).toEqual(['TASK_FAILED']);
+    expect(lab.listEnds(ids.filter((id) => !isFaulty(id)))).toEqual(['TASK_FINISHED']);
+    expect([lab.countLaunchesMax(), lab.listProblems()]).toEqual([2, naming(2)]);
+  });
+
+  test('costs no job if it is the first to return to a new leader', () => {
+    const lab = createBadLab({ ...exit, afterMs: 1_200 });
+    const ids = lab.submitArray();
+    lab.cluster.run(500);
+    for (const agent of lab.agents.slice(1)) agent.silent = true;
+    lab.cluster.failOver(lab.master);
+    lab.cluster.run(4_000);
+    for (const agent of lab.agents) agent.silent = false;
+    lab.cluster.run(25_000);
+    expect([lab.listEnds(ids), lab.listProblems()]).toEqual([['TASK_FINISHED'], naming(0)]);
+  });
+
+  test('is found among the hosts of gangs, although another rank reports the failure', () => {
+    const lab = createLab();
+    const getHosts = (id: string) => lab.cluster.get(id).attempt!.ranks!.map((one) => one.agentId);
+    const isOnBadHost = (id: string) => lab.launches.get(id)!.slice(-2).includes(0);
+    const ids = Array.from({ length: 10 }, () =>
+      lab.cluster.submit({ name: 'job', gang: { ranks: 2 }, resources: { cpus: 2 }, held: true }),
+    );
+    for (const [host, agent] of lab.agents.entries())
+      agent.onLaunch = ({ attemptId }) => {
+        const id = attemptId.split('.')[0]!;
+        lab.launches.set(id, [...(lab.launches.get(id) ?? []), host]);
+        agent.run(attemptId);
+        agent.ports.clock.after(100, () => {
+          if (!isOnBadHost(id)) agent.finish(attemptId);
+          else if (host !== 0) agent.status(attemptId, 'TASK_FAILED', { exitCode: 1 });
+        });
+      };
+    for (const taskId of ids) lab.cluster.ask('task.release', { taskId });
+    lab.cluster.run(10_000);
+    // Nothing tells the two hosts of the first gang apart.
+    expect(lab.listEnds(ids.slice(1))).toEqual(['TASK_FINISHED']);
+    expect(getHosts(ids.at(-1)!)).not.toContain(getAgentId(0));
+  });
+
+  test.each<[Request, Failure, number]>([
+    [{ requeue: false }, exit, 1],
+    [{ requeue: false }, failures['no start'], 2],
+    [{ requeue: false }, failures['no program'], 2],
+    [{ retry: { nonRetryableExitCodes: [1] } }, exit, 1],
+    [{ labels: { 'mesozoo.replaceable': 'true' } }, exit, 1],
+    [{ retry: { attempts: 2 } }, exit, 2],
+  ])('with %j and %j, launches a job %i times at most', (request, failure, launches) => {
+    const lab = createBadLab(failure);
+    const ids = lab.submitArray(request);
+    lab.cluster.run(20_000);
+    expect(lab.countLaunchesMax()).toBe(launches);
+    expect(lab.listEnds(ids).includes('TASK_FAILED')).toBe(launches === 1);
+  });
+});
+
+describe('the problem', () => {
+  function createNamed() {
+    const lab = createBadLab();
+    lab.submitArray();
+    lab.cluster.run(20_000);
+    lab.fail = () => undefined;
+    return lab;
+  }
+
+  test('outlasts a failover, until an operator clears it', () => {
+    const { cluster, master, listProblems } = createNamed();
+    const next = cluster.failOver(master);
+    cluster.run(2_000);
+    expect(listProblems()).toEqual(naming(0));
+    cluster.ask('cluster.undrain', { agentId: getAgentId(0) });
+    expect(listProblems()).toEqual([]);
+    cluster.failOver(next);
+    cluster.run(2_000);
+    expect(listProblems()).toEqual([]);
+  });
+
+  test.each([
+    ['a job that is pinned there', pinTo(0), 3_000],
+    ['a job that is let through after a pause', { array: { indices: '1-30' } }, 20_000],
+  ])('is cleared by %s', (_, request, withinMs) => {
+    const { cluster, listProblems } = createNamed();
+    cluster.submit({ name: 'job', ...request });
+    cluster.run(withinMs);
+    expect(listProblems()).toEqual([]);
+  });
+
+  test("keeps only its owner's jobs away", () => {
+    const { cluster, agents, listProblems } = createNamed();
+    const before = agents[0]!.started.length;
+    const request = { name: 'job', command: 'true', array: { indices: '1-6' } };
+    cluster.ask('task.submit', request);
+    cluster.run(5_000);
+    expect(agents[0]!.started).toHaveLength(before);
+    cluster.ask('user.add', { name: 'ada' });
+    cluster.ask('as.ada.task.submit', request);
+    cluster.run(3_000);
+    expect([agents[0]!.started.length, listProblems()]).toEqual([before + 2, naming(0)]);
+  });
+});
+
+describe("a job's own fault", () => {
+  test.each<[Request, Failure, number]>([
+    [{}, exit, 2],
+    [{}, failures['no start'], 2],
+    [{}, { ...exit, failedWithHost: true }, 2],
+    [{ requeue: false }, exit, 1],
+    [{ retry: { attempts: 3, delaySeconds: 0 } }, exit, 3],
+  ])('with %j and %j launches it %i times, without a delay or blame', (request, failure, count) => {
+    const lab = createLab();
+    lab.fail = () => failure;
+    const ids = lab.submitArray(request);
+    lab.cluster.run(5_000);
+    expect([lab.listEnds(ids), lab.listProblems()]).toEqual([['TASK_FAILED'], []]);
+    expect(new Set(lab.launches.values().map(({ length }) => length))).toEqual(new Set([count]));
+  });
+
+  test('blames no host if two jobs are flaky', () => {
+    const lab = createLab();
+    lab.fail = (host) => (host === 0 && lab.agents[0]!.started.length <= 2 ? exit : undefined);
+    const ids = [1, 2, 3, 4, 5, 6].map(() => lab.cluster.submit({ name: 'job' }));
+    lab.cluster.run(10_000);
+    expect([lab.listEnds(ids), lab.listProblems()]).toEqual([['TASK_FINISHED'], []]);
+  });
+
+  test.each<[string, number, Request, number]>([
+    ['has no siblings', 3, {}, 15_000],
+    ['is on the only host', 1, {}, 20],
+    ['is pinned', 3, pinTo(1), 20],
+  ])('ends a job at once that %s', (_, hostCount, request, afterMs) => {
+    const lab = createLab(hostCount);
+    lab.fail = () => ({ ...exit, afterMs });
+    const id = lab.cluster.submit({ name: 'job', ...request });
+    lab.cluster.run(afterMs + 500);
+    expect(lab.cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts: 1 });
+  });
+
+  test("is not assumed after a user's signal, which ends the job", () => {
+    const lab = createLab();
+    lab.fail = () => failures.signal;
+    const taskId = lab.cluster.submit({ name: 'job' });
+    lab.cluster.run(200);
+    lab.cluster.ask('task.signal', { taskId, signal: 'SIGTERM' });
+    lab.cluster.run(2_000);
+    expect(lab.cluster.get(taskId)).toMatchObject({ state: 'TASK_FAILED', attempts: 1 });
+  });
+
+  test('waits for a busy host across a failover, but not for one that is drained', () => {
+    const lab = createLab(2);
+    const { cluster } = lab;
+    lab.fail = (_host, _id, name) => (name === 'long' ? { ...exit, afterMs: 1e6 } : exit);
+    cluster.submit({ name: 'long', resources: { cpus: 2 }, ...pinTo(1) });
+    const id = cluster.submit({ name: 'job' });
+    cluster.run(1_000);
+    cluster.failOver(lab.master);
+    cluster.run(40_000);
+    expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', attempts: 1 });
+    cluster.ask('cluster.drain', { agentId: getAgentId(1) });
+    cluster.run(31_000);
+    expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts: 2 });
+  });
+});
+
+test.each([
+  [true, 2],
+  [false, 1],
+])('a lone job that times out, after an outage of its directory (%s)', (hasOutage, attempts) => {
+  const lab = createLab(1);
+  const [agent] = lab.agents;
+  const cwd = '/home/ada';
+  agent!.directories.set(cwd, '1:2:3');
+  lab.fail = () => failures.hang;
+  const id = lab.cluster.submit({ name: 'job', cwd, cwdMarker: '1:2:3' });
+  lab.cluster.run(5_000);
+  if (hasOutage) agent!.obstacle = { kind: 'directory', path: cwd, message: 'no answer' };
+  lab.cluster.run(20_000);
+  agent!.obstacle = undefined;
+  lab.cluster.run(110_000);
+  expect(lab.cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts });
+});
