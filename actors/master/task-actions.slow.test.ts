@@ -104,14 +104,14 @@ describe('requeueing', () => {
     expect(settled(taskId)).toMatchObject({ state: 'TASK_FINISHED', attempts: 13 });
   });
 
-  test('a task that keeps losing its wrapper is delayed', () => {
+  test('a task that keeps losing its wrapper is held', () => {
     const { cluster, agent, settled } = started();
     agent.onLaunch = ({ attemptId }) =>
       agent.status(attemptId, 'TASK_LOST', { reason: 'REASON_EXIT_UNKNOWN' });
     const ids = [undefined, false].map((requeue) => cluster.submit({ name: 'n', requeue }));
     cluster.run(5_000);
     expect(ids.map(settled)).toMatchObject([
-      { state: 'TASK_BLOCKED', attempts: 6 },
+      { state: 'TASK_BLOCKED', held: true, attempts: 5 },
       { state: 'TASK_LOST', attempts: 1 },
     ]);
   });

@@ -1,4 +1,5 @@
 /** A task as a Slurm job, however it was submitted: one row of squeue or sacct. */
+
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -12,6 +13,7 @@ import type {
   TaskView,
   TaskWith,
 } from '#protocol/tasks/task-views.ts';
+import { formatRequeue } from '#protocol/tasks/text/format-result.ts';
 import { getCurrentAccount, hasAccountNamed } from '#runtime/auth/current-account.ts';
 import { getAllocation } from '../tasks/allocation.ts';
 import { matchesNodeName, toNodeNames } from './allocation.ts';
@@ -301,16 +303,29 @@ export class Job<Task extends JobTask = TaskView> {
 
   /** The reason with its details, as squeue prints it. */
   get reasonText(): string {
-    const { reason, downNodes, faults: [fault] = [] } = this;
-    if (reason !== 'ReqNodeNotAvail') return reason;
-    if (downNodes) return `${reason}, UnavailableNodes:${formatHostList(downNodes)}`;
-    return fault ? `${reason}, ${fault.hostname}: ${fault.reason}` : reason;
+    const { reason, requeue, downNodes, faults: [fault] = [] } = this;
+    if (reason === 'ReqNodeNotAvail' && downNodes)
+      return `${reason}, UnavailableNodes:${formatHostList(downNodes)}`;
+    if (reason === 'ReqNodeNotAvail' && fault)
+      return `${reason}, ${fault.hostname}: ${fault.reason}`;
+    if (requeue === undefined || this.task.held) return reason;
+    return `${reason}, requeued: ${formatRequeue(requeue)}`;
+  }
+
+  /** Why the cluster has requeued a pending job. As in Slurm, a user's own requeue gives no reason. */
+  private get requeue(): AttemptView['requeue'] {
+    const { requeue } = this.task.attempt ?? {};
+    return this.state === 'PENDING' && requeue?.reason !== 'REASON_REQUEUED' ? requeue : undefined;
   }
 
   get reason(): string {
-    const { state, task, waitingFor } = this;
+    const { state, task, waitingFor, requeue } = this;
     if (state === 'PENDING' && task.heldBy !== undefined) return 'JobHeldAdmin';
+    if (requeue?.isAtLimit) return 'JobHoldMaxRequeue';
     if (state === 'PENDING' && (task.held || task.array?.held)) return 'JobHeldUser';
+    // The cluster has set this delay, and BeginTime would blame an option of the user.
+    if (requeue && waitingFor === 'retry') return 'JobLaunchFailure';
+    if (requeue && waitingFor === 'begin') return 'NodeDown';
     if (state === 'PENDING' && this.quotaSetting === 'maximumPerUser') return 'QOSResourceLimit';
     if (state === 'PENDING') return (waitingFor && waitingReasons[waitingFor]) ?? 'None';
     if (task.reason === 'REASON_DEPENDENCY_FAILED') return 'DependencyNeverSatisfied';

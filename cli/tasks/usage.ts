@@ -1,7 +1,10 @@
 /** A task's resource usage, compared with its request. */
+
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import type { AttemptView, TaskView, TaskWith, Used } from '#protocol/tasks/task-views.ts';
+import { formatRequeue } from '#protocol/tasks/text/format-result.ts';
+import { sanitize } from '../format/sanitize.ts';
 import { formatNumber, formatTable } from '../format/table.ts';
 import { formatLocalTime } from '../format/times.ts';
 import { getAllocation } from './allocation.ts';
@@ -27,11 +30,11 @@ export function getAttemptUsage(
 
 /**
  * Formats an empty line and a table with one row per attempt; an empty string if the task never
- * started.
+ * started, and was never requeued. The cause of each requeue follows the table.
  */
 export function formatUsage(task: TaskView, nowMs: number): string {
   const runs = [...(task.earlierAttempts ?? []), getLastRun(task)];
-  if (runs.every(({ startedAtMs }) => startedAtMs === undefined)) return '';
+  if (runs.every(({ startedAtMs, requeue }) => (startedAtMs ?? requeue) === undefined)) return '';
   const { timeoutSeconds } = task.request;
   const rows = runs.map((run, index) => ({
     ...run,
@@ -62,7 +65,13 @@ export function formatUsage(task: TaskView, nowMs: number): string {
       { title: 'EXIT', value: (row) => row.signal ?? row.exitCode },
     ],
     rows,
-  )}`;
+  )}${runs.map(formatCause).join('')}`;
+}
+
+function formatCause({ hostname, requeue }: Run): string {
+  if (requeue === undefined) return '';
+  const line = `Attempt ${requeue.attempt} on ${hostname} was requeued: ${formatRequeue(requeue)}`;
+  return `${sanitize(line)}\n`;
 }
 
 function getLastRun({ attempt, array, history, endedAtMs }: TaskView): Run {

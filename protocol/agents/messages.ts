@@ -402,6 +402,8 @@ const statusUpdate = record({
   /** Present, possibly empty, in an update that a custom executor sent. */
   details: optional(check<StatusDetails>(isMap)),
   exitCode: optional(integer(Number.MIN_SAFE_INTEGER)),
+  /** With REASON_AGENT_RESTARTED: the host has rebooted without a shutdown. */
+  hostCrashed: optional(flag),
   signal: optional(text(32)),
   /** The program was missing or not executable. */
   notExecuted: optional(flag),

@@ -77,6 +77,8 @@ export interface ClusterState {
   readonly warnings?: readonly string[];
   /** Recently refused copies of hosts or servers. They degrade the health, but halt no upgrade. */
   readonly copyWarnings?: readonly string[];
+  /** Tasks that are held at a limit of requeues. They degrade the health, but halt no upgrade. */
+  readonly holdWarnings?: readonly string[];
   /** Volumes that are lost or nearly full. They concern their owners, not the cluster's health. */
   readonly volumeWarnings?: readonly string[];
   /** The same warnings, with their volumes. */

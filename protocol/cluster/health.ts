@@ -16,6 +16,7 @@ export interface Problem {
     | 'AGENT_UNREACHABLE'
     | 'AGENT_FAULT'
     | 'SERVICE_DEGRADED'
+    | 'TASK_HELD'
     | 'MASTER_WARNING';
   /** Names the cause and the next step. May contain host names, which agents choose. */
   readonly message: string;
@@ -74,6 +75,7 @@ export interface HealthInput {
         readonly hosts?: readonly Pick<HostView, 'name' | 'agents' | 'outage'>[];
         readonly warnings?: readonly string[];
         readonly copyWarnings?: readonly string[];
+        readonly holdWarnings?: readonly string[];
       }
     | undefined;
   readonly services?: readonly ServiceReport[] | undefined;
@@ -105,6 +107,7 @@ export function assessHealth(input: HealthInput): Health {
   if (state !== undefined) problems.push(...findHostProblems(state));
   for (const message of [...(state?.warnings ?? []), ...(state?.copyWarnings ?? [])])
     problems.push(degrade('MASTER_WARNING', message));
+  for (const message of state?.holdWarnings ?? []) problems.push(degrade('TASK_HELD', message));
   problems.push(...services.flatMap(findServiceProblem));
   const worst = problems.find(({ status }) => status === 'unavailable') ?? problems[0];
   return { status: worst?.status ?? 'healthy', problems };
@@ -112,14 +115,14 @@ export function assessHealth(input: HealthInput): Health {
 
 /**
  * Returns a problem that makes it unsafe to restart a host. A fault of a host or service does not,
- * and the upgrade or rollback may be its cure. Nor does a copy that was refused, or a limit that
- * clients have reached.
+ * and the upgrade or rollback may be its cure. Nor does a copy that was refused, a held task, or a
+ * limit that clients have reached.
  */
 export function findUpgradeObstacle(coords: readonly CoordReport[], state: HealthInput['state']) {
   const input = {
     coords,
     hasQuorum: true,
-    state: state && { ...state, hosts: [], copyWarnings: [] },
+    state: state && { ...state, hosts: [], copyWarnings: [], holdWarnings: [] },
   };
   return assessHealth(input).problems.find(
     ({ code }) => code !== 'AGENT_FAULT' && code !== 'COORD_WARNING',

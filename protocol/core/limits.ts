@@ -225,11 +225,19 @@ export const limits = {
   dependenciesPerTask: 10_000,
   /**
    * Losses that a task may itself have caused. After so many, a failure beside a fault of its host
-   * counts as its own, and the loss of its wrapper delays it.
+   * counts as its own.
    */
   lossesPerTask: 5,
   /** Tasks in one job file. Use an array for more. */
   tasksPerJob: 10_000,
+  /** Unannounced losses of a task's host, after which it starts apart from other lost tasks. */
+  lossesUntilApart: 3,
+  /** The same, after which it is held. */
+  lossesUntilHeld: 5,
+  /** Losses of several hosts at once that do not count toward these two limits, for each task. */
+  massLosses: 10,
+  /** Rejected launches in a row, after which a task is held. They take about 90 minutes. */
+  rejectionsUntilHeld: 100,
   /** Tasks named in one `task.wait`; the reply describes each. */
   tasksPerWait: 1000,
   /** The reports and labels in one reply of `task.wait`, as JSON. Further ones are marked as omitted. */

@@ -49,8 +49,22 @@ interface ExecutionView extends HealthView {
   readonly used?: Used | undefined;
 }
 
+/** Why a task has returned to the queue after an attempt, without using a retry. */
+export interface RequeueView {
+  /** The number of that attempt, from 1. */
+  readonly attempt: number;
+  readonly reason?: TaskReason | undefined;
+  /** Omitted for another user's task. */
+  readonly message?: string | undefined;
+  /** Set if it was an unannounced loss that counts toward the task's limit: which one, from 1. */
+  readonly loss?: number | undefined;
+  /** The task has reached a limit of requeues, and is held until it is released. */
+  readonly isAtLimit?: true | undefined;
+}
+
 export interface AttemptView extends ExecutionView, Report {
   readonly stagedAtMs: number;
+  readonly requeue?: RequeueView | undefined;
   /** The attempt runs, or ran until its end, at idle priority on lent cpus. */
   readonly revocable?: true | undefined;
   /** When a revocable attempt became an ordinary one. */

@@ -100,6 +100,14 @@ export const storedTaskState = record({
   endedAtMs: optional(anyNumber),
   changes: optional(anyRecord),
   earlier: optional(record({ attempts: list(anyRecord), spent: anyRecord })),
+  requeues: optional(
+    record({
+      losses: optional(count),
+      massLosses: optional(count),
+      rejections: optional(count),
+      causes: list(record({ reason: optional(anyText), message: optional(anyText) })),
+    }),
+  ),
   array: optional(record({ next: integer() })),
   attempt: optional(
     record({

@@ -63,6 +63,8 @@ export function withTimes(
       ...timed,
       reason: 'REASON_AGENT_RESTARTED',
       message: 'The host was rebooted while the task was running',
+      // Any other reason is the verdict of a stop that had begun before the reboot.
+      ...(status.reason === 'REASON_EXIT_UNKNOWN' && { hostCrashed: true }),
     };
   }
   const sinceStartMs = elapsedMs(started, now);

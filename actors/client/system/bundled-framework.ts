@@ -221,6 +221,8 @@ export interface BundledFramework {
   warnings(): readonly string[];
   /** See `ClusterState.sharingWarnings`. */
   listSharingWarnings(): readonly string[];
+  /** See `ClusterState.holdWarnings`. */
+  listHoldWarnings(): readonly string[];
   /** See `ClusterState.imageWarnings`. */
   listImageWarnings(): readonly string[];
   /** Returns the id of a live task that uses this volume of `owner`. */

@@ -66,6 +66,9 @@ export interface BatchTask {
   readonly isBeingKilled: boolean;
 }
 
+/** A launch has vanished without notice. `mass`: another host has failed at the same time. */
+export type UnannouncedLoss = 'single' | 'mass';
+
 export type Explanation = CallReplies['EXPLAIN'];
 
 /** Which agents lack a prerequisite of a task. Implemented by master/launches/obstacles.ts. */
@@ -130,7 +133,7 @@ export interface LaunchListener {
   /** A revocable launch has become an ordinary one. */
   onPromoted(attemptId: AttemptId): void;
   /** Each status is reported once. TASK_KILLING may be reported from within `LaunchHost.kill`. */
-  onStatus(status: TaskStatus, revocation?: Revocation): void;
+  onStatus(status: TaskStatus, revocation?: Revocation, loss?: UnannouncedLoss): void;
   /** Returns undefined for a task of a service. */
   findBatchTask(attemptId: AttemptId): BatchTask | undefined;
   /** The next commit must include the launch's record. */

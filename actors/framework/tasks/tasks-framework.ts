@@ -110,6 +110,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     taskStore.requireCompleteHistory = () => this.health.requireComplete();
     this.subjects = createSubjects(deps.cluster);
     this.requests = new ResourceRequests(deps.launches, clock);
+    taskStore.changeListeners.push((task) => this.requests.lostTasks.onTaskChanged(task));
     this.imageTasks = new ImageTasks(deps.serviceHost);
     taskStore.changeListeners.push((task) => this.imageTasks.onTaskChanged(task));
     this.ends = new EndSequence(deps, taskStore);
@@ -332,6 +333,10 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       ...this.schedules.listWarnings(getHolder),
       ...this.services.listSharingWarnings(getHolder),
     ];
+  }
+
+  listHoldWarnings(): readonly string[] {
+    return this.requests.lostTasks.listWarnings();
   }
 
   listImageWarnings(): readonly string[] {

@@ -31,6 +31,7 @@ import type { EventBus } from '../state/event-bus.ts';
 import type { FrameworkStore } from '../state/framework-store.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
+import type { HostFailureTracker } from './host-failures.ts';
 import { RemovalLimiter } from './removal.ts';
 import { listExpired } from './unreachable-wait.ts';
 
@@ -43,6 +44,7 @@ export interface LivenessMonitorDeps {
   readonly log: Logger;
   readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
+  readonly hostFailures: HostFailureTracker;
   readonly ledger: Ledger;
   readonly offers: OfferManager;
   readonly eventBus: EventBus;
@@ -304,6 +306,7 @@ export class LivenessMonitor {
     const { clock, log, timing, slicer } = this.deps;
     log.warn('agent is unreachable', { agentId: agent.id, attempts: agent.attempts.size });
     this.deps.agents.send(agent, 'CONTACT_LOST');
+    this.deps.hostFailures.onContactLost(agent);
     const restarts = agent.chart.context.isRestarting;
     const waitMs = restarts ? timing.agentRestartTimeoutMs : timing.agentRemoveTimeoutMs;
     const message = restarts

@@ -41,12 +41,14 @@ import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { ClusterVersionStore } from '../state/cluster-version.ts';
 import type { EventBus } from '../state/event-bus.ts';
 import type { HostList } from '../state/host-list.ts';
+import type { HostFailureTracker } from './host-failures.ts';
 
 export interface RegistrationHandlerDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
+  readonly hostFailures: HostFailureTracker;
   readonly hosts: HostList;
   readonly obstacles: ObstacleTracker;
   readonly ledger: Ledger;
@@ -108,6 +110,7 @@ export class RegistrationHandler {
     agents.recordLendable(agent);
     agent.registeredAtMs = clock.wallMs();
     agent.registrationCount += 1;
+    this.deps.hostFailures.onRegistered(agent, message.isNewcomer);
     agent.incarnation = message.incarnation;
     this.serial += 1;
     agent.lastSeenAtMs = clock.monotonicMs();

@@ -181,7 +181,8 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
 
   onStatus(launch: Launch, details: TransitionDetails): void {
     const status = buildStatus(launch, launch.chart.state!, details);
-    this.listener.onStatus(this.kernel.statuses.record(launch, status), details.revocation);
+    const loss = this.kernel.hostFailures.classifyLoss(launch, details);
+    this.listener.onStatus(this.kernel.statuses.record(launch, status), details.revocation, loss);
     // In a gang whose other ranks only serve steps, as for MPI, the launch of rank 0 is held back
     // until they all run. This rank may be the last, so we try now and not at the next resend.
     const [first] = status.state === 'TASK_RUNNING' ? this.listRanks(launch) : [];

@@ -15,6 +15,7 @@ import { Seal } from '../../shared/auth/seal.ts';
 import { CoordStatusCollector } from '../../shared/coord-status.ts';
 import { CatalogPublisher } from '../agents/catalog-publisher.ts';
 import { DuplicateDetector } from '../agents/duplicates.ts';
+import { HostFailureTracker } from '../agents/host-failures.ts';
 import { AgentInbox } from '../agents/inbox.ts';
 import { LivenessMonitor } from '../agents/liveness.ts';
 import { RegistrationHandler } from '../agents/registration.ts';
@@ -236,8 +237,9 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     afterCommit: (effect) => writes.afterCommit(effect),
   });
   const directories = new DirectoryProber({ ...below, isSettled: () => leader.isSettled() });
-  const liveness = new LivenessMonitor(below);
-  const registration = new RegistrationHandler(below);
+  const hostFailures = new HostFailureTracker(below);
+  const liveness = new LivenessMonitor({ ...below, hostFailures });
+  const registration = new RegistrationHandler({ ...below, hostFailures });
   const catalog = new CatalogPublisher(below);
   const duplicates = new DuplicateDetector(below);
   below.volumes.services = catalog;
@@ -246,6 +248,7 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     joinedHosts,
     relay,
     directories,
+    hostFailures,
     liveness,
     registration,
     catalog,

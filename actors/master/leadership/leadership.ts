@@ -249,6 +249,7 @@ export class Leadership implements ServingLeadership {
       frameworks: this.kernel.frameworks.listViews(),
       warnings: this.listServerWarnings(),
       copyWarnings: this.kernel.duplicates.warnings(),
+      holdWarnings: this.bundled.listHoldWarnings(),
       volumeWarnings: volumeAlerts.map(({ message }) => message),
       volumeAlerts,
       imageWarnings: [
@@ -370,6 +371,7 @@ export class Leadership implements ServingLeadership {
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.leader.startServing();
     kernel.hosts.begin();
+    kernel.hostFailures.begin();
     adoptInstances(kernel, this.bundledOwner.framework.id);
     kernel.clusterMetrics.addPastAllocations(this.bundled.pastAllocations());
     kernel.eventBus.recoveryMs = kernel.clock.wallMs() - this.sinceMs;

@@ -51,6 +51,7 @@ export interface TransitionDetails extends Report {
   readonly source?: TaskStatus['source'];
   readonly reason?: TaskReason;
   readonly message?: string;
+  readonly hostCrashed?: boolean;
   readonly exitCode?: number;
   readonly notExecuted?: boolean;
   readonly killedAfterSeconds?: number;

@@ -61,6 +61,8 @@ export class FakeAgent {
   master: MasterId | undefined;
   leaderEpoch = 0 as Epoch;
   registered = false;
+  /** Its registrations say that the host has rebooted. */
+  isNewcomer = false;
   account: Account | undefined;
   /** Tests change it to simulate an agent of another version. */
   protocolVersion: number | undefined = formatVersions.agentProtocol;
@@ -148,6 +150,7 @@ export class FakeAgent {
       type: 'register',
       afterSerial,
       round,
+      isNewcomer: this.isNewcomer,
       epoch: this.leaderEpoch,
       info: {
         hostname: `${this.agentId}.host`,

@@ -37,6 +37,9 @@ export function addExplain(program: Command, deps: CommandDeps): void {
       context.printJson({
         ...reply,
         notification: task.notification,
+        requeues: [...(task.earlierAttempts ?? []), task.attempt].flatMap(
+          (one) => one?.requeue ?? [],
+        ),
         requests: task.request.resources,
         used: getUsage(task, nowMs),
       });

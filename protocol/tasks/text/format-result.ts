@@ -1,7 +1,8 @@
 /** Formats a task's result for the CLI, job output and notifications. */
 
+import { limits } from '../../core/limits.ts';
 import { isFinal } from '../task-states.ts';
-import type { TaskWith } from '../task-views.ts';
+import type { RequeueView, TaskWith } from '../task-views.ts';
 
 type EndField = 'reason' | 'message' | 'exitCode' | 'signal' | 'memoryKill';
 type End = TaskWith<EndField>;
@@ -67,4 +68,13 @@ export function formatFailure(task: TaskWith<EndField | 'state' | 'array' | 'att
   if (text !== undefined) return text;
   if (task.state === 'TASK_KILLED' && task.attempts === 0) return 'before it was started';
   return task.message ?? task.reason ?? '';
+}
+
+/** `the host was rebooted while the task was running (loss 2 of 5)` */
+export function formatRequeue({ reason, message, loss }: RequeueView): string {
+  const words =
+    reason === 'REASON_REQUEUED' ? 'a requeue was requested' : reason?.replace('REASON_', '');
+  const cause = message ?? words?.toLowerCase().replaceAll('_', ' ') ?? 'unknown';
+  const count = loss === undefined ? '' : ` (loss ${loss} of ${limits.lossesUntilHeld})`;
+  return cause.replace(/^[A-Z](?=[a-z ])/, (letter) => letter.toLowerCase()) + count;
 }

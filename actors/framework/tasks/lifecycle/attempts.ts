@@ -13,6 +13,7 @@ import type {
   LaunchHost,
   LaunchListener,
   TaskPlacement,
+  UnannouncedLoss,
 } from '#actors/client/system/launch-host.ts';
 import type { ServiceHost } from '#actors/client/system/service-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
@@ -84,7 +85,11 @@ export class AttemptController implements LaunchListener {
         // This task was prefetched to run in the allocation of the first one, but that was
         // withdrawn or queued again. There is no series to join, so this task is queued again too.
         const lacksAllocation = taskId !== id && series === undefined;
-        if (isDenied || lacksAllocation || this.isAvoided(task, ranks)) {
+        // Two tasks that must stay apart can be placed in one turn, before either request excludes
+        // the other's host.
+        const excluded = requests.lostTasks.listExcludedHosts(task);
+        const isExcluded = ranks.some(({ hostname }) => excluded.includes(hostname));
+        if (isDenied || lacksAllocation || isExcluded || this.isAvoided(task, ranks)) {
           requests.enqueue(task);
           continue;
         }
@@ -147,7 +152,7 @@ export class AttemptController implements LaunchListener {
     if (task !== undefined) this.deps.taskStore.markDirty(task);
   }
 
-  onStatus(status: TaskStatus, revocation?: Revocation): void {
+  onStatus(status: TaskStatus, revocation?: Revocation, loss?: UnannouncedLoss): void {
     const attemptId = status.task_id.value as AttemptId;
     const task = this.findTask(attemptId);
     const launched = task && listLaunched(task).find((one) => one.attemptId === attemptId);
@@ -157,6 +162,7 @@ export class AttemptController implements LaunchListener {
       return;
     }
     const attempt = task.attempt!;
+    if (loss !== undefined) attempt.loss ??= loss;
     // The agent has evicted a revocable attempt because the host ran out of memory. An eviction
     // uses no retry, so a task that caused the shortage itself would be requeued forever. It
     // therefore borrows no cpus again.

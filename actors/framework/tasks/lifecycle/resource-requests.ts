@@ -6,6 +6,7 @@ import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { getBorrowsAfterMs, toLendingFields } from '../model/revocable.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
+import { LostTasks } from './lost-tasks.ts';
 import { mayPrefetch } from './prefetcher.ts';
 import { listPrerequisites } from './prerequisites.ts';
 import { toResourceRequest } from './translation.ts';
@@ -16,10 +17,16 @@ import { toResourceRequest } from './translation.ts';
  */
 const FLUSH_MAX = { requests: 5000, ms: 30 } as const;
 const REQUESTS_PER_CALL = 250;
+const SEPARATION = {
+  attribute: 'hostname',
+  requirement: 'separation',
+  because: 'it runs another task that was lost with a host',
+} as const;
 
 export class ResourceRequests {
   /** The tasks that have a request, and can run only on the agents with their working directory. */
   readonly tasksWithDirectory = new Set<Task>();
+  readonly lostTasks = new LostTasks();
   private readonly host: LaunchHost;
   private readonly clock: Clock;
   /**
@@ -66,6 +73,7 @@ export class ResourceRequests {
   /** Sends the withdrawals, and as many new requests as a turn allows. */
   flush(): void {
     const { clock, withdrawn } = this;
+    for (const task of this.lostTasks.takeOutdated()) if (hasRequest(task)) this.enqueue(task);
     const untilMs = clock.monotonicMs() + FLUSH_MAX.ms;
     for (let sent = 0; withdrawn.length > 0 || this.hasUnsent; ) {
       const requests = this.takeUnsent();
@@ -91,7 +99,7 @@ export class ResourceRequests {
       tasks.push(task);
     }
     if (this.nextUnsent === unsent.length) unsent.length = this.nextUnsent = 0;
-    return tasks.map((task) => toPlacementRequest(this.host, task));
+    return tasks.map((task) => toPlacementRequest(this.host, task, this.lostTasks));
   }
 }
 
@@ -100,10 +108,12 @@ export function hasRequest(task: Task): boolean {
   return task.requestState !== undefined;
 }
 
-function toPlacementRequest(host: LaunchHost, task: Task): PlacementRequest {
+function toPlacementRequest(host: LaunchHost, task: Task, lostTasks: LostTasks): PlacementRequest {
   const { id, order, element } = task;
   const { revocable, hasImage } = toLendingFields(task);
   const requested = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
+  for (const not of lostTasks.listExcludedHosts(task))
+    requested.constraints = [...(requested.constraints ?? []), { ...SEPARATION, not }];
   if (!host.obstacles.isEmpty) {
     const more = host.obstacles.listConstraints(listPrerequisites(host, task));
     requested.constraints = [...(requested.constraints ?? []), ...more];

@@ -15,8 +15,20 @@ import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import { agentLossReasons } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
-import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from '../model/chart.ts';
+import {
+  createTaskChart,
+  type TaskAction,
+  type TaskChart,
+  type TaskEventType,
+  taskChart,
+} from '../model/chart.ts';
 import { recordChanges } from '../model/request.ts';
+import {
+  describeRequeueLimit,
+  getRejectionDelayMs,
+  recordRequeue,
+  resetRequeueCounts,
+} from '../model/requeues.ts';
 import {
   addHistory,
   getKillGraceMs,
@@ -39,8 +51,6 @@ import type { ResourceRequests } from './resource-requests.ts';
 import { PAST_DEADLINE, withCause } from './statuses.ts';
 import { TimerQueue } from './timer-queue.ts';
 
-/** The delay before a rejected attempt is retried, so that an agent that rejects every launch causes no busy loop. */
-const REJECTION_BACKOFF_MS = 500;
 /** The delays of `countLoss` are 10, 30, 90, 270 and 810 s, which add up to 20 minutes. */
 const LOSS_BACKOFF_MS = 10_000;
 const LOSS_BACKOFF_FACTOR = 3;
@@ -119,6 +129,7 @@ export class TaskLifecycle implements TaskTransitions {
     const hasRun = before.isActive && event !== 'ATTEMPT_REFUSED' && task.attempt !== undefined;
     const isRestart = hasRun && !next.isActive && !next.isFinal;
     if (isRestart) task.restarts = (task.restarts ?? 0) + 1;
+    this.countRequeue(task, before, event, details);
     if (next.state !== before.state || task.history.length === 0) {
       this.recordState(task, withCause(task, before, details, this.deps.clock));
       this.deps.metrics.onStateChanged(task, before.state);
@@ -127,7 +138,9 @@ export class TaskLifecycle implements TaskTransitions {
     this.inspected?.changed(task, event);
     if (next.value !== 'blocked') this.dependencies.unpin(task);
     if (event === 'LAUNCHED') this.dependencies.markEnded(task);
-    for (const action of actions) this.runAction(action, task, event);
+    for (const action of actions) this.runAction(action, task);
+    if (before.isActive && describeRequeueLimit(task) !== undefined)
+      this.holdAtLimit(task, details);
     // A held element would occupy one of its array's `atOnce` slots. Parking frees the slot.
     if (task.element !== undefined && next.context.held && !next.isActive && !next.isFinal) {
       this.arrays.park(task);
@@ -157,6 +170,9 @@ export class TaskLifecycle implements TaskTransitions {
     if (end !== undefined) end.outcome = getOutcome(task);
     task.chart = createTaskChart(array ? 1 : request.retry.attempts, before.context.held);
     task.endedAtMs = task.exitCode = task.signal = task.losses = undefined;
+    const details = { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' } as const;
+    task.requeues &&= { causes: task.requeues.causes };
+    if (task.attempt !== undefined) recordRequeue(task, details);
     task.openDependencies = 0;
     task.restarts = (task.restarts ?? 0) + 1;
     this.leases.track(task);
@@ -164,7 +180,6 @@ export class TaskLifecycle implements TaskTransitions {
     metrics.onStateChanged(task, before.state);
     this.inspected?.added(task);
     this.armTimers(task);
-    const details = { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' } as const;
     // An array is reopened only if it has already waited for its dependencies (actions/reopen.ts).
     if (array === undefined) this.dependencies.track(task, details);
     else this.unblock(task, details);
@@ -189,7 +204,7 @@ export class TaskLifecycle implements TaskTransitions {
     if (value === 'queued') this.enqueue(task);
     if (value !== 'retrying') return;
     // The clock may have been set back since the retry was scheduled.
-    const delayMsMax = Math.max(REJECTION_BACKOFF_MS, getRetryDelayMs(task));
+    const delayMsMax = Math.max(getRejectionDelayMs(task) ?? 0, getRetryDelayMs(task));
     this.scheduleRetry(task, Math.min(delayMsMax, Math.max(0, (task.retryAtMs ?? atMs) - atMs)));
   }
 
@@ -282,22 +297,15 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   /**
-   * An attempt that is lost with its agent uses no retry, so a loss that repeats would loop
-   * forever. Two kinds can repeat, and we count those and delay the task's next start.
-   *
-   * If the attempt failed together with its host, what exhausted that host may still run, so every
-   * loss delays. If only its exit is unknown, because its wrapper (the command's parent process)
-   * died, the task may be killing the wrapper itself. That delays after `limits.lossesPerTask`
-   * losses.
+   * An attempt that has failed together with its host uses no retry. What exhausted that host may
+   * still run, so we count such failures and delay the task's next start.
    */
   private countLoss(task: Task, details: TransitionDetails): void {
-    const hasFailed = !agentLossReasons.includes(details.reason!);
-    if (!hasFailed && details.reason !== 'REASON_EXIT_UNKNOWN') return;
+    if (agentLossReasons.includes(details.reason!)) return;
     task.losses = (task.losses ?? 0) + 1;
-    const delays = hasFailed ? task.losses : task.losses - limits.lossesPerTask;
     // The task is not queued after the loss if it is held or its kill was requested.
-    if (delays < 1 || task.chart.value !== 'queued') return;
-    const exponent = Math.min(delays, limits.lossesPerTask) - 1;
+    if (task.chart.value !== 'queued') return;
+    const exponent = Math.min(task.losses, limits.lossesPerTask) - 1;
     const delayMs = LOSS_BACKOFF_MS * LOSS_BACKOFF_FACTOR ** exponent;
     task.request = recordChanges(task, {
       beginAtMs: Math.ceil(this.deps.clock.wallMs() + delayMs),
@@ -312,13 +320,34 @@ export class TaskLifecycle implements TaskTransitions {
     this.dependencies.track(task, details);
   }
 
+  /** Call after each transition. The task was requeued if the chart has refunded its attempt. */
+  private countRequeue(
+    task: Task,
+    before: TaskChart,
+    event: TaskEventType,
+    details: TransitionDetails,
+  ): void {
+    if (event === 'RELEASED' && describeRequeueLimit(task) !== undefined) resetRequeueCounts(task);
+    // An array has no attempt, nor has a prefetched task that was taken back.
+    if (!before.isActive || task.chart.isActive || task.attempt === undefined) return;
+    if (task.chart.context.attemptsLeft > before.context.attemptsLeft)
+      recordRequeue(task, withCause(task, before, details, this.deps.clock), event);
+    else if (task.requeues !== undefined) task.requeues.rejections = undefined;
+  }
+
+  private holdAtLimit(task: Task, details: TransitionDetails): void {
+    // The task may be held already, by `scontrol requeuehold`.
+    if (!task.chart.context.held) this.send(task, 'HELD', details);
+    if (task.chart.value === 'retrying') this.send(task, 'RETRY_DUE', details);
+  }
+
   private armTimers(task: Task): void {
     const { beginAtMs, deadlineAtMs } = task.chart.isFinal ? {} : task.request;
     this.begins.set(task, beginAtMs);
     this.deadlines.set(task, deadlineAtMs);
   }
 
-  private runAction(action: TaskAction, task: Task, event?: TaskEventType): void {
+  private runAction(action: TaskAction, task: Task): void {
     const { deps } = this;
     switch (action) {
       case 'enqueue':
@@ -328,10 +357,7 @@ export class TaskLifecycle implements TaskTransitions {
         deps.requests.dequeue(task);
         return;
       case 'scheduleRetry':
-        this.scheduleRetry(
-          task,
-          event === 'ATTEMPT_REFUSED' ? REJECTION_BACKOFF_MS : getRetryDelayMs(task),
-        );
+        this.scheduleRetry(task, getRejectionDelayMs(task) ?? getRetryDelayMs(task));
         return;
       case 'cancelRetry':
         this.retries.set(task, undefined);

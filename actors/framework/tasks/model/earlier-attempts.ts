@@ -63,6 +63,6 @@ export function sumSpent({ attempt, earlier }: Task): Spent {
 }
 
 export function toAttemptView(attempt: Attempt): AttemptView {
-  const { killGraceMs, firstFailure, series, ...view } = attempt;
+  const { killGraceMs, firstFailure, loss, series, ...view } = attempt;
   return view.report === undefined ? view : { ...view, reportTruncated: isReportTruncated(view) };
 }

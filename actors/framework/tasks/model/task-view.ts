@@ -1,8 +1,9 @@
 /** Builds the public view of a task. */
 
-import type { TaskView } from '#protocol/tasks/task-views.ts';
+import type { AttemptView, TaskView } from '#protocol/tasks/task-views.ts';
 import { toArrayView } from './array-progress.ts';
 import { toAttemptView } from './earlier-attempts.ts';
+import { findRequeue } from './requeues.ts';
 import { toPayloadView } from './submission.ts';
 import { getSubmittedTask, type Task } from './task.ts';
 
@@ -34,10 +35,17 @@ export function toTaskView(task: Task): TaskView {
     signal: task.signal,
     killedAfterSeconds: task.killedAfterSeconds,
     memoryKill: task.memoryKill,
-    attempt: task.attempt && toAttemptView(task.attempt),
-    earlierAttempts: task.earlier?.attempts,
+    attempt: task.attempt && withRequeue(task, toAttemptView(task.attempt), task.attempts),
+    earlierAttempts: task.earlier?.attempts.map((one, at, { length }) =>
+      withRequeue(task, one, task.attempts - length + at),
+    ),
     attempts: task.attempts,
     history: task.history,
     array: task.array && toArrayView(task.array),
   };
+}
+
+function withRequeue(task: Task, view: AttemptView, number: number): AttemptView {
+  const requeue = findRequeue(task, number);
+  return requeue === undefined ? view : { ...view, requeue };
 }

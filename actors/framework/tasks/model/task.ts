@@ -1,13 +1,19 @@
 /** The Task and Attempt records of the `tasks` framework. */
 
-import type { LaunchRecord } from '#actors/client/system/launch-host.ts';
+import type { LaunchRecord, UnannouncedLoss } from '#actors/client/system/launch-host.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Spent } from '#protocol/tasks/history-api.ts';
 import type { NotificationView } from '#protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
-import type { AttemptView, HistoryEntry, RankView, Used } from '#protocol/tasks/task-views.ts';
+import type {
+  AttemptView,
+  HistoryEntry,
+  RankView,
+  RequeueView,
+  Used,
+} from '#protocol/tasks/task-views.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { ArrayProgress } from './array-progress.ts';
 import type { TaskChart, TaskEventType } from './chart.ts';
@@ -33,6 +39,8 @@ export interface Attempt extends AttemptView {
   /** For a gang: its tasks, by rank. */
   readonly ranks?: readonly Rank[];
   firstFailure?: FirstFailure;
+  /** Set once the attempt, or one of its ranks, has vanished without notice. */
+  loss?: UnannouncedLoss;
   /** For a prefetched attempt: the first attempt of its series, whose allocation it uses. */
   readonly series?: AttemptId;
 }
@@ -44,7 +52,7 @@ export interface StoredTaskFields {
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
   attempts: number;
-  /** The number of attempts that were lost with their wrapper, or failed with their host. */
+  /** The number of attempts that have failed with their host. */
   losses?: number;
   /** An attempt on lent cpus has run out of time or memory, so the task borrows none again. */
   needsOwnCpus?: true | undefined;
@@ -63,6 +71,7 @@ export interface StoredTaskFields {
   leaseEnd?: string;
   attempt?: Attempt;
   earlier?: EarlierAttempts;
+  requeues?: Requeues | undefined;
   /** Oldest first. An end from before the cluster version 1.2 has no entry. */
   ends?: readonly StoredEnd[] | undefined;
   /** Set when a task with `notify` has ended. */
@@ -226,6 +235,21 @@ export interface ArrayElement {
   readonly position: number;
   /** The element was created ahead of its turn, in order to hold or change it. */
   readonly isEarly?: true | undefined;
+}
+
+/** See requeues.ts. The counts begin again when the task is released at a limit, or reopened. */
+export interface Requeues {
+  /** The losses that count. */
+  readonly losses?: number | undefined;
+  /** The losses of several hosts at once. */
+  readonly massLosses?: number | undefined;
+  /** The rejections since the last attempt that ran. */
+  rejections?: number | undefined;
+  /**
+   * Oldest first. They are not stored in the attempts, because release 1.3 would show unknown
+   * fields of those to every user, and a message may quote a path.
+   */
+  readonly causes: readonly RequeueView[];
 }
 
 export interface EarlierAttempts {

@@ -122,5 +122,6 @@ export function redactRequest(request: TaskRequest): TaskRequest {
 
 function withoutMessages(view: AttemptView): AttemptView {
   const { checkMessage, report, reportTruncated, reportAltered, ranks, ...attempt } = view;
-  return { ...attempt, ranks: ranks?.map(({ checkMessage: _, ...rank }) => rank) };
+  const requeue = view.requeue && { ...view.requeue, message: undefined };
+  return { ...attempt, requeue, ranks: ranks?.map(({ checkMessage: _, ...rank }) => rank) };
 }

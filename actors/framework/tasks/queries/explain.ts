@@ -6,10 +6,13 @@ import type { Requirement } from '#protocol/resources/constraints.ts';
 import { containerConstraints } from '#protocol/tasks/spec/container-request.ts';
 import { markerFilePattern } from '#protocol/tasks/spec/task-info.ts';
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
+import { formatRequeue } from '#protocol/tasks/text/format-result.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { listPrerequisites } from '../lifecycle/prerequisites.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { formatChecks } from '../model/checks.ts';
+import { describeRequeueLimit, findRequeue } from '../model/requeues.ts';
 import { hasBorrowed } from '../model/revocable.ts';
 import { getSubmittedTask, isNonRetryable, type Task } from '../model/task.ts';
 import { summarizeDependencies } from '../store/dependencies.ts';
@@ -27,6 +30,16 @@ export interface ExplainDeps {
 type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
 export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
+  const reply = explainCurrentState(deps, task);
+  const requeue = task.chart.isFinal ? undefined : findRequeue(task);
+  if (requeue === undefined) return reply;
+  const mayControl = mayControlTask(deps.caller, task);
+  const cause = formatRequeue(mayControl ? requeue : { ...requeue, message: undefined });
+  const summary = `it was requeued after attempt ${task.attempts} on ${task.attempt!.hostname}: ${cause}; ${reply.summary}`;
+  return { ...reply, summary };
+}
+
+function explainCurrentState(deps: ExplainDeps, task: Task): ExplainReply {
   if (task.array !== undefined && !task.chart.isFinal && task.chart.state !== 'TASK_BLOCKED')
     return explainArray(deps, task);
   const known = { ...explainState(deps, task), ...explainBorrowing(task) };
@@ -64,6 +77,7 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
         summary: `no connected agent is known to share the directory ${mayControl ? `${path}, ` : ''}in which it was submitted${remedy}`,
       }),
     ...explainMissingRuntime(task, reply),
+    ...explainSeparation(reply),
     ...(!chart.isActive && explainObstacles(deps, task, reply)),
     ...(known.lending && reply.lending && { lending: `${known.lending}. ${reply.lending}` }),
   };
@@ -98,6 +112,16 @@ function explainObstacles(
       never: undefined,
     }),
   };
+}
+
+/** The master takes a host that lifecycle/lost-tasks.ts excludes for one that can never fit. */
+function explainSeparation({ waitingFor, tooLarge, never, ruledOut }: Partial<ExplainReply>) {
+  const isStuck = waitingFor === 'constraints' || tooLarge || never;
+  if (!isStuck || !ruledOut?.some((one) => one.requirement === 'separation')) return undefined;
+  const summary =
+    'it waits for the end of another task that was lost with a host: either may be the cause, so they run apart';
+  const cleared = { remedy: undefined, tooLarge: undefined, never: undefined };
+  return { summary, waitingFor: 'resources', ...cleared } as const;
 }
 
 /** Says that the task runs on lent cpus, or why it no longer does. */
@@ -218,6 +242,8 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
       return { summary: 'it waits for its turn', waitingFor: 'queue' };
     case 'retrying': {
       const seconds = Math.max(0, Math.ceil(((task.retryAtMs ?? 0) - deps.clock.wallMs()) / 1000));
+      if (findRequeue(task) !== undefined)
+        return { summary: `the next attempt is due in ${seconds} s`, waitingFor: 'retry' };
       const summary = `attempt ${task.attempts} of ${task.request.retry.attempts} did not finish; the next is due in ${seconds} s`;
       return { summary: summary + describeBackoff(task), waitingFor: 'retry' };
     }
@@ -260,7 +286,12 @@ function describeBackoff({ request }: Task): string {
   return ` (the delay grows by a factor of ${backoffFactor}${limit})`;
 }
 
-export function describeHold({ heldBy }: Task): string {
+export function describeHold(task: Task): string {
+  const { heldBy } = task;
+  const limit = describeRequeueLimit(task);
+  const number = formatTaskNumber({ taskId: task.id, number: task.order });
+  if (limit !== undefined && heldBy === undefined)
+    return `it is held, because ${limit}; "mesozoo release ${number}" tries it again`;
   return heldBy === undefined
     ? 'it is held until it is released'
     : `it is held by ${heldBy} until an operator or a manager of its role releases it`;

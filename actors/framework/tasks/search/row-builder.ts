@@ -87,7 +87,9 @@ export class RowBuilder {
     const { reasons } = this;
     const request = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
     const isByName = request.constraints?.some((one) => 'unique' in one || 'atMost' in one);
-    const kind = JSON.stringify([task.owner, { ...request, kind: isByName && request.kind }]);
+    // The explanation of a requeued task begins with its own cause, so no other task shares it.
+    const scope = task.requeues === undefined ? task.owner : [task.id];
+    const kind = JSON.stringify([scope, { ...request, kind: isByName && request.kind }]);
     if (!reasons.has(kind) && reasons.size < KINDS_EXPLAINED_MAX)
       reasons.set(kind, this.explain(task));
     // Beyond `KINDS_EXPLAINED_MAX` different requests in one reply, a row gets no status text.

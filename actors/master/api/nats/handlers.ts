@@ -50,6 +50,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     'cluster.overview': () =>
       buildOverview(kernel, agentRows, tasks, [
         ...leadership.warnings(),
+        ...tasks.listHoldWarnings(),
         ...leadership.listSharingWarnings(),
       ]),
     'cluster.search': (request) => agentRows.search(request),

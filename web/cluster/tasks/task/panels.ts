@@ -9,9 +9,13 @@ import { getAgentName } from '../../../../protocol/agents/agent-ids.ts';
 import { formatDuration } from '../../../../protocol/core/format.ts';
 import { groupOfState, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
 import type { SearchReply, TaskRow } from '../../../../protocol/tasks/task-search.ts';
-import { isFinal, type TaskState } from '../../../../protocol/tasks/task-states.ts';
+import {
+  agentLossReasons,
+  isFinal,
+  type TaskState,
+} from '../../../../protocol/tasks/task-states.ts';
 import type { AttemptView, TaskView } from '../../../../protocol/tasks/task-views.ts';
-import { formatExit } from '../../../../protocol/tasks/text/format-result.ts';
+import { formatExit, formatRequeue } from '../../../../protocol/tasks/text/format-result.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import { session } from '../../api/connection.ts';
 import { useRequest } from '../../api/use-request.ts';
@@ -90,6 +94,11 @@ function getOutcome(task: TaskView, attempt: AttemptView): { state: TaskState; t
   const isLast = attempt === task.attempt && groupOfState[task.state] !== 'waiting';
   if (isLast && (!isFinal(task.state) || task.state === 'TASK_FINISHED'))
     return { state: task.state };
+  const { requeue } = attempt;
+  if (requeue !== undefined) {
+    const state = agentLossReasons.includes(requeue.reason!) ? 'TASK_LOST' : 'TASK_KILLED';
+    return { state, text: `requeued, ${formatRequeue(requeue)}` };
+  }
   const entry = task.history.findLast(({ attemptId }) => attemptId === attempt.attemptId);
   const end = isLast ? task : { ...entry, exitCode: attempt.exitCode, signal: attempt.signal };
   const wasEnded = end.reason === 'REASON_REQUEUED' || end.reason === 'REASON_CONTAINER_PREEMPTED';
