@@ -21,3 +21,12 @@ test.each([
     expect(formatFailure({ attempts: 1, ...status })).toBe(prefix + limitation.message);
   },
 );
+
+test.each([
+  [{ kind: 'vanished' }, true],
+  [{ kind: 'vanished', atMs: 5 }, undefined],
+  [{ kind: 'signalled', signal: 'SIGTERM', atMs: 5 }, undefined],
+] as const)('the end %j in an earlier boot is a crash of the host: %s', (end, hostCrashed) => {
+  const status = toTerminalStatus({ ...end, duringShutdown: true }, undefined, 0, false);
+  expect([status.reason, status.hostCrashed]).toEqual(['REASON_AGENT_RESTARTED', hostCrashed]);
+});

@@ -206,6 +206,8 @@ export function toTerminalStatus(
       state: 'TASK_LOST',
       reason: 'REASON_AGENT_RESTARTED',
       message: 'The host was shut down while the task was running',
+      // In an orderly shutdown the wrapper records the exit and its time. A crash leaves neither.
+      ...(end.kind === 'vanished' && end.atMs === undefined && { hostCrashed: true }),
       ...(details.used && { used: details.used }),
     };
   const { isOfHost: _isOfHost, peakMiB: _peakMiB, ...exceeded } = limitation ?? {};

@@ -63,7 +63,7 @@ export function withTimes(
       ...timed,
       reason: 'REASON_AGENT_RESTARTED',
       message: 'The host was rebooted while the task was running',
-      // Any other reason is the verdict of a stop that had begun before the reboot.
+      // An attempt that the agent was stopping before the reboot has another reason.
       ...(status.reason === 'REASON_EXIT_UNKNOWN' && { hostCrashed: true }),
     };
   }
