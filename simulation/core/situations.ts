@@ -48,6 +48,7 @@ const situations = {
   'a kill waits for an unreachable agent': /^chart task active.unreachable > active.killing/,
   'a task is killed between two attempts': /^chart task waiting.retrying > killed/,
   'a task is lost for good': /^chart task \S+ > lost/,
+  'a task is held for the losses of its hosts': 'reported',
   'a user reads an archived task': 'reported',
 
   // Agents

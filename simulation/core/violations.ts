@@ -36,6 +36,7 @@ export type CheckerName =
   | 'task-start-allowed'
   | 'attempt-outcome-true'
   | 'task-retries'
+  | 'requeue-bounded'
   | 'task-result-true'
   | 'no-end-missed'
   | 'epoch-fencing'

@@ -54,6 +54,7 @@ export const faultKinds = [
   'stopMaster',
   'secondCluster',
   'copyAgent',
+  'poisonTask',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -135,6 +136,7 @@ export type ProfileName =
   | 'cluster'
   | 'failover'
   | 'agents'
+  | 'poison'
   | 'schedulers'
   | 'routes'
   | 'power'

@@ -1,8 +1,8 @@
 /**
- * Profiles whose faults spare the master. A failover stops all work for seconds; without one, the
+ * Profiles whose faults mostly spare the master. A failover stops all work for seconds; without one, the
  * other nodes can fail far more often, and are busy when they do.
  */
-import { lateNetwork, roughNetwork } from './networks.ts';
+import { goodNetwork, lateNetwork, roughNetwork } from './networks.ts';
 import type { Profile } from './profile.ts';
 
 export const targetedProfiles = {
@@ -35,6 +35,21 @@ export const targetedProfiles = {
       random.chance(0.5)
         ? { ...lateNetwork(4000)(), repeatChance: 0.4, lossChance: random.pick([0, 0.2]) }
         : roughNetwork(random),
+  },
+  poison: {
+    name: 'poison',
+    description: 'some tasks crash every host on which they run',
+    coords: [1],
+    masters: 2,
+    agents: 3,
+    znodeClients: 0,
+    taskClients: 1,
+    masterTiming: { pingTimeoutMs: 2000, agentRemoveTimeoutMs: 1000, removalIntervalMs: 1000 },
+    faultPhaseMs: [16_000, 22_000],
+    recoveryMs: 120_000,
+    everyMs: { poisonTask: 700, stopAgent: 10_000, crashMaster: 15_000 },
+    kindChance: 1,
+    network: goodNetwork,
   },
   schedulers: {
     name: 'schedulers',

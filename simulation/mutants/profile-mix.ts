@@ -47,6 +47,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   [/^(actors|machines)\/agent\/|^actors\/master\/agents\//, ({ target }) => target === 'agent'],
   [/^actors\/agent\/master\//, (profile) => profile.masters > 1 && toleratesDelays(profile)],
   // These features are spread over several directories, in files that are named after them.
+  [/requeues|lost-tasks|host-failures/, ({ everyMs }) => everyMs.poisonTask !== undefined],
   [/^actors\/master\/.*framework|\/sdk\//, ({ target }) => target === 'client'],
   [/backfill/, ({ backfill }) => Boolean(backfill)],
   [/preempt/, ({ preemption }) => Boolean(preemption)],

@@ -103,7 +103,12 @@ export class SchedulingOracle {
       if (request !== undefined && this.hasTimeLimit(request.queue)) this.timeLimited.add(request);
       // Any other state follows in the same multi.
       this.onTaskState(rest, 'TASK_QUEUED');
-    } else this.onTaskState(rest, JSON.parse(text).state);
+    } else {
+      const { state, requeues } = JSON.parse(text);
+      this.onTaskState(rest, state);
+      // A task that has lost a host may have to wait for another such task, although it fits.
+      if (requeues?.losses !== undefined) this.waiting.delete(rest);
+    }
   }
 
   private hasTimeLimit(role: string): boolean {

@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { limits } from '#protocol/core/limits.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { EpochChecker } from '../checkers/epoch-fencing.ts';
@@ -218,6 +219,10 @@ export class TaskWorkload implements Workload {
   check(): void {
     if (!this.isDone()) return;
     this.checker.endRun();
+    const held = [...this.checker.tasks.values()].filter(({ node }) =>
+      node.requeues?.causes.some(({ loss }) => loss === limits.lossesUntilHeld),
+    );
+    this.world.situations.reach('a task is held for the losses of its hosts', held.length);
     this.world.situations.reach('a user reads an archived task', this.checker.archivedReads);
   }
 

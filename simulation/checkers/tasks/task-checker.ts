@@ -1,4 +1,5 @@
 /** Checks the promises about tasks (docs/guarantees.md) at each commit, reply and process start. */
+
 import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
@@ -17,6 +18,7 @@ import {
   validateRetries,
 } from './outcomes.ts';
 import { type Report, validateEffect, validatePage, validateReport } from './replies.ts';
+import { validateCause, validateLimit, validateSeparation } from './requeues.ts';
 import { validateDependencies, validateProcess, validateStart } from './starts.ts';
 import { StoredTask } from './stored-task.ts';
 
@@ -96,6 +98,10 @@ export class TaskChecker implements TaskRecordListener, ReplyListener {
         this.checkWithOthers(task, () =>
           this.report('task-result-true', task.id, validateResult(facts, task)),
         );
+      if (ended) this.report('requeue-bounded', task.id, validateCause(facts, task, ended));
+      if (started && task.isActive)
+        this.report('requeue-bounded', task.id, validateSeparation(facts, task));
+      this.report('requeue-bounded', task.id, validateLimit(facts, task));
       if (task.isArray) this.report('task-result-true', task.id, validateProgress(facts, task));
     }
     for (const taskId of this.deleted.splice(0)) this.remove(taskId);

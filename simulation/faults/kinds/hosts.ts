@@ -1,4 +1,4 @@
-/** Faults that keep an agent's host from preparing launches, while the agent itself works. */
+/** Faults of an agent's host: it cannot prepare launches, or one of its tasks crashes it. */
 import type { AgentNode } from '../../nodes/agent.ts';
 import type { ClusterNode } from '../../nodes/node.ts';
 import { HOST_FAULT, type HostFault } from '../../processes/host-faults.ts';
@@ -12,7 +12,31 @@ export function createHostFaults(context: FaultContext) {
     breakMount: (target) => breakHost(context, 'directory', target),
     breakNameService: (target) => breakHost(context, 'account', target),
     fillDisk: (target) => breakHost(context, 'disk', target),
+    poisonTask: createPoisonTask(context),
   } satisfies Record<string, Fault>;
+}
+
+/** One more of the running tasks crashes, from now on, every host on which it runs. */
+function createPoisonTask(context: FaultContext): Fault {
+  const { random } = context;
+  const agents = context.all('agent') as AgentNode[];
+  const poisoned = new Set<string>();
+  const listTasks = ({ taskProcesses }: AgentNode) =>
+    taskProcesses.running().flatMap(({ spec }) => spec.env.MESOZOO_TASK_ID ?? []);
+  const crashHosts = () => {
+    for (const host of agents) {
+      if (!host.process.isAlive || !listTasks(host).some((id) => poisoned.has(id))) continue;
+      host.process.crash('host');
+      context.later(random.between(20, 200), () => host.process.start());
+    }
+    context.later(random.between(20, 100), crashHosts);
+  };
+  return () => {
+    const taskIds = agents.flatMap(listTasks);
+    if (taskIds.length === 0) return;
+    if (poisoned.size === 0) context.later(0, crashHosts);
+    poisoned.add(random.pick(taskIds));
+  };
 }
 
 function breakHost(context: FaultContext, kind: HostFault['kind'], target?: ClusterNode): void {

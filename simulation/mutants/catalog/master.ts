@@ -3,6 +3,17 @@ import type { Mutant } from '../core/mutant.ts';
 
 export const masterMutants: readonly Mutant[] = [
   {
+    name: 'requeued-for-ever',
+    description: 'A task that crashes its host is never held.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/model/requeues.ts',
+        find: 'if (losses >= limits.lossesUntilHeld)',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
     name: 'absent-host-forgotten',
     description: 'A new leader does not know the resources of a host that is down.',
     edits: [
