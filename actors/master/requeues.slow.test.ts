@@ -83,7 +83,7 @@ test.each([false, true])(
     expect(cluster.get(neighbour).state).toBe('TASK_RUNNING');
     lab.failOver();
     expect(lab.explain(poison)).toMatch(
-      /^it was requeued after attempt 5 on .*rebooted \(loss 5 of 5\); it is held.*release 1"/,
+      /^it was requeued after attempt 5 on n\d: the host was rebooted \(loss 5 of 5\); it is held.*release 1"/,
     );
     expect(lab.listProblems()).toMatchObject([
       {

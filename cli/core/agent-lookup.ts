@@ -36,7 +36,9 @@ export function requireAgents(agents: readonly AgentEntry[], word: string): read
 export function matchAgents(agents: readonly AgentEntry[], word: string): readonly AgentEntry[] {
   const exact = agents.find(({ agentId }) => agentId === word);
   if (exact !== undefined) return [exact];
-  let matches = agents.filter(({ hostname }) => hostname === word && word !== '');
+  let matches = agents.filter(
+    ({ hostname, alias }) => [hostname, alias].includes(word) && word !== '',
+  );
   // Unlike a hostname, a host's name in the cluster is unique.
   if (matches.length !== 1 && agents.some(({ host }) => host === word))
     matches = agents.filter(({ host }) => host === word);

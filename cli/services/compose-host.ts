@@ -36,7 +36,8 @@ async function requireAgent(context: Context, specs: readonly ServiceInput[]): P
   if (tied === undefined) return;
   const hostname = tied.constraints![0]!.equals;
   const agents = await listAgents(context.connection);
-  if (agents.some((agent) => agent.hostname === hostname && agent.state !== 'gone')) return;
+  if (agents.some((one) => [one.hostname, one.alias].includes(hostname) && one.state !== 'gone'))
+    return;
   throw new MesozooError(
     'BAD_ARGUMENT',
     `${tied.name} uses a path or a built image of ${hostname}, which has no agent: apply the file on the host where it should run`,

@@ -2,6 +2,7 @@
  * Computes a Slurm job's allocation: the number of nodes, their constraints, and the resources per
  * node. A node is an agent.
  */
+import { getListedNodeName } from '#protocol/agents/host-names.ts';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
@@ -216,21 +217,25 @@ export function distributeTasks(tasks: number, nodes: number): number[] {
   return Array.from({ length: nodes }, (_, node) => Math.ceil((tasks - node) / nodes));
 }
 
-/** Returns the agent under its node name. `host` keeps the name that the agents of a host share. */
-export function toNodeNames({ hostname }: { hostname: string }, nodeName = hostname) {
-  return { hostname: nodeName, host: hostname };
+/**
+ * Returns the agent under its node name. `host` keeps the name that the agents of a host share, and
+ * `address` is the name or address to which jobs connect.
+ */
+export function toNodeNames(
+  { hostname, alias }: { hostname: string; alias?: string | undefined },
+  nodeName?: string,
+) {
+  const address = nodeName ?? alias ?? hostname;
+  return { hostname: getListedNodeName(hostname, nodeName), host: hostname, alias, address };
 }
 
 /** A host's name matches all of its agents. */
 export function matchesNodeName(
-  {
-    agentId,
-    hostname,
-    host = hostname,
-  }: { agentId?: string; hostname: string; host?: string | undefined },
+  node: { agentId?: string; hostname: string } & Partial<ReturnType<typeof toNodeNames>>,
   name: string,
 ): boolean {
-  return [agentId, hostname, host, host.split('.')[0]].includes(name);
+  const { agentId, hostname, host = hostname, alias, address } = node;
+  return [agentId, hostname, host, host.split('.')[0], alias, address].includes(name);
 }
 
 function getNodeRange(options: Options): { min: number; max: number } {

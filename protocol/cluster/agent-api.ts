@@ -122,6 +122,7 @@ export type AgentState = AgentView['state'] | 'draining' | 'drained' | 'unhealth
 export interface AgentEntry {
   readonly agentId: string;
   readonly hostname: string;
+  readonly alias?: AgentView['alias'];
   /** The name in `host.list`. Absent for an agent that was started by hand. */
   readonly host?: string;
   /** With `host`: since when the agent is down. Absent while it still has time to register. */

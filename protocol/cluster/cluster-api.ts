@@ -36,7 +36,10 @@ export interface LendingView {
 }
 export interface AgentView {
   readonly agentId: string;
+  /** The name of its host in `hosts`. An agent that was started by hand has its machine's. */
   readonly hostname: string;
+  /** The machine's own hostname, unless that is the name of a host. Constraints accept it too. */
+  readonly alias?: string | undefined;
   readonly state: 'active' | 'unreachable' | 'registering';
   readonly total: Resources;
   readonly available: Resources;

@@ -39,6 +39,8 @@ interface ExecutionView extends HealthView {
   readonly attemptId: string;
   readonly agentId: string;
   readonly hostname: string;
+  /** The machine's own hostname, if that is not the host's name in the cluster. */
+  readonly machineName?: string;
   /** The agent's `nodeName` attribute: its name in parallel jobs, if that is not the hostname. */
   readonly nodeName?: string;
   readonly resources: Resources;

@@ -312,6 +312,8 @@ const schemas = {
       /** Agents with the same directory share one proxy. Defaults to `proxy` in `data`. */
       proxyDirectory: z.string().min(1).optional(),
       name: token.optional(),
+      /** The host's name in `mesozoo host ls`, which its supervisor passes. */
+      listedName: token.optional(),
       hostname: z.string().min(1).default(hostname()),
       data: z.string().min(1),
       cpus: amount.optional(),

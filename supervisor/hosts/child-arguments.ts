@@ -16,7 +16,7 @@ export function buildChildArguments(
   const account = kind === 'master' ? enrollment?.joined?.account : undefined;
   const accountArguments = account === undefined ? [] : ['--account', account];
   if (enrollment === undefined || !isNeededByOthers(kind, enrollment)) return accountArguments;
-  const { address, id, joined, servers } = enrollment;
+  const { address, id, name, joined, servers } = enrollment;
   const listenArguments = process.env.MESOZOO_HTTP_HOST
     ? []
     : ['--http-host', getListenAddress(address)];
@@ -32,6 +32,7 @@ export function buildChildArguments(
     ...listenArguments,
     ...(isIP(address) ? ['--ip', address] : []),
     ...['--url', `http://${formatHostPort(address, port)}`],
+    ...['--listed-name', name],
     ...(joined === undefined ? [] : ['--name', id]),
     ...(isAgentOnly(enrollment) ? ['--nats', formatNatsUrls(servers)] : []),
   ];

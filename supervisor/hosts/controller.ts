@@ -215,7 +215,8 @@ export class HostController {
   private async registerFirstHost(address: string): Promise<Server> {
     const { data, portOffset, masters, agents, enrollment, enroll } = this.deps;
     const previous = enrollment();
-    const name = previous?.name ?? deriveHostName(hostname());
+    const { standalone } = await this.store.read();
+    const name = previous?.name ?? standalone?.name ?? deriveHostName(hostname());
     const key = loadOrCreateKey(data);
     const local: Enrollment = {
       id: previous?.id ?? `${name}-${randomBytes(3).toString('hex')}`,

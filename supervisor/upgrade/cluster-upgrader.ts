@@ -112,8 +112,12 @@ export class ClusterUpgrader {
   /** Lists followers, leaders and agent-only hosts, in this order, with their last reports. */
   async listHosts(): Promise<UpgradeHost[]> {
     if (!this.hasHosts) return [];
-    const { hosts, rollout } = await this.store.read();
-    const standalone = { id: '', name: deriveHostName(hostname()), isTrusted: true };
+    const { hosts, rollout, standalone: listed } = await this.store.read();
+    const standalone = {
+      id: '',
+      name: listed?.name ?? deriveHostName(hostname()),
+      isTrusted: true,
+    };
     const rank = (host: UpgradeHost) => (host.isTrusted ? Number(host.hasLeader ?? 0) : 2);
     return (hosts.length > 0 ? hosts : [standalone])
       .map((host) => {

@@ -192,7 +192,9 @@ test('the agent keeps its id and tasks when the host gets another name and fewer
     systemctl restart mesozoo`,
   );
   await guest.waitUntil('root', 'mesozoo submit --cpus 0.1 --on other -- touch go');
-  expect(await listAgents()).toMatchObject([{ agentId, hostname: 'other', total: { cpus: 2 } }]);
+  expect(await listAgents()).toMatchObject([
+    { agentId, hostname: 'guest', alias: 'other', total: { cpus: 2 } },
+  ]);
   const { renamed } = await awaitTasks('root', 'renamed');
   expect(renamed).toMatchObject({ state: 'TASK_FINISHED', attempts: 1 });
 });

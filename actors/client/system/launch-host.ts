@@ -46,6 +46,7 @@ export interface TaskPlacement {
   readonly taskId: TaskId;
   readonly agentId: AgentId;
   readonly hostname: string;
+  readonly machineName: string;
   readonly nodeName: string | undefined;
   readonly resources: Resources;
   /** The tasks that follow this one in the same resources, as a series. */

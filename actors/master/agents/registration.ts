@@ -106,7 +106,7 @@ export class RegistrationHandler {
     offers.rescindOfAgent(agentId);
     ledger.close(agentId);
     agents.send(agent, 'REGISTERED');
-    agent.info = info;
+    agent.info = { ...info, ...this.deps.hosts.getNames(agentId, hostname) };
     agents.recordLendable(agent);
     agent.registeredAtMs = clock.wallMs();
     agent.registrationCount += 1;

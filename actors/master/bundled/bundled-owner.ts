@@ -127,12 +127,13 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   ): Placed {
     const getId = ({ requestId }: PendingRequest) => requestId as string as TaskId;
     const { agentId } = held.pool;
-    const { hostname, attributes } = this.kernel.agents.get(agentId)!.info!;
+    const { hostname, machineName, attributes } = this.kernel.agents.get(agentId)!.info!;
     this.unused.add(held);
     return {
       taskId: getId(request),
       agentId,
       hostname,
+      machineName,
       nodeName: attributes.nodeName,
       resources: held.resources,
       prefetched: prefetched.map(getId),

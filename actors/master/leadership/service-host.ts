@@ -76,7 +76,7 @@ export function createServiceHost(
     },
     getAgent(agentId) {
       const agent = agents.getUnlessOverdue(agentId as AgentId);
-      const address = agent?.info?.ip ?? agent?.info?.hostname;
+      const address = agent?.info?.ip ?? agent?.info?.machineName;
       const isDrained = kernel.maintenance.getDrain(agentId as AgentId) !== undefined;
       return agent && { address, state: getAgentState(kernel, agent), isDrained };
     },

@@ -1,6 +1,8 @@
 /** The leading master's record of an agent. Its state is owned by the chart machines/scheduling/agent-status.ts. */
+
 import type { EventFromLogic } from 'xstate';
 import { type AgentStatusContext, agentStatusMachine } from '#machines/scheduling/agent-status.ts';
+import type { HostNames } from '#protocol/agents/host-names.ts';
 import type { AgentInfo } from '#protocol/agents/messages.ts';
 import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
@@ -36,7 +38,7 @@ export interface Agent {
   chart: ChartSnapshot<AgentPhase, AgentStatusContext, AgentState>;
   /** Wall time at which the chart entered its state. */
   sinceMs: number;
-  info?: AgentInfo;
+  info?: AgentInfo & HostNames;
   /** The one that has registered last. Only its messages count, and only it is addressed. */
   incarnation?: string | undefined;
   /** From the agent's last pong, by volume id. */

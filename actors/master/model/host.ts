@@ -1,5 +1,7 @@
 /** What the leading master reads from the tree about hosts and their agents. */
+
 import { z } from 'zod';
+import type { HostNames } from '#protocol/agents/host-names.ts';
 import { resources } from '#protocol/agents/message-fields.ts';
 import type { AgentInfo } from '#protocol/agents/messages.ts';
 import { type HostProcesses, hostProcesses } from '#protocol/cluster/host-api.ts';
@@ -52,8 +54,8 @@ export const agentRecord = z.object({
 });
 export type AgentRecord = z.output<typeof agentRecord>;
 
-export function toAgentRecord(agentId: AgentId, info: AgentInfo): AgentRecord {
-  const { hostname, ip, total, attributes, account } = info;
+export function toAgentRecord(agentId: AgentId, info: AgentInfo & HostNames): AgentRecord {
+  const { machineName: hostname, ip, total, attributes, account } = info;
   // A trusted agent's attributes have no limit, and a rejected write would end the leadership.
   const isOversized = JSON.stringify(attributes).length > limits.agentInfoBytes;
   return { agentId, hostname, ip, total, attributes: isOversized ? {} : attributes, account };

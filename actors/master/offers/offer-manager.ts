@@ -270,7 +270,7 @@ export class OfferManager {
       id: { value: offer.id },
       framework_id: { value: offer.framework.id },
       agent_id: { value: offer.agentId },
-      hostname: info!.hostname,
+      hostname: info!.machineName,
       resources: listRemainingResources(offer),
       ...(executors && { executor_ids: Array.from(executors.keys(), (value) => ({ value })) }),
       ...(unavailability && { unavailability }),

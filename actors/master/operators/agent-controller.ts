@@ -288,8 +288,13 @@ export class AgentController {
     const listed = this.deps.hosts.findAgent(agentId);
     // No host lists an agent that was started by hand, or that another has replaced.
     if (listed === undefined || entry.state === 'gone') return entry;
-    const { host, downSinceMs, hostname, attributes, total } = listed;
-    const common = { ...entry, host, ...(downSinceMs !== undefined && { downSinceMs }) };
+    const { host, alias, downSinceMs, hostname, attributes, total } = listed;
+    const common = {
+      ...entry,
+      host,
+      ...(alias && { alias }),
+      ...(downSinceMs !== undefined && { downSinceMs }),
+    };
     // An entry has no total if the agent has been removed, or has not registered with this leader.
     // We then show what its host's record last said.
     if (entry.total !== undefined) return common;

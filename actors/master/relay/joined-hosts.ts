@@ -106,7 +106,7 @@ export class JoinedHostProxy {
       digest: this.deps.options.digest,
       intervalMs: ZNODE_INTERVAL_MS,
       describe: () => {
-        const { hostname, attributes, total } = agent.info!;
+        const { machineName: hostname, attributes, total } = agent.info!;
         const { state, available } = this.znodes.get(agent)!.presence;
         return { hostname, state, attributes, total, available };
       },

@@ -153,11 +153,12 @@ export class AgentRegistry {
   /** Opens the agent for allocation, unless it is stopping, drained, unhealthy or incompatible. */
   open({ id, chart, info, externallyUsed, fault }: Agent): void {
     if (chart.state !== 'active' || info === undefined || !this.isCompatible(info)) return;
-    const { hostname, attributes, account } = info;
+    const { hostname, alias, attributes, account } = info;
     const total = subtractExternalUse(info, externallyUsed);
     const agent: OpenAgent = {
       agentId: id,
       hostname,
+      alias,
       attributes,
       total,
       account,
@@ -310,6 +311,7 @@ export class AgentRegistry {
     return {
       agentId: id,
       hostname: info.hostname,
+      ...(info.alias && { alias: info.alias }),
       state,
       total: info.total,
       available: this.ledger.computeFree(id, subtractExternalUse(info, agent.externallyUsed)),

@@ -227,3 +227,54 @@ test('a mount that hangs under a running task is named, and the task goes on', (
   cluster.run(10_000);
   expect([listProblems(), cluster.get(taskId).state]).toEqual([[], 'TASK_RUNNING']);
 });
+
+const onHost = (rule: object) => ({
+  name: 'job',
+  constraints: [{ attribute: 'hostname', ...rule }],
+});
+
+test('a host keeps its name when its machine is renamed, and its jobs run', () => {
+  const { cluster, agent, listAgents, readState, cutPower } = createLab();
+  cutPower();
+  const taskId = cluster.submit(onHost({ in: ['gpu'] }));
+  expect(listAgents()[1]).toMatchObject({ hostname: 'gpu', state: 'unreachable' });
+  agent.hostname = 'Other.lab.org';
+  agent.silent = false;
+  cluster.run(2_000);
+  const names = { hostname: 'gpu', alias: 'Other.lab.org' };
+  expect([listAgents()[1], readState().agents[1]]).toMatchObject([names, names]);
+  expect(cluster.get(taskId).attempt).toMatchObject({ hostname: 'gpu', machineName: names.alias });
+});
+
+test("the machine's hostname still selects a host, and is what the ranks connect to", () => {
+  const { cluster, agent } = createLab();
+  const findHost = (rule: object) =>
+    cluster.ask('task.plan', { command: 'true', ...onHost(rule) }).hostname;
+  expect(findHost({ equals: agent.hostname })).toBe('gpu');
+  expect(findHost({ like: 'gpu-0.*' })).toBe('gpu');
+  expect(findHost({ in: ['gpu'], not: agent.hostname })).toBeUndefined();
+  cluster.submit({ name: 'gang', gang: { ranks: 2 } });
+  cluster.run(500);
+  const { variables } = [...agent.attempts.values()][0]!.message.info.command!.environment!;
+  expect(variables!.find(({ name }) => name === 'MESOZOO_HOSTS')!.value).toContain(agent.hostname);
+});
+
+test('a machine with the name of another host gets its jobs only once that has left', () => {
+  const { cluster, master, listAgents, cutPower, setRegistry } = createLab();
+  cutPower();
+  const taskId = cluster.submit(onHost({ in: ['gpu'] }));
+  const reinstalled = { ...gpu, id: 'gpu-2-111111', name: 'gpu-2' };
+  setRegistry({ hosts: [head, gpu, reinstalled] });
+  const agent = cluster.agent(`${reinstalled.id}-M01234567-S1`, master);
+  agent.hostname = 'gpu';
+  agent.register();
+  cluster.run(2_000);
+  expect(
+    listAgents()
+      .map(({ hostname }) => hostname)
+      .sort(),
+  ).toEqual(['gpu', 'gpu-2', 'head']);
+  expect(cluster.get(taskId).state).toBe('TASK_QUEUED');
+  setRegistry({ hosts: [head, reinstalled] });
+  expect(cluster.get(taskId).attempt).toMatchObject({ hostname: 'gpu-2' });
+});

@@ -2,8 +2,10 @@
  * The one list of hosts (decision 136). It follows the supervisors' host registry, stores what each
  * host's agents last stated, and runs each host's chart (machines/scheduling/host.ts).
  */
+
 import { type HostEvent, hostMachine } from '#machines/scheduling/host.ts';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { HostNames } from '#protocol/agents/host-names.ts';
 import type { AgentInfo } from '#protocol/agents/messages.ts';
 import { listAgentProblems } from '#protocol/cluster/health.ts';
 import type { HostCondition, HostSummary } from '#protocol/cluster/host-api.ts';
@@ -52,7 +54,7 @@ interface ExpectedAgent {
   info?: AgentInfo | undefined;
 }
 
-export type ListedAgent = AgentRecord & { readonly host: string };
+export type ListedAgent = AgentRecord & HostNames & { readonly host: string };
 
 const events = {
   awaited: 'AGENT_AWAITED',
@@ -68,6 +70,7 @@ export class HostList {
   onDrainInherited: ((agent: Agent) => void) | undefined;
   private readonly deps: HostListDeps;
   private readonly hosts = new Map<string, Host>();
+  private hostNames = new Set<string>();
   /** These three are keyed by the agent's name. */
   private expected = new Map<string, ExpectedAgent>();
   private readonly records = new Map<string, AgentRecord>();
@@ -116,7 +119,23 @@ export class HostList {
   findAgent(agentId: AgentId): ListedAgent | undefined {
     const name = getAgentName(agentId);
     const [record, expected] = [this.records.get(name), this.expected.get(name)];
-    return expected && record?.agentId === agentId ? { ...record, host: expected.host } : undefined;
+    if (expected === undefined || record?.agentId !== agentId) return undefined;
+    return { ...record, ...this.getNames(agentId, record.hostname), host: expected.host };
+  }
+
+  /**
+   * Decides the name of an agent's host. A machine that was installed again may report the name of
+   * a host that is still listed. That is no proof that it is that host, so it gets no alias, and
+   * none of the tasks that ask for that name, until an operator has removed the other.
+   */
+  getNames(agentId: AgentId, machineName: string): HostNames {
+    const host = this.expected.get(getAgentName(agentId))?.host;
+    const hasAlias = host !== undefined && !this.hostNames.has(machineName);
+    return {
+      hostname: host ?? machineName,
+      machineName,
+      alias: hasAlias ? machineName : undefined,
+    };
   }
 
   /** Lists the agents that are expected back, and that admission must therefore count. */
@@ -157,7 +176,19 @@ export class HostList {
       this.records.delete(name);
       this.znodes.delete(name);
     }
+    this.hostNames = new Set(members.map(({ name }) => name));
+    for (const agent of this.deps.agents.all()) this.updateNames(agent);
     this.refresh();
+  }
+
+  /** An agent can register before its host is listed, and an alias can become free or taken. */
+  private updateNames(agent: Agent): void {
+    const { id, info } = agent;
+    if (info === undefined) return;
+    const names = this.getNames(id, info.machineName);
+    if (names.hostname === info.hostname && names.alias === info.alias) return;
+    agent.info = { ...info, ...names };
+    this.deps.agents.open(agent);
   }
 
   private updateCharts(members: readonly Member[]): void {

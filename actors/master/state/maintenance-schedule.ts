@@ -71,11 +71,11 @@ export class MaintenanceSchedule {
   }
 
   getUnavailability(agentId: AgentId): Window['unavailability'] | undefined {
-    return this.findMatching(this.deps.agents.get(agentId)?.info)[0]?.unavailability;
+    return this.findMatching(this.findMachine(agentId))[0]?.unavailability;
   }
 
   recordAnswer(agentId: AgentId, frameworkId: FrameworkId, status: Answer['status']): void {
-    for (const { answers } of this.findMatching(this.deps.agents.get(agentId)?.info)) {
+    for (const { answers } of this.findMatching(this.findMachine(agentId))) {
       answers.set(frameworkId, { status, atMs: this.deps.clock.wallMs() });
       if (answers.size > limits.frameworks) answers.delete(answers.keys().next().value!);
     }
@@ -116,7 +116,9 @@ export class MaintenanceSchedule {
   takeDown(machines: readonly ScheduledMachine[]): readonly Agent[] {
     for (const one of machines) one.isDown = true;
     this.persist();
-    return [...this.deps.agents.all()].filter((agent) => this.isAgentDown(agent.id, agent.info));
+    return [...this.deps.agents.all()].filter(({ id }) =>
+      this.isAgentDown(id, this.findMachine(id)),
+    );
   }
 
   /** Removes the hosts from the schedule, and returns the agents whose window has changed. */
@@ -169,6 +171,12 @@ export class MaintenanceSchedule {
 
   private downKeys(): readonly string[] {
     return [...this.machines].filter(([, { isDown }]) => isDown).map(([key]) => key);
+  }
+
+  /** Mesos' API knows a machine by the hostname that its agent reports. */
+  private findMachine(agentId: AgentId): Machine | undefined {
+    const info = this.deps.agents.get(agentId)?.info;
+    return info && { hostname: info.machineName, ip: info.ip };
   }
 
   /** `host` is undefined for an agent that has not told this leader its address. */

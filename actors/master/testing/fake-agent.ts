@@ -67,6 +67,7 @@ export class FakeAgent {
   /** Tests change it to simulate an agent of another version. */
   protocolVersion: number | undefined = formatVersions.agentProtocol;
   version = '1';
+  hostname: string;
   ip: string | undefined;
   /** If set, every launch is rejected with this reason. */
   refusal: TaskReason | undefined;
@@ -98,6 +99,7 @@ export class FakeAgent {
   ) {
     this.ports = ports;
     this.agentId = id as AgentId;
+    this.hostname = `${id}.host`;
     this.attributes = attributes;
     this.total = { cpus: 4, mem: 4096, disk: 1000, gpus: 0, ports: [[31000, 31009]], ...total };
     ports.transport.subscribe(subjects.toAgent(this.agentId), (delivery) => {
@@ -153,7 +155,7 @@ export class FakeAgent {
       isNewcomer: this.isNewcomer,
       epoch: this.leaderEpoch,
       info: {
-        hostname: `${this.agentId}.host`,
+        hostname: this.hostname,
         ip: this.ip,
         total: this.total,
         attributes: this.attributes,

@@ -1,5 +1,6 @@
 /** `mesozoo join`: adds this host to a cluster, using a join token. */
 
+import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import type { z } from 'zod';
@@ -10,6 +11,7 @@ import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options
 import { changeSettings, readSettings, writeSettingsFile } from '#supervisor/config/settings.ts';
 import { chooseJoinData } from '#supervisor/core/default-data.ts';
 import { enroll } from '#supervisor/hosts/join/enroll.ts';
+import { deriveHostName } from '#supervisor/hosts/model/enrollment.ts';
 import { planHost } from '#supervisor/start/plan.ts';
 import { resolveConfigPath } from '../../core/config/config-file.ts';
 import { DATA_OPTION } from '../../core/options.ts';
@@ -67,6 +69,11 @@ async function joinCluster(
     configFile: resolveConfigPath(undefined, process.env)?.path,
   });
   terminal.success('joined', `the cluster at ${token.host}, as ${enrollment.name}`);
+  const wanted = name ?? deriveHostName(hostname());
+  if (enrollment.name !== wanted)
+    terminal.line(
+      `The cluster already has a host ${wanted}, so all commands call this one ${enrollment.name}. If it replaces that host, run "mesozoo leave ${wanted} --now": jobs that ask for ${wanted} then run here.`,
+    );
   // A repeated join has saved nothing, and changes the settings as `up` does.
   const isUnchanged = isDeepStrictEqual(settings, saved);
   if (isRunning(data) && isUnchanged && !options.atBoot) return;

@@ -124,7 +124,7 @@ function* checkAgentLimits({ state }: ClusterReport, checkedHost: string | undef
     ['mem', 'cpus', 'processes'].some((name) => attributes[`limits.${name}`] === 'no'),
   );
   const hosts = new Set(
-    lacking.map((agent) => agent.hostname).filter((host) => host !== checkedHost),
+    lacking.filter((one) => (one.alias ?? one.hostname) !== checkedHost).map((one) => one.hostname),
   );
   if (hosts.size > 0)
     yield warning(

@@ -159,7 +159,7 @@ export function describeNode(node: Node, partitions: readonly string[]): Descrip
     { AvailableFeatures: node.features },
     { ActiveFeatures: node.features },
     { Gres: node.gres },
-    { NodeAddr: hostname, NodeHostName: node.host, Version: SLURM_VERSION },
+    { NodeAddr: node.address, NodeHostName: node.host, Version: SLURM_VERSION },
     {
       RealMemory: memMiB,
       AllocMem: memMiB - freeMemMiB,

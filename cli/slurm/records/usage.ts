@@ -1,6 +1,8 @@
 /** Measures the tasks of running steps, on their nodes. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { getListedNodeName } from '#protocol/agents/host-names.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ExecResult } from '#protocol/tasks/exec-api.ts';
 import { requestTask, type SlurmContext } from '../command.ts';
@@ -38,10 +40,12 @@ export function measureSteps(call: SlurmContext, steps: readonly JobStep[]): Pro
     const request = { taskId: job.task.taskId, rank, argv: ['perl', '-e', script] };
     const reply = await requestTask(call, 'task.exec', request, { idempotent: true });
     const { stdout, stderr, exitCode } = reply as ExecResult;
-    const { hostname, nodeName = hostname } = job.attempt!.ranks?.[rank] ?? job.attempt!;
+    const { hostname, nodeName } = job.attempt!.ranks?.[rank] ?? job.attempt!;
     if (exitCode !== 0)
       throw new MesozooError('LAUNCH_FAILED', `job ${job.id} on ${hostname}: ${stderr.trim()}`);
-    return (stdout.match(/.+(?=\n)/g) ?? []).map((line) => parseUsage(line, nodeName));
+    return (stdout.match(/.+(?=\n)/g) ?? []).map((line) =>
+      parseUsage(line, getListedNodeName(hostname, nodeName)),
+    );
   };
   const getNode = (step: JobStep, rank: number) => {
     const key = `${step.task.taskId} ${rank}`;

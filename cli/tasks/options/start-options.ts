@@ -40,7 +40,8 @@ export async function buildConstraints(
   if (constraint !== undefined) await validateConstraints(constraint);
   if (on.length + notOn.length === 0) return constraint && [...constraint];
   const agents = await listAgents(connection, [...on, ...notOn]);
-  const isHost = (word: string) => agents.some(({ hostname }) => hostname === word);
+  const isHost = (word: string) =>
+    agents.some(({ hostname, alias }) => [hostname, alias].includes(word));
   const resolveIds = (word: string) => requireAgents(agents, word).map(({ agentId }) => agentId);
   // Prefer hostnames, because a reinstalled host gets a new agent id.
   const among = on.every(isHost)

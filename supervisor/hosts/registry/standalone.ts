@@ -23,8 +23,9 @@ export function registerStandalone(deps: StandaloneDeps): Reconciler {
   const close = () => Promise.resolve();
   const connection = createConnection(createPorts(transport), DEFAULT_CLUSTER, close);
   const store = new HostRegistryStore(connection, keyring);
-  const describe = () => ({
-    name: deriveHostName(hostname()),
+  // The host keeps its first name, because waiting tasks may ask for it.
+  const describe = (name = deriveHostName(hostname())) => ({
+    name,
     address: '127.0.0.1',
     coords: [...data.readCoords().present],
     masters: options.masters,
@@ -34,7 +35,7 @@ export function registerStandalone(deps: StandaloneDeps): Reconciler {
     () =>
       store.update((old) => ({
         ...old,
-        standalone: old.hosts.length > 0 ? undefined : describe(),
+        standalone: old.hosts.length > 0 ? undefined : describe(old.standalone?.name),
       })),
     // A missing quorum and an invalid registry are reported elsewhere.
     () => undefined,

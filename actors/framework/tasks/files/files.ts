@@ -66,7 +66,7 @@ export function grantTaskFiles(
     allowance: toHolder(deps.getCaller(name)).allowance,
     credentialVersion: deps.getCredentialVersion(name),
   };
-  return signGrant(deps, [rankAttempt.agentId, rankAttempt.hostname], {
+  return signGrant(deps, [rankAttempt.agentId, rankAttempt.machineName ?? rankAttempt.hostname], {
     to: 'attempt',
     attemptId: rankAttempt.attemptId,
     user,

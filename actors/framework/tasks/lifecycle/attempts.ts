@@ -214,9 +214,10 @@ export class AttemptController implements LaunchListener {
     recordEarlierAttempt(task);
     task.attempts += 1;
     const attemptId = buildAttemptId(task, task.attempts);
-    const placements = ranks.map(({ agentId, hostname, nodeName, resources }) => ({
+    const placements = ranks.map(({ agentId, hostname, machineName, nodeName, resources }) => ({
       agentId,
       hostname,
+      ...(machineName !== hostname && { machineName }),
       ...(nodeName && { nodeName }),
       resources,
     }));

@@ -92,12 +92,12 @@ function buildTraceVariables(task: Task): Readonly<Record<string, string>> | und
   };
 }
 
-type AgentNames = Pick<Attempt, 'hostname' | 'nodeName'>;
+type AgentNames = Pick<Attempt, 'hostname' | 'machineName' | 'nodeName'>;
 
-/** Returns undefined if the node names are the hostnames. */
+/** Returns undefined if the node names are the machines' hostnames. */
 function buildNodeVariables(ranks: readonly AgentNames[], rank: number) {
   if (ranks.every(({ nodeName }) => nodeName === undefined)) return undefined;
-  const names = ranks.map(({ nodeName, hostname }) => nodeName ?? hostname);
+  const names = ranks.map((one) => one.nodeName ?? one.machineName ?? one.hostname);
   return { MESOZOO_NODE: names[rank]!, MESOZOO_NODES: names.join() };
 }
 
@@ -207,7 +207,7 @@ function buildGangVariables(
   return {
     MESOZOO_RANK: String(rank),
     MESOZOO_RANKS: String(ranks.length),
-    MESOZOO_HOSTS: ranks.map(({ hostname }) => hostname).join(','),
+    MESOZOO_HOSTS: ranks.map(({ machineName, hostname }) => machineName ?? hostname).join(','),
     // On a joined host, or without its submitter's environment, rank 0 has no credentials to query
     // the ports of the other ranks.
     ...((gang?.mpi || parseJoinedHost(ranks[0]!.agentId) !== undefined) && {

@@ -30,6 +30,8 @@ export const attemptsPerAgentMax = Math.floor(limits.attemptsPerAgent * 0.75);
 export interface OpenAgent {
   readonly agentId: AgentId;
   readonly hostname: string;
+  /** See `HostNames`. */
+  readonly alias?: string | undefined;
   readonly attributes: Readonly<Record<string, string>>;
   readonly total: Resources;
   /** Resources beyond `total` that are in use by programs outside the cluster, or have failed. */

@@ -1,4 +1,5 @@
 /** Judges a request by the last known resources of agents whose hosts are down. */
+import { getListedNodeName } from '#protocol/agents/host-names.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { countFitting, toQuantities } from '#protocol/resources/quantities.ts';
@@ -41,6 +42,8 @@ export function explainAbsentAgents(
     summary: `it waits for a host that is down (${hosts}${listed.length < suitable.length ? ', …' : ''})`,
     waitingFor: 'agents',
     remedy: 'start that host, and undrain it if it is drained; see "mesozoo host ls"',
-    downNodes: listed.map(({ hostname, attributes }) => attributes.nodeName ?? hostname),
+    downNodes: listed.map(({ hostname, attributes }) =>
+      getListedNodeName(hostname, attributes.nodeName),
+    ),
   };
 }

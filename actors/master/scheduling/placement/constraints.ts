@@ -145,10 +145,17 @@ function compileConstraint(constraint: PlacementConstraint): Rule['holds'] {
     (among === undefined || among.some((type) => matchesGpuType(model, type))) &&
     (isLike === undefined || isLike(model));
   const { attribute, or = [] } = constraint;
+  // A constraint may name a host by its machine's hostname, both to select it and to exclude it.
+  const findNamedAlias = ({ alias }: OpenAgent) => {
+    if (alias === undefined || attribute !== 'hostname') return undefined;
+    return alias === equals || alias === not || values?.has(alias) || isLike?.(alias)
+      ? alias
+      : undefined;
+  };
   const holds: Rule['holds'] = (agent, model) =>
     model !== undefined && attribute === GPU_ATTRIBUTE
       ? acceptsModel(model)
-      : accepts(getAttribute(agent, attribute));
+      : accepts(findNamedAlias(agent) ?? getAttribute(agent, attribute));
   if (or.length === 0) return holds;
   const alternatives = [holds, ...or.map((one) => compileConstraint({ ...one, exists: true }))];
   return (agent, model) => alternatives.some((one) => one(agent, model));

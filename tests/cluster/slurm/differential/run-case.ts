@@ -1,8 +1,10 @@
 /** Runs a case against Slurm or mesozoo, and normalizes what it prints. */
+
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdtempSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { deriveHostName } from '#supervisor/hosts/model/enrollment.ts';
 
 /** Both clusters have the nodes n1 and n2, of this size. */
 export const NODE = { cpus: 16, memMiB: 32_768, gpus: 2 };
@@ -59,7 +61,7 @@ function normalize(output: string, directory: string, user: string): string {
     .replace(/^\w{3} \w{3} \d\d \d\d:\d\d:\d\d \d{4}$/gm, '<day month dd hh:mm:ss yyyy>')
     .replace(/(?<=error: | ON )n[12]\b/g, '<node>')
     .replace(/(?<=slurmstepd)-n[12]/g, '')
-    .replace(new RegExp(`\\b${hostname()}\\b`, 'g'), '<host>')
+    .replace(new RegExp(`\\b(${hostname()}|${deriveHostName(hostname())})\\b`, 'g'), '<host>')
     .replace(new RegExp(`( ?) *\\b(?:${user}|${user.slice(0, 8)})\\b( ?) *`, 'g'), '$1<user>$2')
     .replace(/ +$/gm, (spaces) => '·'.repeat(spaces.length))
     .trimEnd();

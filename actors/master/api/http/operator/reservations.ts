@@ -134,7 +134,7 @@ function convert(
   const isUndone = type === 'UNRESERVE' || type === 'DESTROY';
   const where = isUndone
     ? ''
-    : ` on agent ${agent.id} at ${formatAgentPid(agent)} (${agent.info.hostname})`;
+    : ` on agent ${agent.id} at ${formatAgentPid(agent)} (${agent.info.machineName})`;
   const shortage = withErrorPrefix(`Invalid ${type} operation${where}`, () =>
     reservationManager.convert(agent, buildConversion(agent)),
   );

@@ -50,7 +50,7 @@ export function agentView(
 /** For a recovered agent that has not reregistered, only the id is known. */
 export function agentInfoView({ id, info }: Agent): Mesos<'AgentInfo'> {
   return {
-    hostname: info?.hostname ?? '',
+    hostname: info?.machineName ?? '',
     port: info?.port ?? DEFAULT_AGENT_PORT,
     resources: info && (toMesos(info.total) as Mesos<'Resource'>[]),
     attributes: info && toMesosAttributes(info.attributes),
@@ -64,7 +64,7 @@ export function isActive(agent: RegisteredAgent, drain: DrainRecord | undefined)
 }
 
 export function formatAgentPid({ info }: RegisteredAgent): string {
-  return `slave(1)@${info.ip ?? info.hostname}:${info.port ?? DEFAULT_AGENT_PORT}`;
+  return `slave(1)@${info.ip ?? info.machineName}:${info.port ?? DEFAULT_AGENT_PORT}`;
 }
 
 export function toTimeInfo(ms: number): Mesos<'TimeInfo'> {

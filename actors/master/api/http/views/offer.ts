@@ -35,7 +35,7 @@ export function formatResources(
 export function agentUrl({ agents }: Kernel, { agent_id }: Pick<Offer, 'agent_id'>) {
   const info = agents.get(agent_id.value as AgentId)?.info;
   if (info === undefined) return undefined;
-  const { hostname, ip, port = DEFAULT_AGENT_PORT } = info;
+  const { machineName: hostname, ip, port = DEFAULT_AGENT_PORT } = info;
   return { scheme: 'http', address: { hostname, ip, port }, path: '/slave(1)' };
 }
 
